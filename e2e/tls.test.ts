@@ -6,12 +6,13 @@ import { join } from "node:path";
 import * as tls from "node:tls";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import type { TlsFiles } from "@rhea/common";
+import { callerUri, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, describeCertificate, issue, type KeyPair } from "@rhea/operator";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 
 const HOUR_MS = 3_600_000;
+const CLUSTER_ID = 7;
 const WRITERS = 8;
 const STORES = ["store-0", "store-1", "store-2"];
 
@@ -29,7 +30,9 @@ describe("a cluster under TLS", function () {
 
   /** Writes a certificate as kubelet refreshes a mounted Secret: all files at once, by the swap of a link. */
   const install = async (name: string, ca: KeyPair, trusted: readonly KeyPair[]): Promise<TlsFiles> => {
+    const role = /^(?:pd|store)/.exec(name)?.[0] ?? "admin";
     const { certPem, keyPem } = await issue({
+      uri: callerUri({ clusterId: CLUSTER_ID, role, name }),
       ...{ ca, commonName: name, dnsNames: [name], ipAddresses: ["127.0.0.1"], usages: "both" },
       ...{ validMs: HOUR_MS, nowMs: Date.now(), rng: nodeRng },
     });
@@ -83,7 +86,7 @@ describe("a cluster under TLS", function () {
       const [, address = ""] = await launch(program, flags).says(/ready: \w+ \d+, address (\S+),/, 30_000);
       addresses.set(name, address);
     };
-    await start("pd-0", PROGRAMS.pd, []);
+    await start("pd-0", PROGRAMS.pd, ["--cluster-id", String(CLUSTER_ID)]);
     const pd = [addresses.get("pd-0") ?? ""];
     await Promise.all(STORES.map((name) => start(name, PROGRAMS.store, ["--pd", pd.join(",")])));
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { callerOf, callerUri, requireOwnName } from "./caller.js";
+import { callerOf, callerUri, refusalOf, requireOwnName } from "./caller.js";
 
 describe("who a certificate names", () => {
   const caller = { clusterId: 7, role: "store", name: "demo-store-0" };
@@ -9,20 +9,26 @@ describe("who a certificate names", () => {
     assert.deepEqual(callerOf(`URI:spiffe://x/y, URI:${callerUri(caller)}`), caller);
   });
 
-  it("is nobody where the URI is absent, malformed or one of two", () => {
+  it("is not said where it has no URI of ours", () => {
+    for (const names of [undefined, "", "DNS:a", "URI:https://a/b"]) assert.equal(callerOf(names), undefined, names);
+  });
+
+  it("may call nothing where the URI is malformed or one of two", () => {
     const uri = callerUri(caller);
+    const malformed = ["0/store/a", "7/store/", "7/store/a/b", "x/store/a", "7/client/Ada", "7/client/a_b"];
     for (const names of [
-      ...["", "DNS:a", "URI:https://a/b", `DNS:a\\, URI:${uri}x/y`, `URI:${uri}, URI:${uri}`],
-      ...[
-        "URI:rhea://0/store/a",
-        "URI:rhea://7/store/",
-        "URI:rhea://7/store/a/b",
-        "URI:rhea://x/store/a",
-        `URI:"${uri}"`,
-      ],
+      `${uri}, URI:${uri}`,
+      `"${uri}"`,
+      uri.toUpperCase(),
+      ...malformed.map((rest) => `rhea://${rest}`),
     ])
-      assert.equal(callerOf(names), undefined, names);
-    assert.equal(callerOf(undefined), undefined);
+      assert.match(refusalOf({ path: "/Open" }, callerOf(`URI:${names}`), caller)?.message ?? "", /one URI/, names);
+  });
+
+  it("is held to its role also by a server whose own certificate has none yet", () => {
+    const raft = { path: "/Raft", callers: ["same role"] };
+    assert.equal(refusalOf(raft, caller, undefined), undefined);
+    assert.equal(refusalOf(raft, { ...caller, role: "client" }, undefined)?.code, "PERMISSION_DENIED");
   });
 
   it("speaks for itself alone", () => {

@@ -19,29 +19,37 @@ export function callerUri({ clusterId, role, name }: Caller): string {
   return `rhea://${clusterId}/${role}/${name}`;
 }
 
-/** Reads a certificate's alternative names, as OpenSSL and Node write them; undefined where none names a role, or more than one does. */
+/** Whom a certificate names that was meant to have a role and cannot be read: a typing error must not give more rights than the role would. */
+const NOBODY: Caller = { clusterId: 0, role: "", name: "" };
+
+/** Reads a certificate's alternative names, as OpenSSL and Node write them; undefined where none is a URI of ours. */
 export function callerOf(subjectAltName: string | undefined): Caller | undefined {
-  const uris = (subjectAltName ?? "").split(", ").flatMap((name) => (name.startsWith("URI:") ? [name.slice(4)] : []));
-  const found = uris.filter((uri) => uri.startsWith("rhea://"));
-  const [, clusterId, role, name] = (found.length === 1 ? FORM.exec(found[0] ?? "") : null) ?? [];
-  if (clusterId === undefined || role === undefined || name === undefined) return undefined;
+  const [only, ...more] = (subjectAltName ?? "").split(", ").filter((name) => /^URI:"?rhea:/i.test(name));
+  if (only === undefined) return undefined;
+  const [, clusterId, role, name] = FORM.exec(only.slice("URI:".length)) ?? [];
+  if (more.length > 0 || clusterId === undefined || role === undefined || name === undefined) return NOBODY;
   return { clusterId: Number(clusterId), role, name };
 }
 
 /**
- * Why `caller` may not call a method that `own` serves; undefined if it may. Where one of the two names no role nothing is refused: certificates
- * without roles are those of earlier versions, and of servers of the raft library.
+ * Why `caller` may not call a method that `own` serves; undefined if it may. A caller that names no role is not refused: certificates
+ * without roles are those of earlier versions, and of servers of the raft library. A server without a role takes stores and members of PD as its equals.
  */
 export function refusalOf(
   { path, callers }: Pick<RpcMethod<never, never, never, never>, "path" | "callers">,
   caller: Caller | undefined,
   own: Caller | undefined,
 ): RheaError | undefined {
-  if (caller === undefined || own === undefined) return undefined;
+  if (caller === undefined) return undefined;
+  if (caller === NOBODY || own === NOBODY) {
+    const whose = caller === NOBODY ? "caller's" : "server's";
+    const form = "exactly one URI rhea://<cluster id>/<role>/<name>, in lower case";
+    return new RheaError("PERMISSION_DENIED", `${path}: the ${whose} certificate needs ${form}`);
+  }
   const refuse = (why: string) =>
     new RheaError("PERMISSION_DENIED", `${path}: ${callerUri(caller)} may not call it: ${why}`);
-  if (caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
-  const allowed = callers?.map((role) => (role === SAME_ROLE ? own.role : role));
+  if (own !== undefined && caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
+  const allowed = callers?.flatMap((role) => (role === SAME_ROLE ? (own?.role ?? ["store", "pd"]) : role));
   if (allowed === undefined || allowed.includes(caller.role)) return undefined;
   return refuse(`that takes the role ${allowed.join(" or ")}`);
 }

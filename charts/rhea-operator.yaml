@@ -824,6 +824,52 @@ spec:
                   message: 'tls.issuerSecret has no meaning without TLS: remove it
                     or tls.enabled: false'
                   rule: '!has(self.issuerSecret) || !has(self.enabled) || self.enabled'
+              users:
+                description: Applications that may reach only some of the keys. Each
+                  gets the Secret NAME-user-USER. Changes act within seconds, without
+                  a restart. Default none.
+                items:
+                  description: UserSpec is one user and the keys that it may reach.
+                  properties:
+                    grants:
+                      description: What the user may read and write. No default.
+                      items:
+                        description: GrantSpec opens the keys that begin with a prefix.
+                        properties:
+                          access:
+                            description: Either read, or write, which includes read.
+                              No default.
+                            enum:
+                            - read
+                            - write
+                            type: string
+                          prefix:
+                            description: What the keys begin with, such as team-a/.
+                              An empty prefix means all keys. No default.
+                            maxLength: 256
+                            type: string
+                        required:
+                        - prefix
+                        - access
+                        type: object
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    name:
+                      description: Name of the user. No default.
+                      maxLength: 40
+                      minLength: 1
+                      pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - name
+                  - grants
+                  type: object
+                maxItems: 200
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               version:
                 description: Tag of the operator's own image that the cluster runs.
                   Not together with image. Default, a pod keeps its image and a new
@@ -862,6 +908,10 @@ spec:
               message: 'pause says until when and why for mode: Paused: set the mode,
                 or remove pause'
               rule: '!has(self.pause) || (has(self.mode) && self.mode == ''Paused'')'
+            - fieldPath: .users
+              message: 'users need TLS: a user is known by its certificate'
+              rule: '!has(self.users) || self.users.size() == 0 || !has(self.tls)
+                || !has(self.tls.enabled) || self.tls.enabled'
             - fieldPath: .tls.enabled
               message: 'tls.enabled is immutable: processes with and without TLS cannot
                 talk to each other; create another cluster and copy the data'

@@ -82,6 +82,11 @@ spec:
     enabled: true
     issuerSecret: rhea-issuer
     leafValidDays: 90
+  users:
+    - name: billing
+      grants:
+        - { prefix: billing/, access: write }
+        - { prefix: prices/, access: read }
   networkPolicy:
     enabled: true
     clientNamespaceSelector:

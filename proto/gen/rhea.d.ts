@@ -641,6 +641,7 @@ export interface ClusterConfig {
   leaderBalanceLimit: number | null;
   regionBalanceLimit: number | null;
   logLevel: string | null;
+  users: Users | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -654,8 +655,34 @@ export interface ClusterConfigInit {
   readonly leaderBalanceLimit?: number | null | undefined;
   readonly regionBalanceLimit?: number | null | undefined;
   readonly logLevel?: string | null | undefined;
+  readonly users?: UsersInit | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
+export interface Users {
+  list: User[];
+}
+export interface UsersInit {
+  readonly list?: readonly UserInit[] | undefined;
+}
+export declare const Users: MessageCodec<Users, UsersInit>;
+export interface User {
+  name: string;
+  grants: Grant[];
+}
+export interface UserInit {
+  readonly name?: string | undefined;
+  readonly grants?: readonly GrantInit[] | undefined;
+}
+export declare const User: MessageCodec<User, UserInit>;
+export interface Grant {
+  prefix: string;
+  access: string;
+}
+export interface GrantInit {
+  readonly prefix?: string | undefined;
+  readonly access?: string | undefined;
+}
+export declare const Grant: MessageCodec<Grant, GrantInit>;
 export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;

@@ -5427,6 +5427,7 @@ export const rhea = $root.rhea = (() => {
         ClusterConfig.prototype.leaderBalanceLimit = null;
         ClusterConfig.prototype.regionBalanceLimit = null;
         ClusterConfig.prototype.logLevel = null;
+        ClusterConfig.prototype.users = null;
 
         let $oneOfFields;
 
@@ -5529,6 +5530,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(80).uint32(message.regionBalanceLimit);
             if (message.logLevel != null && $Object.hasOwnProperty.call(message, "logLevel"))
                 writer.uint32(90).string(message.logLevel);
+            if (message.users != null && $Object.hasOwnProperty.call(message, "users"))
+                $root.rhea.Users.encode(message.users, writer.uint32(98).fork(), _depth + 1).ldelim();
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -5542,7 +5545,7 @@ export const rhea = $root.rhea = (() => {
                 _depth = 0;
             if (_depth > $Reader.recursionLimit)
                 throw $Error("max depth exceeded");
-            let end, message;
+            let end, message, value;
             if (length === $undefined)
                 end = reader.len;
             else {
@@ -5639,6 +5642,12 @@ export const rhea = $root.rhea = (() => {
                         message._logLevel = "logLevel";
                         continue;
                     }
+                case 12: {
+                        if (wireType !== 2)
+                            break;
+                        message.users = $root.rhea.Users.decode(reader, reader.size(), $undefined, _depth + 1, message.users);
+                        continue;
+                    }
                 }
                 reader.skipType(wireType, _depth, tag);
                 if (!reader.discardUnknown) {
@@ -5657,6 +5666,290 @@ export const rhea = $root.rhea = (() => {
         };
 
         return ClusterConfig;
+    })();
+
+    rhea.Users = (function() {
+
+        const Users = function (properties) {
+            this.list = [];
+            if (properties)
+                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                        this[keys[i]] = properties[keys[i]];
+        };
+
+        Users.prototype.list = $util.emptyArray;
+
+        Users.create = function(properties) {
+            return new Users(properties);
+        };
+
+        Users.encode = function (message, writer, _depth) {
+            if (!writer)
+                writer = $Writer.create();
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $util.recursionLimit)
+                throw $Error("max depth exceeded");
+            if (message.list != null && message.list.length)
+                for (let i = 0; i < message.list.length; ++i)
+                    $root.rhea.User.encode(message.list[i], writer.uint32(10).fork(), _depth + 1).ldelim();
+            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                for (let i = 0; i < message.$unknowns.length; ++i)
+                    writer.raw(message.$unknowns[i]);
+            return writer;
+        };
+
+        Users.decode = function (reader, length, _end, _depth, _target) {
+            if (!(reader instanceof $Reader))
+                reader = $Reader.create(reader);
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $Reader.recursionLimit)
+                throw $Error("max depth exceeded");
+            let end, message;
+            if (length === $undefined)
+                end = reader.len;
+            else {
+                end = reader.pos + length;
+                if (end > reader.len)
+                    throw $RangeError("index out of range");
+                length = reader.len;
+                reader.len = end;
+            }
+            message = _target || new $root.rhea.Users();
+            while (reader.pos < end) {
+                let start = reader.pos;
+                let tag = reader.tag();
+                if (tag === _end) {
+                    _end = $undefined;
+                    break;
+                }
+                let wireType = tag & 7;
+                switch (tag >>>= 3) {
+                case 1: {
+                        if (wireType !== 2)
+                            break;
+                        if (!(message.list && message.list.length))
+                            message.list = [];
+                        message.list.push($root.rhea.User.decode(reader, reader.size(), $undefined, _depth + 1));
+                        continue;
+                    }
+                }
+                reader.skipType(wireType, _depth, tag);
+                if (!reader.discardUnknown) {
+                    $util.makeProp(message, "$unknowns", false);
+                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                }
+            }
+            if (length !== $undefined) {
+                if (reader.pos !== end)
+                    throw $RangeError("index out of range");
+                reader.len = length;
+            }
+            if (_end !== $undefined)
+                throw $Error("missing end group");
+            return message;
+        };
+
+        return Users;
+    })();
+
+    rhea.User = (function() {
+
+        const User = function (properties) {
+            this.grants = [];
+            if (properties)
+                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                        this[keys[i]] = properties[keys[i]];
+        };
+
+        User.prototype.name = "";
+        User.prototype.grants = $util.emptyArray;
+
+        User.create = function(properties) {
+            return new User(properties);
+        };
+
+        User.encode = function (message, writer, _depth) {
+            if (!writer)
+                writer = $Writer.create();
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $util.recursionLimit)
+                throw $Error("max depth exceeded");
+            if (message.name != null && $Object.hasOwnProperty.call(message, "name") && message.name !== "")
+                writer.uint32(10).string(message.name);
+            if (message.grants != null && message.grants.length)
+                for (let i = 0; i < message.grants.length; ++i)
+                    $root.rhea.Grant.encode(message.grants[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                for (let i = 0; i < message.$unknowns.length; ++i)
+                    writer.raw(message.$unknowns[i]);
+            return writer;
+        };
+
+        User.decode = function (reader, length, _end, _depth, _target) {
+            if (!(reader instanceof $Reader))
+                reader = $Reader.create(reader);
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $Reader.recursionLimit)
+                throw $Error("max depth exceeded");
+            let end, message, value;
+            if (length === $undefined)
+                end = reader.len;
+            else {
+                end = reader.pos + length;
+                if (end > reader.len)
+                    throw $RangeError("index out of range");
+                length = reader.len;
+                reader.len = end;
+            }
+            message = _target || new $root.rhea.User();
+            while (reader.pos < end) {
+                let start = reader.pos;
+                let tag = reader.tag();
+                if (tag === _end) {
+                    _end = $undefined;
+                    break;
+                }
+                let wireType = tag & 7;
+                switch (tag >>>= 3) {
+                case 1: {
+                        if (wireType !== 2)
+                            break;
+                        if ((value = reader.stringVerify()).length)
+                            message.name = value;
+                        else
+                            delete message.name;
+                        continue;
+                    }
+                case 2: {
+                        if (wireType !== 2)
+                            break;
+                        if (!(message.grants && message.grants.length))
+                            message.grants = [];
+                        message.grants.push($root.rhea.Grant.decode(reader, reader.size(), $undefined, _depth + 1));
+                        continue;
+                    }
+                }
+                reader.skipType(wireType, _depth, tag);
+                if (!reader.discardUnknown) {
+                    $util.makeProp(message, "$unknowns", false);
+                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                }
+            }
+            if (length !== $undefined) {
+                if (reader.pos !== end)
+                    throw $RangeError("index out of range");
+                reader.len = length;
+            }
+            if (_end !== $undefined)
+                throw $Error("missing end group");
+            return message;
+        };
+
+        return User;
+    })();
+
+    rhea.Grant = (function() {
+
+        const Grant = function (properties) {
+            if (properties)
+                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                        this[keys[i]] = properties[keys[i]];
+        };
+
+        Grant.prototype.prefix = "";
+        Grant.prototype.access = "";
+
+        Grant.create = function(properties) {
+            return new Grant(properties);
+        };
+
+        Grant.encode = function (message, writer, _depth) {
+            if (!writer)
+                writer = $Writer.create();
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $util.recursionLimit)
+                throw $Error("max depth exceeded");
+            if (message.prefix != null && $Object.hasOwnProperty.call(message, "prefix") && message.prefix !== "")
+                writer.uint32(10).string(message.prefix);
+            if (message.access != null && $Object.hasOwnProperty.call(message, "access") && message.access !== "")
+                writer.uint32(18).string(message.access);
+            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                for (let i = 0; i < message.$unknowns.length; ++i)
+                    writer.raw(message.$unknowns[i]);
+            return writer;
+        };
+
+        Grant.decode = function (reader, length, _end, _depth, _target) {
+            if (!(reader instanceof $Reader))
+                reader = $Reader.create(reader);
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $Reader.recursionLimit)
+                throw $Error("max depth exceeded");
+            let end, message, value;
+            if (length === $undefined)
+                end = reader.len;
+            else {
+                end = reader.pos + length;
+                if (end > reader.len)
+                    throw $RangeError("index out of range");
+                length = reader.len;
+                reader.len = end;
+            }
+            message = _target || new $root.rhea.Grant();
+            while (reader.pos < end) {
+                let start = reader.pos;
+                let tag = reader.tag();
+                if (tag === _end) {
+                    _end = $undefined;
+                    break;
+                }
+                let wireType = tag & 7;
+                switch (tag >>>= 3) {
+                case 1: {
+                        if (wireType !== 2)
+                            break;
+                        if ((value = reader.stringVerify()).length)
+                            message.prefix = value;
+                        else
+                            delete message.prefix;
+                        continue;
+                    }
+                case 2: {
+                        if (wireType !== 2)
+                            break;
+                        if ((value = reader.stringVerify()).length)
+                            message.access = value;
+                        else
+                            delete message.access;
+                        continue;
+                    }
+                }
+                reader.skipType(wireType, _depth, tag);
+                if (!reader.discardUnknown) {
+                    $util.makeProp(message, "$unknowns", false);
+                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                }
+            }
+            if (length !== $undefined) {
+                if (reader.pos !== end)
+                    throw $RangeError("index out of range");
+                reader.len = length;
+            }
+            if (_end !== $undefined)
+                throw $Error("missing end group");
+            return message;
+        };
+
+        return Grant;
     })();
 
     rhea.SetClusterConfigRequest = (function() {
@@ -16824,4 +17117,4 @@ export {
   $root as default
 };
 
-export const { CommandKind, KeyValue, Command, SplitCommand, VerifyCommand, QuarantineCommand, OddReplica, EntryPayload, CommandResult, ReadKind, Read, KvOperation, RegionOperations, KvRequests, ClientHello, ReadResult, KvResult, KvResponses, StoreHello, StoreRoutesRequest, StoreRoutesResponse, RegionRoute, KeptRequest, KeptResponse, KeptRange, KeptRowsRequest, KeptRows, KeptRow, RegionEpoch, PeerRole, Peer, Region, StoreState, Store, Error, Empty, PdHeader, PdMember, ClusterInfoRequest, ClusterInfoResponse, PdLoss, RebuildRecordsRequest, RebuildRecordsResponse, PdSurvey, SurveyedStore, SurveyedGap, ClusterConfig, SetClusterConfigRequest, SetClusterConfigResponse, AddMemberRequest, AddMemberResponse, AnnounceMemberRequest, AnnounceMemberResponse, GetMembersRequest, GetMembersResponse, MemberRequest, MemberResponse, BootstrapRequest, BootstrapResponse, AllocIdRequest, AllocIdResponse, PutStoreRequest, PutStoreResponse, StoreStats, PeerCount, RegionDispute, PeerFault, RegionStats, PeerDown, PeerProgress, StoreToPd, HeldPeer, StepResult, PdToStore, DestroyPeer, StepKind, OperationStep, GetRegionRequest, GetRegionResponse, ScanRegionsRequest, ScanRegionsResponse, RegionHealth, AskSplitRequest, AskSplitResponse, ReportSplitRequest, GetStoresRequest, GetStoresResponse, StoreInfo, StoreRequest, StoreResponse, EvictLeadersRequest, SetStoreLabelsRequest, BeginAnewRequest, BeginAnewResponse, ReportDiskLostRequest, Operation, AddOperationRequest, AddOperationResponse, ListOperationsRequest, ListOperationsResponse, CancelOperationRequest, PdStoreRecord, PdBootstrapRecord, PdIdWindow, PdMemberRecord, PdFeatureLevel, RaftEntry, RaftConfState, RaftSnapshotMeta, RaftMessage, HeartbeatItem, HeartbeatAckItem, ProcessHeartbeat, ProcessHeartbeatAck, Handshake, ProcessCondition, RaftBatch, RaftBatchReply, AdmissionRequest, AdmissionResponse, KnownMembers, EndWaitRequest, EndWaitResponse, SnapshotChunk, SnapshotFile, SnapshotReply, CliPeer, CliRequest, CliResponse, RegionDigest, DigestRequest, DigestStatus, DigestResponse, CompareRequest, CompareResponse, ReplicaVerdict } = $root.rhea;
+export const { CommandKind, KeyValue, Command, SplitCommand, VerifyCommand, QuarantineCommand, OddReplica, EntryPayload, CommandResult, ReadKind, Read, KvOperation, RegionOperations, KvRequests, ClientHello, ReadResult, KvResult, KvResponses, StoreHello, StoreRoutesRequest, StoreRoutesResponse, RegionRoute, KeptRequest, KeptResponse, KeptRange, KeptRowsRequest, KeptRows, KeptRow, RegionEpoch, PeerRole, Peer, Region, StoreState, Store, Error, Empty, PdHeader, PdMember, ClusterInfoRequest, ClusterInfoResponse, PdLoss, RebuildRecordsRequest, RebuildRecordsResponse, PdSurvey, SurveyedStore, SurveyedGap, ClusterConfig, Users, User, Grant, SetClusterConfigRequest, SetClusterConfigResponse, AddMemberRequest, AddMemberResponse, AnnounceMemberRequest, AnnounceMemberResponse, GetMembersRequest, GetMembersResponse, MemberRequest, MemberResponse, BootstrapRequest, BootstrapResponse, AllocIdRequest, AllocIdResponse, PutStoreRequest, PutStoreResponse, StoreStats, PeerCount, RegionDispute, PeerFault, RegionStats, PeerDown, PeerProgress, StoreToPd, HeldPeer, StepResult, PdToStore, DestroyPeer, StepKind, OperationStep, GetRegionRequest, GetRegionResponse, ScanRegionsRequest, ScanRegionsResponse, RegionHealth, AskSplitRequest, AskSplitResponse, ReportSplitRequest, GetStoresRequest, GetStoresResponse, StoreInfo, StoreRequest, StoreResponse, EvictLeadersRequest, SetStoreLabelsRequest, BeginAnewRequest, BeginAnewResponse, ReportDiskLostRequest, Operation, AddOperationRequest, AddOperationResponse, ListOperationsRequest, ListOperationsResponse, CancelOperationRequest, PdStoreRecord, PdBootstrapRecord, PdIdWindow, PdMemberRecord, PdFeatureLevel, RaftEntry, RaftConfState, RaftSnapshotMeta, RaftMessage, HeartbeatItem, HeartbeatAckItem, ProcessHeartbeat, ProcessHeartbeatAck, Handshake, ProcessCondition, RaftBatch, RaftBatchReply, AdmissionRequest, AdmissionResponse, KnownMembers, EndWaitRequest, EndWaitResponse, SnapshotChunk, SnapshotFile, SnapshotReply, CliPeer, CliRequest, CliResponse, RegionDigest, DigestRequest, DigestStatus, DigestResponse, CompareRequest, CompareResponse, ReplicaVerdict } = $root.rhea;

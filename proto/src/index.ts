@@ -53,6 +53,7 @@ export {
   GetRegionResponse,
   GetStoresRequest,
   GetStoresResponse,
+  Grant,
   Handshake,
   HeartbeatAckItem,
   HeartbeatItem,
@@ -137,6 +138,7 @@ export {
   StoreToPd,
   SurveyedGap,
   SurveyedStore,
+  User,
 } from "../gen/rhea.js";
 export type {
   AddMemberRequestInit,

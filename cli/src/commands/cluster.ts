@@ -51,8 +51,9 @@ export async function cluster(context: CommandContext, options: { readonly set?:
   if (changes.length > 0) await admin.setClusterConfig(Object.assign({}, ...changes) as ClusterConfigInit);
   const info = await admin.clusterInfo();
   const config = Object.entries(info.config ?? {}).filter(
-    (entry): entry is [string, string | number | boolean] => entry[1] !== null,
+    (entry): entry is [string, string | number | boolean] => typeof entry[1] !== "object",
   );
+  const users = (info.config?.users?.list ?? []).map(plain);
   const rows: [string, string][] = [
     ["cluster", String(info.clusterId)],
     ["bootstrapped", String(info.bootstrapped)],
@@ -63,8 +64,12 @@ export async function cluster(context: CommandContext, options: { readonly set?:
       `${name} (${memberId}) ${address}${leader ? " leader" : ""}`,
     ]),
     ...config.map(([name, value]): [string, string] => [name, String(value)]),
+    ...users.map(({ name, grants }): [string, string] => [
+      "user",
+      `${name}: ${grants.map(({ access, prefix }) => `${access} ${JSON.stringify(prefix)}`).join(", ")}`,
+    ]),
   ];
-  await print(context, { ...plain(info), config: Object.fromEntries(config) }, ["KEY", "VALUE"], rows);
+  await print(context, { ...plain(info), config: Object.fromEntries(config), users }, ["KEY", "VALUE"], rows);
 }
 
 /** Says that PD's records are lost, or not whole yet, and what to do. */

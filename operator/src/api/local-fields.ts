@@ -19,6 +19,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "stores.tolerations",
   "deletionPolicy",
   "tls",
+  "users",
   "networkPolicy",
 ];
 

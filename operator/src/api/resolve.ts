@@ -6,6 +6,7 @@ import type {
   RheaCluster,
   StorageSpec,
   StoresSpec,
+  UserSpec,
 } from "./gen/rhea-cluster.js";
 import { quantityBytes } from "./quantity.js";
 
@@ -93,6 +94,7 @@ export interface DesiredCluster {
   readonly suspend: boolean;
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
+  readonly users: readonly UserSpec[];
   readonly networkPolicy: {
     readonly isEnabled: boolean;
     readonly clientNamespaceLabels?: Readonly<Record<string, string>>;
@@ -160,6 +162,7 @@ export function resolveCluster(
       ...(tls.issuerSecret === undefined ? {} : { issuerSecret: tls.issuerSecret }),
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
+    users: cluster.spec.users ?? [],
     networkPolicy: {
       isEnabled: networkPolicy.enabled ?? true,
       ...(clientNamespaceLabels === undefined ? {} : { clientNamespaceLabels }),

@@ -235,6 +235,14 @@ const SPECS: Rows = [
     { config: { raft: { heartbeatTicks: 3 } } },
     "must be at least three times config.raft.heartbeatTicks",
   ],
+  ["a user", undefined, { users: [{ name: "ada", grants: [{ prefix: "a/", access: "write" }] }] }, ACCEPTED],
+  [
+    "a user without TLS",
+    undefined,
+    { users: [{ name: "ada", grants: [] }], tls: { enabled: false } },
+    "users need TLS",
+  ],
+  ["a grant without a prefix", undefined, { users: [{ name: "ada", grants: [{ access: "read" }] }] }, "schema"],
   ["an unknown log level", undefined, { config: { logLevel: "trace" } }, "schema"],
 ];
 

@@ -86,6 +86,11 @@ export const LOCAL_RULES: readonly LocalRule[] = [
     "!has(self.pause) || (has(self.mode) && self.mode == 'Paused')",
     (self) => self.pause === undefined || self.mode === "Paused",
   ),
+  rule(
+    "spec",
+    "!has(self.users) || self.users.size() == 0 || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
+    (self) => (self.users ?? []).length === 0 || self.tls?.enabled !== false,
+  ),
   transition(
     "spec",
     "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)",

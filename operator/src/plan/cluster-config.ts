@@ -1,11 +1,11 @@
 import { NOTHING, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
-import type { PdConfig } from "./observed.js";
+import type { PdUser } from "./observed.js";
 
 /** Gives PD the settings that the spec asks for, and `repair: operator`: dead peers are replaced by this plan alone. */
 export function planClusterConfig({ view, desired }: Context): PlanPart {
   if (view === undefined) return NOTHING;
-  const wanted: PdConfig = {
+  const wanted = {
     replicas: desired.regionReplicas,
     repair: "operator",
     regionMaxBytes: desired.regionMaxBytes,
@@ -13,20 +13,41 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
     operationLimit: desired.operationLimit,
     logLevel: desired.logLevel,
   };
-  const keys = Object.keys(wanted) as (keyof PdConfig)[];
+  const keys = Object.keys(wanted) as (keyof typeof wanted)[];
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // untold, every process logs at info
-  const changed = keys.filter((key) => wanted[key] !== known[key]);
-  if (changed.length === 0) return NOTHING;
+  const changes = [
+    ...keys.filter((key) => wanted[key] !== known[key]).map((key) => `${key} is ${known[key]}, wanted ${wanted[key]}`),
+    ...(known.users === undefined ? [] : userChanges(known.users.list, desired.users)),
+  ];
+  const reason = "this version knows no users: set a newer spec.image or spec.version, or remove spec.users";
+  const blocked = known.users === undefined && desired.users.length > 0 ? [{ object: desired.name, reason }] : [];
+  if (changes.length === 0) return blocked.length === 0 ? NOTHING : { actions: [], blocked };
   return {
     actions: [
       {
         kind: "setClusterConfig",
-        config: wanted,
-        reason: changed.map((key) => `${key} is ${known[key]}, wanted ${wanted[key]}`).join("; "),
+        config: known.users === undefined ? wanted : { ...wanted, users: { list: desired.users } },
+        reason: changes.join("; "),
         proof: "PD applies it to new operations only",
         undo: "change the spec back",
       },
     ],
-    blocked: [],
+    blocked,
   };
+}
+
+/** Names in a reason at most: it has to fit an event. */
+const SHOWN_USERS = 5;
+
+function userChanges(known: readonly PdUser[], wanted: readonly PdUser[]): readonly string[] {
+  const byName = (users: readonly PdUser[]) =>
+    new Map(
+      users.map(({ name, grants }) => [name, JSON.stringify(grants.map(({ prefix, access }) => [prefix, access]))]),
+    );
+  const [before, after] = [byName(known), byName(wanted)];
+  const names = [...new Set([...before.keys(), ...after.keys()])].filter(
+    (name) => before.get(name) !== after.get(name),
+  );
+  const more = names.length > SHOWN_USERS ? ` and ${names.length - SHOWN_USERS} more` : "";
+  return names.length === 0 ? [] : [`users changed: ${names.slice(0, SHOWN_USERS).join(", ")}${more}`];
 }

@@ -166,6 +166,14 @@ export interface PdConfig {
   readonly operationLimit: number;
   /** Of all processes; empty: each has its own. */
   readonly logLevel: string;
+  /** Absent: PD is of a version without users. */
+  readonly users?: { readonly list: readonly PdUser[] };
+}
+
+/** A user as PD has it. */
+export interface PdUser {
+  readonly name: string;
+  readonly grants: readonly { readonly prefix: string; readonly access: string }[];
 }
 
 /** One complete answer of PD. */

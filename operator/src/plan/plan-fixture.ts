@@ -64,6 +64,7 @@ export function wanted(change: Partial<DesiredCluster> = {}): DesiredCluster {
     deadAfterMs: 300_000,
     maxReplacements: 3,
     logLevel: "info",
+    users: [],
     raft: { tickMs: 100, electionTicks: 8, heartbeatTicks: 2 },
     operationLimit: 4,
     mode: "Reconcile",

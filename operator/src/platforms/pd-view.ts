@@ -52,6 +52,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
       regionMaxKeys: info.config?.regionMaxKeys ?? 0,
       operationLimit: info.config?.operationLimit ?? 0,
       logLevel: info.config?.logLevel ?? "",
+      ...(info.config?.users ? { users: info.config.users } : {}),
     },
     stores: stores.map(toStore),
     regions: regions.routes.map((route) => toRegion(route, health)),

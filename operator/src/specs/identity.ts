@@ -124,6 +124,11 @@ export function clientSecretName(cluster: Pick<ClusterIdentity, "name">): string
   return `${cluster.name}-client`;
 }
 
+/** Returns the name of the same for one of `spec.users`. */
+export function userSecretName(cluster: Pick<ClusterIdentity, "name">, user: string): string {
+  return `${cluster.name}-user-${user}`;
+}
+
 /** Returns the name of the certificate authority's secret. */
 export function caSecretName(cluster: Pick<ClusterIdentity, "name">): string {
   return `${cluster.name}-ca`;

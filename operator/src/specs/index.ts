@@ -32,6 +32,7 @@ export {
   serviceHost,
   serviceName,
   tlsSecretName,
+  userSecretName,
 } from "./identity.js";
 export type { ClusterIdentity, Component } from "./identity.js";
 export { describeDifference, intentOf, parseIntent } from "./intent.js";

@@ -1,6 +1,7 @@
 /** The cluster's settings: what the process was started with, under what SetClusterConfig wrote later. */
 import { RheaError } from "@rhea/common";
-import { STORE_REPORT_MS, type ClusterConfig, type ClusterConfigInit } from "@rhea/proto";
+import { STORE_REPORT_MS, type ClusterConfig, type ClusterConfigInit, type User } from "@rhea/proto";
+import { checkUsers } from "./users.js";
 
 /** Least {@link ClusterSettings.disconnectedAfterMs}: a store at rest is silent for almost as long, and is well. */
 export const MIN_DISCONNECTED_MS = STORE_REPORT_MS + 1_000;
@@ -29,6 +30,8 @@ export interface ClusterSettings {
   readonly locationLabels: readonly string[];
   /** Least level that all processes log; empty (default): each its own. */
   readonly logLevel: string;
+  /** What certificates of role `client` may reach. Default none: they reach no key. */
+  readonly users: readonly User[];
 }
 
 /** The defaults of {@link ClusterSettings}. */
@@ -45,6 +48,7 @@ export const DEFAULT_SETTINGS: ClusterSettings = {
   regionBalanceLimit: 4,
   locationLabels: ["zone", "rack", "host"],
   logLevel: "",
+  users: [],
 };
 
 const LOG_LEVELS: readonly string[] = ["", "error", "warn", "info", "debug"];
@@ -66,7 +70,9 @@ export function mergeSettings(base: ClusterSettings, update: ClusterConfig): Clu
     regionBalanceLimit: update.regionBalanceLimit ?? base.regionBalanceLimit,
     locationLabels: base.locationLabels,
     logLevel: update.logLevel ?? base.logLevel,
+    users: update.users?.list ?? base.users,
   };
+  checkUsers(merged.users);
   if (!LOG_LEVELS.includes(merged.logLevel)) refuse("logLevel", merged.logLevel, 'error, warn, info, debug or ""');
   if (![1, 3, 5, 7].includes(merged.replicas)) refuse("replicas", merged.replicas, "1, 3, 5 or 7");
   if (merged.regionMaxBytes < 4096) refuse("regionMaxBytes", merged.regionMaxBytes, "at least 4096");
@@ -107,6 +113,7 @@ export function mergeUpdates(earlier: ClusterConfig, update: ClusterConfig): Clu
     leaderBalanceLimit: update.leaderBalanceLimit ?? earlier.leaderBalanceLimit,
     regionBalanceLimit: update.regionBalanceLimit ?? earlier.regionBalanceLimit,
     logLevel: update.logLevel ?? earlier.logLevel,
+    users: update.users ?? earlier.users,
   };
 }
 
@@ -124,5 +131,6 @@ export function settingsToProto(settings: ClusterSettings): ClusterConfigInit {
     leaderBalanceLimit: settings.leaderBalanceLimit,
     regionBalanceLimit: settings.regionBalanceLimit,
     logLevel: settings.logLevel,
+    users: { list: settings.users },
   };
 }

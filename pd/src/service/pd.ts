@@ -155,7 +155,7 @@ class PdMember implements Pd {
     const server = guardCluster(bare, clusterId);
     const m = PdMethods;
     const leading = () => this.#requireLeading();
-    server.unary(m.ClusterInfo, async () => this.#clusterInfo());
+    server.unary(m.ClusterInfo, async (_request, { caller }) => this.#clusterInfo(caller?.role));
     server.unary(m.SetClusterConfig, (request) => this.#answer((pd) => setClusterConfig(pd, request)));
     server.unary(m.Bootstrap, (request) => this.#answer((pd) => bootstrap(pd, request, clock.wallMs())));
     server.unary(m.AllocId, (request) => this.#answer((pd) => allocId(pd, request)));
@@ -229,7 +229,7 @@ class PdMember implements Pd {
     });
   }
 
-  #clusterInfo(): ClusterInfoResponseInit {
+  #clusterInfo(callerRole: string | undefined): ClusterInfoResponseInit {
     const { clusterId } = this.#options;
     const coordinator = this.#requireLeading();
     return {
@@ -237,7 +237,7 @@ class PdMember implements Pd {
       bootstrapped: coordinator.isBootstrapped,
       featureLevel: coordinator.featureLevel(),
       members: coordinator.members.list(),
-      config: settingsToProto(coordinator.cluster.settings),
+      config: { ...settingsToProto(coordinator.cluster.settings), ...(callerRole === "client" ? { users: null } : {}) },
       version: this.#options.self().version,
       loss: coordinator.loss.state ?? null,
     };

@@ -347,6 +347,7 @@ const emptyConfig = {
     maxDownTimeMs: null,
     disconnectedAfterMs: null,
     logLevel: null,
+    users: null,
   },
   ...{ operationLimit: null, schedulingPaused: null, leaderBalanceLimit: null, regionBalanceLimit: null },
 };

@@ -4,6 +4,7 @@ import type { CommandInit, CommandResult, ReadInit, ReadResult, StoreInit } from
 import type { AdmissionSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
+import type { Reach } from "../service/grants.js";
 
 /** What the engine takes from outside. */
 export interface StoreEnvironment {
@@ -82,6 +83,8 @@ export interface StoreEngineOptions {
    * none, and a removed peer ends at once.
    */
   readonly storeBook?: () => readonly StoreInit[];
+  /** What a caller of role `client` may reach; undefined, the default: nothing. Asked for each message, so that changes act on open streams. */
+  readonly reachOf?: (user: string) => Reach | undefined;
   /** Told when this store's peer of a region becomes leader (in `term`) or ceases to be. */
   readonly onRegionLeadership?: (regionId: number, isLeader: boolean, term: number) => void;
   /** Told after a region was created, split, changed members or leader, or went away: a reason to report to PD. */

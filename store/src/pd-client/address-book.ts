@@ -1,39 +1,27 @@
 /** Where the stores are, as PD said last; kept on disk so that a restart with PD down finds its peers. */
-import { compareBytes, readWholeFile, replaceFile, type Disk, type Logger } from "@rhea/common";
+import { compareBytes, type Disk, type Logger } from "@rhea/common";
 import { Store, StoreState, type StoreInit } from "@rhea/proto";
-
-const FILE = "addresses.json";
+import { SavedWord } from "./saved-word.js";
 
 /** All stores that were ever announced and are not tombstones. */
 export class AddressBook {
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #logger: Logger;
+  readonly #file: SavedWord;
   readonly #stores = new Map<number, Store>();
   /** Others that a PD without records spoke of; never kept, never told. */
   readonly #rumours = new Map<number, Store>();
-  #isSaving = false;
-  #isDirty = false;
 
   constructor(disk: Disk, directory: string, logger: Logger) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#logger = logger;
+    this.#file = new SavedWord(disk, directory, "addresses.json", logger);
   }
 
-  /** Reads what an earlier process kept; a missing or damaged file only means that PD has to tell again. */
-  async load(): Promise<void> {
-    const path = `${this.#directory}/${FILE}`;
-    if ((await this.#disk.stat(path)) === undefined) return;
-    try {
-      const stored = JSON.parse((await readWholeFile(this.#disk, path)).toString()) as string[];
-      for (const one of stored) {
+  /** Reads what an earlier process kept. */
+  load(): Promise<void> {
+    return this.#file.load((stored) => {
+      for (const one of stored as string[]) {
         const store = Store.decode(Buffer.from(one, "base64"));
         this.#stores.set(store.storeId, store);
       }
-    } catch (error) {
-      this.#logger.log("warn", "the kept address book is unreadable; waiting for PD", { error: String(error) });
-    }
+    });
   }
 
   /** `host:port` of a store's raft port. */
@@ -60,8 +48,7 @@ export class AddressBook {
       if (store.state === StoreState.STORE_TOMBSTONE) this.#stores.delete(store.storeId);
       else this.#stores.set(store.storeId, store);
     }
-    this.#isDirty = true;
-    if (!this.#isSaving) void this.#save();
+    this.#file.save(this.all().map((store) => Buffer.from(Store.encode(store).finish()).toString("base64")));
   }
 
   /**
@@ -80,19 +67,5 @@ export class AddressBook {
 
   #find(storeId: number): Store | undefined {
     return this.#stores.get(storeId) ?? this.#rumours.get(storeId);
-  }
-
-  async #save(): Promise<void> {
-    this.#isSaving = true;
-    while (this.#isDirty) {
-      this.#isDirty = false;
-      const stored = this.all().map((store) => Buffer.from(Store.encode(store).finish()).toString("base64"));
-      try {
-        await replaceFile(this.#disk, this.#directory, FILE, Buffer.from(JSON.stringify(stored)));
-      } catch (error) {
-        this.#logger.log("warn", "could not keep the address book", { error: String(error) });
-      }
-    }
-    this.#isSaving = false;
   }
 }

@@ -11,6 +11,7 @@ import {
 } from "@rhea/common";
 import {
   STORE_REPORT_MS,
+  type ClusterConfig,
   type PdToStore,
   type StepResultInit,
   type StoreInit,
@@ -38,8 +39,8 @@ export interface PdClientOptions {
   readonly dataDirectory: string;
   /** Measures the store; `reset` takes the counters of the interval. */
   readonly measure: () => Promise<StoreStatsInit>;
-  /** The cluster's log level, "" for the process's own; told with every configuration that PD sends. */
-  readonly onLogLevel?: ((level: string) => void) | undefined;
+  /** Told the cluster's settings, at each connection and when they change. */
+  readonly onConfig?: (config: ClusterConfig) => void;
   /** PD refuses this store for good: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
 }
@@ -186,7 +187,7 @@ export class PdClient {
   }
 
   #take(message: PdToStore, isRecorded: boolean): void {
-    const { addresses, engine, pd, onLogLevel } = this.#options;
+    const { addresses, engine, pd, onConfig } = this.#options;
     const stores = isRecorded ? message.stores : addresses.hear(message.stores);
     if (isRecorded) addresses.update(stores);
     // It fails only if the key-value engine does, which stops the process.
@@ -194,7 +195,7 @@ export class PdClient {
     // So that an older disk of a store is known here too, though the two have never spoken.
     for (const store of stores) engine.host.meet(store.storeId, store);
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
-    if (message.config !== null) onLogLevel?.(message.config.logLevel ?? "");
+    if (message.config !== null) onConfig?.(message.config);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;

@@ -3,7 +3,7 @@
  * it. Closes in reverse order.
  */
 import { RheaError, type Disk, type RpcServer } from "@rhea/common";
-import { FEATURE_LEVEL, StoreState, type StoreInit } from "@rhea/proto";
+import { FEATURE_LEVEL, StoreState, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -26,6 +26,7 @@ import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient } from "../pd-client/pd-client.js";
 import { enlist } from "../pd-client/registration.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
+import { UserBook } from "../pd-client/user-book.js";
 import type { StoreConfig } from "./config.js";
 import { deleteOlderLater, finishSettingAside, forgetNote } from "./older-data.js";
 import type { FakePd } from "./fake-pd.js";
@@ -122,6 +123,8 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const addresses = new AddressBook(disk, dataDirectory, logger);
     await addresses.load();
     addresses.update((fakePd?.stores ?? []).map((store) => fullStore({ ...store, state: StoreState.STORE_UP })));
+    const users = new UserBook(disk, dataDirectory, logger);
+    await users.load();
     let pdClient: PdClient | undefined;
     onPhase("recovers its log");
     const engine = await openEngine({
@@ -153,6 +156,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       },
       resolveStore: (storeId) => addresses.resolve(storeId),
       storeBook: () => addresses.all(),
+      reachOf: (user) => users.reachOf(user),
       onRegionChanged: (regionId) => pdClient?.regionChanged(regionId),
       onRecovering: (segment, segments) => onPhase(`recovers its log, segment ${segment} of ${segments}`),
       onFatal: (error) => watch.fail(error),
@@ -180,7 +184,11 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     if (pd !== undefined) {
       const measure = createStoreMeasure({ engine, disk, clock, dataDirectory });
       const options = { env, pd, engine, addresses, clusterId, store, dataDirectory, measure };
-      pdClient = new PdClient({ ...options, onLogLevel: dependencies.onLogLevel, onRefused: onFatal });
+      const onConfig = (told: ClusterConfig): void => {
+        dependencies.onLogLevel?.(told.logLevel ?? "");
+        if (told.users !== null) users.update(told.users.list);
+      };
+      pdClient = new PdClient({ ...options, onConfig, onRefused: onFatal });
       const joined = pdClient.start();
       if (isNew) await joined;
     }

@@ -15,6 +15,7 @@ import { countError } from "../engine/counters.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
 import type { ReplySink } from "../region/reply-sink.js";
+import { mayRead, mayWrite, type Reach } from "./grants.js";
 import { clusterMismatch, listRoutes } from "./routes.js";
 
 /** What this build speaks on a client's stream. */
@@ -23,6 +24,8 @@ export const PROTOCOL_VERSION = 1;
 const MESSAGE_BYTES = 4 << 20;
 /** A client that does not take its answers is refused further work over this. */
 const MAX_QUEUED_BYTES = 64 << 20;
+/** Every user may send this to any region, to find its leader: it must carry nothing into that region's log or sessions. */
+const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
 
 /** What only the region's leader itself proposes, on the word of PD or of an administrator. */
 const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
@@ -74,7 +77,11 @@ class ClientStream implements ReplySink, TurnTask {
       this.#stream.close(new RheaError("INVALID_ARGUMENT", "a client's stream begins with its hello"));
     }
     if (this.#state !== "open") return;
-    for (const region of message.regions) this.#take(region);
+    const reach = this.#reach();
+    for (const region of message.regions) {
+      if (reach instanceof RheaError) for (const { id } of region.operations) this.error(id, reach);
+      else this.#take(region, reach);
+    }
   }
 
   onClose(): void {
@@ -131,7 +138,22 @@ class ClientStream implements ReplySink, TurnTask {
     if (error !== undefined) this.#stream.close();
   }
 
-  #take(request: RegionOperations): void {
+  /** The keys that the caller is held to, or why it may have none; undefined: it may have all. Stores come for the hello alone. */
+  #reach(): Reach | RheaError | undefined {
+    const { caller } = this.#stream;
+    if (caller === undefined || caller.role === "admin" || caller.role === "operator") return undefined;
+    const reach = caller.role === "client" ? this.#options.reachOf?.(caller.name) : undefined;
+    return reach ?? this.#denied("is no user of this cluster");
+  }
+
+  #denied(why: string): RheaError {
+    return new RheaError(
+      "PERMISSION_DENIED",
+      `${this.#stream.caller?.name ?? ""} ${why}: see spec.users of the cluster`,
+    );
+  }
+
+  #take(request: RegionOperations, reach: Reach | undefined): void {
     const region = this.#engine.internal(request.regionId);
     const refusal = this.#refusal(request.regionId, region === undefined || region.hasLeft);
     if (region === undefined || refusal !== undefined) {
@@ -139,29 +161,33 @@ class ClientStream implements ReplySink, TurnTask {
       return;
     }
     const epoch = { confVer: request.confVer, version: request.version };
-    for (const operation of request.operations) {
-      const { id, read } = operation;
-      if (read !== null) {
-        region.reads.submit({ id, sink: this, read, epoch });
-        continue;
-      }
-      const bytes = operation.command;
-      let command: Command;
-      try {
-        command = Command.decode(bytes);
-      } catch (cause) {
-        this.error(id, new RheaError("INVALID_ARGUMENT", "a command's bytes are malformed", { cause }));
-        continue;
-      }
-      if (ADMINISTRATIVE.has(command.kind)) {
-        this.error(
-          id,
-          new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} comes from the store itself alone`),
-        );
-        continue;
-      }
-      region.proposals.submit({ id, sink: this, command, bytes: asBuffer(bytes) }, epoch);
+    for (const { id, read, command: bytes } of request.operations) {
+      if (read === null) {
+        const command = this.#admit(bytes, reach);
+        if (command instanceof RheaError) this.error(id, command);
+        else region.proposals.submit({ id, sink: this, command, bytes: asBuffer(bytes) }, epoch);
+      } else if (reach === undefined || mayRead(reach, read)) region.reads.submit({ id, sink: this, read, epoch });
+      else this.error(id, this.#denied("has no grant to read all of these keys"));
     }
+  }
+
+  /** Reads a command, or says why this caller cannot have it proposed. */
+  #admit(bytes: Uint8Array, reach: Reach | undefined): Command | RheaError {
+    let command: Command;
+    try {
+      command = Command.decode(bytes);
+    } catch (cause) {
+      return new RheaError("INVALID_ARGUMENT", "a command's bytes are malformed", { cause });
+    }
+    if (ADMINISTRATIVE.has(command.kind))
+      return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} comes from the store itself alone`);
+    if (reach === undefined) return command;
+    if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
+      return new RheaError(
+        "INVALID_ARGUMENT",
+        `a command that does nothing has ${bytes.length} bytes: send its kind alone`,
+      );
+    return mayWrite(reach, command) ? command : this.#denied("has no grant to write all of these keys");
   }
 
   #refusal(regionId: number, isUnknown: boolean): RheaError | undefined {

@@ -97,6 +97,9 @@ spec:
                 - rule: "!has(self.pause) || (has(self.mode) && self.mode == 'Paused')"
                   message: "pause says until when and why for mode: Paused: set the mode, or remove pause"
                   fieldPath: .pause
+                - rule: "!has(self.users) || self.users.size() == 0 || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled"
+                  message: "users need TLS: a user is known by its certificate"
+                  fieldPath: .users
                 - rule: "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)"
                   message: "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data"
                   fieldPath: .tls.enabled
@@ -609,6 +612,41 @@ spec:
                       format: int32
                       minimum: 1
                       maximum: 825
+                users:
+                  description: Applications that may reach only some of the keys. Each gets the Secret NAME-user-USER. Changes act within seconds, without a restart. Default none.
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys: [name]
+                  maxItems: 200
+                  items:
+                    description: UserSpec is one user and the keys that it may reach.
+                    type: object
+                    required: [name, grants]
+                    properties:
+                      name:
+                        description: Name of the user. No default.
+                        type: string
+                        pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$"
+                        minLength: 1
+                        maxLength: 40
+                      grants:
+                        description: What the user may read and write. No default.
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        maxItems: 16
+                        items:
+                          description: GrantSpec opens the keys that begin with a prefix.
+                          type: object
+                          required: [prefix, access]
+                          properties:
+                            prefix:
+                              description: What the keys begin with, such as team-a/. An empty prefix means all keys. No default.
+                              type: string
+                              maxLength: 256
+                            access:
+                              description: Either read, or write, which includes read. No default.
+                              type: string
+                              enum: [read, write]
                 networkPolicy:
                   description: NetworkPolicySpec says who may reach the pods.
                   type: object

@@ -12,7 +12,7 @@ import type {
 import { DEFAULT_CERTIFICATE_POLICY } from "../../certificates/index.js";
 import { RESOURCES, type Secret } from "../../kube/index.js";
 import type { Action, Blocked, Observed } from "../../plan/index.js";
-import { buildSecret, caSecretName, clientFiles, clientSecretName } from "../../specs/index.js";
+import { buildSecret, caSecretName, clientFiles, clientSecretName, userSecretName } from "../../specs/index.js";
 import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import type { ClusterMemory, PlatformDeps } from "./deps.js";
 import { wantedLeaves } from "./leaves.js";
@@ -81,9 +81,11 @@ export async function keepCertificates(
     return { state: undefined, blocked };
   }
   const given = await givenAuthority(deps, objects, memory, times);
-  const wanted = wantedLeaves(objects, observed, actions);
+  const ofUsers = userSecretsOf(deps, objects);
+  const wanted = wantedLeaves(objects, observed, actions, (name) => ofUsers.has(name));
+  const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
   const live = secretsOf(deps, objects, wanted);
-  const basis = basisOf(objects, live, wanted, given);
+  const basis = basisOf(objects, new Map([...live, ...surplus]), wanted, given);
   const known = memory.certificates;
   if (known?.basis === basis && known.plan.actions.length === 0 && times.wallMs < known.plan.nextMs)
     return outcome(known.plan, objects);
@@ -108,8 +110,10 @@ export async function keepCertificates(
     }
     plan = decide(deps, objects, contents, wanted, given, policy, times);
   }
-  const write = () => keepClientFiles(objects, live, contents, writer);
-  refused.push(...(await attempt(clientSecretName(identity), write)));
+  for (const { name } of wanted.filter(({ usages }) => usages === "client"))
+    refused.push(...(await attempt(name, () => keepClientFiles(objects, name, live, contents, writer))));
+  for (const [name, secret] of surplus)
+    refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
   if (refused.length === 0) memory.certificates = { basis, plan };
   const { state, blocked } = outcome(plan, objects);
   return { state, blocked: [...blocked, ...refused] };
@@ -148,6 +152,16 @@ function secretsOf({ caches }: Deps, { identity }: ClusterObjects, wanted: reado
   );
 }
 
+function userSecretsOf({ caches }: Deps, { identity }: ClusterObjects): Map<string, Secret> {
+  const found = new Map<string, Secret>();
+  const prefix = `${identity.namespace}/${userSecretName(identity, "")}`;
+  for (const [key, secret] of caches.secrets.store) {
+    const { name = "", ownerReferences = [] } = secret.metadata ?? {};
+    if (key.startsWith(prefix) && ownerReferences.some(({ uid }) => uid === identity.uid)) found.set(name, secret);
+  }
+  return found;
+}
+
 function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
   const data = Object.entries(secret.data ?? {}).map(
     ([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")] as const,
@@ -161,7 +175,7 @@ async function writeSecret(
   live: Secret | undefined,
   writer: Writer,
 ): Promise<void> {
-  const isClient = name === clientSecretName(identity);
+  const isClient = name === clientSecretName(identity) || name.startsWith(userSecretName(identity, ""));
   const all = isClient ? { ...data, ...clientFiles(identity, true) } : data;
   const secret = buildSecret(identity, name, all, { annotations });
   const resourceVersion = live?.metadata?.resourceVersion;
@@ -176,11 +190,11 @@ async function writeSecret(
 /** The addresses beside the certificate may have to change while the certificate stays. */
 async function keepClientFiles(
   { identity }: ClusterObjects,
+  name: string,
   live: ReadonlyMap<string, Secret>,
   contents: ReadonlyMap<string, SecretContent>,
   writer: Writer,
 ): Promise<void> {
-  const name = clientSecretName(identity);
   const secret = live.get(name);
   const content = contents.get(name);
   if (secret === undefined || content === undefined) return; // just made, or not to be made

@@ -6,6 +6,7 @@ import {
   memberHost,
   serviceHost,
   tlsSecretName,
+  userSecretName,
   type ClusterIdentity,
   type Component,
 } from "../../specs/index.js";
@@ -19,9 +20,10 @@ const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
  * leaves for good needs none any more.
  */
 export function wantedLeaves(
-  { identity }: ClusterObjects,
+  { identity, desired }: ClusterObjects,
   { pds, stores, view }: Observed,
   actions: readonly Action[],
+  hasSecret: (name: string) => boolean,
 ): readonly WantedLeaf[] {
   const gone = new Set([
     ...(view?.stores ?? []).filter(({ state }) => state === "tombstone").map(({ name }) => name),
@@ -31,18 +33,25 @@ export function wantedLeaves(
     actions.flatMap((action) => (action.kind === kind && "name" in action ? [action.name] : []));
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
+  // A version without users takes any certificate for an administrator's: a user's first one waits until PD has the user and all run the same.
+  const isRolledOut = [...pds, ...stores].every(({ process }) => !("outdated" in process));
+  const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
+  const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   return [
     ...namesOf(pds, "addPd").map((name) => memberLeaf(identity, "pd", name)),
     ...namesOf(stores, "addStore").map((name) => memberLeaf(identity, "store", name)),
-    clientLeaf(identity),
+    clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
+    ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
   ];
 }
 
-/** Whoever has it runs the cluster: people with `kubectl rhea`, the operator, and applications alike. */
-function clientLeaf(cluster: ClusterIdentity): WantedLeaf {
-  const name = clientSecretName(cluster);
-  const uri = callerUri({ clusterId: cluster.clusterId, role: "admin", name });
-  return { name, commonName: name, dnsNames: [], uri, usages: "client" };
+function clientLeaf(
+  { clusterId }: ClusterIdentity,
+  secret: string,
+  role: "admin" | "client",
+  name: string,
+): WantedLeaf {
+  return { name: secret, commonName: name, dnsNames: [], uri: callerUri({ clusterId, role, name }), usages: "client" };
 }
 
 /** Members serve under their own name and under that of the service, with and without the usual domain of clusters. */

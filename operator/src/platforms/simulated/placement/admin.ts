@@ -251,7 +251,7 @@ function memberInfos({ pd }: Placement) {
 function configOf({ config }: Placement): ClusterConfig {
   return {
     ...config,
-    ...{ maxDownTimeMs: 1_800_000, disconnectedAfterMs: 20_000, schedulingPaused: false },
+    ...{ maxDownTimeMs: 1_800_000, disconnectedAfterMs: 20_000, schedulingPaused: false, users: null },
     ...{ leaderBalanceLimit: 4, regionBalanceLimit: 4 },
   };
 }

@@ -1,0 +1,106 @@
+/** PD and three stores under mutual TLS, with an authority that issues whatever a test asks for. Tests only. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { callerUri, type TlsFiles } from "@rhea/common";
+import { nodeRng } from "@rhea/common/env-node";
+import { createCa, issue } from "@rhea/operator";
+import { freeAddresses } from "./hand-cluster.js";
+import { killAll, launch, PROGRAMS, until, type Running } from "./process.js";
+
+export const CLUSTER_ID = 7;
+export const PD = "pd-0";
+export const STORES = ["store-0", "store-1", "store-2"];
+
+const validity = () => ({ nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng });
+
+/** See the file's header. */
+export class TlsCluster {
+  readonly processes = new Map<string, Running>();
+  readonly #folder = mkdtempSync(join(tmpdir(), "rhea-e2e-roles-"));
+  readonly #ca = createCa({ name: "test", ...validity() });
+  readonly #clients: RheaClient[] = [];
+  #addresses: readonly string[] = [];
+
+  /** Starts all of it, and resolves with an administrator's client when the first region has three replicas. */
+  async open(): Promise<RheaClient> {
+    this.#addresses = await freeAddresses(2 * (1 + STORES.length));
+    await this.start([PD]);
+    await this.start(STORES);
+    const kv = await this.connect("admin", "root");
+    await untilReplicated(kv);
+    return kv;
+  }
+
+  address(member: string, port: "calls" | "status" = "calls"): string {
+    return this.#addresses[2 * [PD, ...STORES].indexOf(member) + (port === "status" ? 1 : 0)] ?? "";
+  }
+
+  dataDir(member: string): string {
+    return join(this.#folder, member);
+  }
+
+  async certificate(role: string, name: string, clusterId = CLUSTER_ID): Promise<TlsFiles> {
+    const ca = await this.#ca;
+    const names = {
+      commonName: name,
+      dnsNames: [],
+      ipAddresses: ["127.0.0.1"],
+      uri: callerUri({ clusterId, role, name }),
+    };
+    const { certPem, keyPem } = await issue({ ca, usages: "both", ...names, ...validity() });
+    const directory = mkdtempSync(join(this.#folder, "tls-"));
+    const write = (file: string, text: string) => {
+      writeFileSync(join(directory, file), text);
+      return join(directory, file);
+    };
+    return {
+      caFile: write("ca.crt", ca.certPem),
+      certFile: write("tls.crt", certPem),
+      keyFile: write("tls.key", keyPem),
+    };
+  }
+
+  async connect(role: string, name: string): Promise<RheaClient> {
+    const client = await connect({
+      pd: [this.address(PD)],
+      tls: await this.certificate(role, name),
+      timeoutMs: 30_000,
+    });
+    this.#clients.push(client);
+    return client;
+  }
+
+  async start(members: readonly string[]): Promise<void> {
+    const starting = members.map(async (name) => {
+      const role = name === PD ? "pd" : "store";
+      const { caFile, certFile, keyFile } = await this.certificate(role, name);
+      const running = launch(PROGRAMS[role], [
+        ...["--name", name, "--data-dir", this.dataDir(name), "--cluster-id", String(CLUSTER_ID)],
+        ...["--address", this.address(name), "--status-address", this.address(name, "status"), "--log-level", "warn"],
+        ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
+        ...(role === "store" ? ["--pd", this.address(PD)] : []),
+      ]);
+      this.processes.set(name, running);
+      await running.says(/ready: /, 60_000);
+    });
+    await Promise.all(starting);
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.#clients) await client.close();
+    await killAll();
+    rmSync(this.#folder, { recursive: true });
+  }
+}
+
+/** Resolves when every region has all its replicas, and they are well. */
+export async function untilReplicated({ admin }: RheaClient): Promise<void> {
+  const isReplicated = async () => {
+    const { health } = await admin.regions({ withHealth: true });
+    return health.length > 0 && health.every((one) => one.fullyReplicated) ? true : undefined;
+  };
+  await until("all regions have three healthy peers", isReplicated, 60_000);
+}

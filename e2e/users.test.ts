@@ -1,0 +1,94 @@
+/** Teams share a cluster of real processes: each reaches its own prefixes, and nothing else. */
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { killAll, until } from "./harness/process.js";
+import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
+
+const DENIED = { code: "PERMISSION_DENIED" };
+
+type Calls = readonly ((kv: RheaClient, team: string) => Promise<unknown>)[];
+const READS: Calls = [
+  (kv, team) => kv.get(`${team}/1`),
+  (kv, team) => kv.get(`${team}/1`, { readOnlySafe: false }),
+  (kv, team) => kv.containsKey(`${team}/1`),
+  (kv, team) => kv.multiGet(["own/1", `${team}/1`]),
+  (kv, team) => kv.getLatestSequence(`${team}/1`),
+  (kv, team) => kv.scan({ start: `${team}/`, end: `${team}0` }),
+  (kv, team) => kv.reverseScan({ start: `${team}/`, end: `${team}0` }),
+];
+const WRITES: Calls = [
+  (kv, team) => kv.put(`${team}/1`, "new"),
+  (kv, team) => kv.putIfAbsent(`${team}/2`, "new"),
+  (kv, team) => kv.getAndPut(`${team}/1`, "new"),
+  (kv, team) => kv.compareAndPut(`${team}/1`, "old", "new"),
+  (kv, team) => kv.compareAndPutAll(["own/3", `${team}/4`].map((key) => ({ key, update: "new" }))),
+  (kv, team) => kv.putAll(["own/5", `${team}/1`].map((key) => ({ key, value: "new" }))),
+  (kv, team) => kv.getSequence(`${team}/1`, 1),
+  (kv, team) => kv.resetSequence(`${team}/1`),
+  (kv, team) => kv.delete(`${team}/1`),
+  (kv, team) => kv.deleteAll(["own/1", `${team}/1`]),
+  (kv, team) => kv.deleteRange(`${team}/`, `${team}0`),
+];
+
+describe("users of a cluster", function () {
+  this.timeout(120_000);
+  let cluster: TlsCluster;
+  let root: RheaClient;
+  const grants = [
+    { prefix: "own/", access: "write" },
+    { prefix: "shown/", access: "read" },
+  ];
+
+  /** Makes this the only user, and connects as it when all stores have that on disk. */
+  const onlyUser = async (name: string) => {
+    await root.admin.setClusterConfig({ users: { list: [{ name, grants }] } });
+    for (const store of STORES) {
+      const saved = () => readFile(join(cluster.dataDir(store), "data", "users.json"), "utf8").catch(() => "");
+      await until(`${store} knows ${name}`, async () => (await saved()).includes(`"${name}"`) || undefined);
+    }
+    return cluster.connect("client", name);
+  };
+
+  before(async () => {
+    cluster = new TlsCluster();
+    root = await cluster.open();
+  });
+  after(() => cluster.close());
+
+  it("reach their prefixes by every call, and no other key by any", async () => {
+    const ada = await onlyUser("ada");
+    for (const key of ["shown/1", "secret/1"]) await root.put(key, "old");
+    for (const call of [...READS, ...WRITES]) {
+      await call(ada, "own");
+      await assert.rejects(call(ada, "secret"), DENIED, String(call));
+    }
+    for (const call of READS) await call(ada, "shown");
+    for (const call of WRITES) await assert.rejects(call(ada, "shown"), DENIED, String(call));
+    await assert.rejects(ada.scan({ start: "own/" }), DENIED);
+    await assert.rejects(ada.deleteRange("own/", undefined), DENIED);
+    await assert.rejects(ada.admin.setClusterConfig({ users: { list: [] } }), DENIED);
+    assert.equal((await ada.admin.clusterInfo()).config?.users, null);
+    const left = (await root.scan()).map(({ key, value }) => `${key.toString()}=${value.toString()}`);
+    assert.deepEqual(left, ["secret/1=old", "shown/1=old"]);
+  });
+
+  it("lose everything when they are removed, on connections that are open too", async () => {
+    const bob = await onlyUser("bob");
+    await bob.put("own/1", "x");
+    await onlyUser("other");
+    for (const call of [...READS, ...WRITES]) await assert.rejects(call(bob, "own"), DENIED, String(call));
+  });
+
+  it("are served and held to their grants by stores that restart while PD is away", async () => {
+    const eve = await onlyUser("eve");
+    await eve.put("own/1", "kept");
+    await killAll();
+    await cluster.start(STORES);
+    assert.equal((await eve.get("own/1"))?.toString(), "kept");
+    await assert.rejects(eve.get("secret/1"), DENIED);
+    await cluster.start([PD]);
+    assert.equal((await root.admin.clusterInfo()).config?.users?.list[0]?.name, "eve");
+  });
+});

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import type { PdUser } from "./observed.js";
+import { NOW, actionsOf, blockedOf, observed, view, wanted } from "./plan-fixture.js";
+import { plan } from "./plan.js";
+
+describe("users in the plan", () => {
+  const ada = { name: "ada", grants: [{ prefix: "a/", access: "write" }] } as const;
+  const bob = { ...ada, name: "bob" };
+  const pdHas = (...list: PdUser[]) => observed({ view: view({ config: { ...view().config, users: { list } } }) });
+
+  it("are told to PD when one comes, goes or gets other grants", () => {
+    for (const known of [[], [ada, bob], [{ ...ada, grants: [{ prefix: "a/", access: "read" }] }]]) {
+      const [action] = plan(pdHas(...known), wanted({ users: [ada] }), NOW).actions;
+      assert.deepEqual(action?.kind === "setClusterConfig" && action.config.users, { list: [ada] });
+    }
+    assert.deepEqual(actionsOf(pdHas(bob, ada), wanted({ users: [ada, bob] })), []);
+  });
+
+  it("are not told again and again to a PD that knows none: the cluster is blocked", () => {
+    assert.deepEqual(actionsOf(observed(), wanted({ users: [ada] })), []);
+    assert.match(blockedOf(observed(), wanted({ users: [ada] })), /knows no users/);
+  });
+});

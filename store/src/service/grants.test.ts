@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { Command, CommandKind, Read, ReadKind, type CommandInit, type ReadInit } from "@rhea/proto";
+import fc from "fast-check";
+import { decide } from "../region/decide.js";
+import { mayRead, mayWrite, reachOf } from "./grants.js";
+
+const command = (init: CommandInit) => Command.decode(Command.encode(init).finish());
+const read = (init: ReadInit) => Read.decode(Read.encode(init).finish());
+const text = fc.string({ unit: fc.constantFrom("a", "b", "c"), maxLength: 2 });
+const key = text.map((each) => Buffer.from(each));
+const grants = fc.array(fc.record({ prefix: text, access: fc.constantFrom("read", "write") }), { maxLength: 4 });
+
+describe("grants", () => {
+  it("let no command look at or change a key outside of the prefixes to write, whatever fields it has", () => {
+    const kind = fc.constantFrom(...Object.values(CommandKind).filter((each) => each !== CommandKind.CMD_DELETE_RANGE));
+    const commands = fc.record({ kind, key, entries: fc.array(fc.record({ key }), { maxLength: 3 }) }).map(command);
+    fc.assert(
+      fc.property(grants, commands, (given, asked) => {
+        if (!mayWrite(reachOf(given), asked)) return;
+        const viewed: string[] = [];
+        const { changes } = decide((each) => void viewed.push(each), asked);
+        for (const touched of [...viewed, ...changes.map((change) => change.key)])
+          assert.ok(given.some(({ prefix, access }) => access === "write" && touched.startsWith(prefix, 1)));
+      }),
+      { numRuns: 3_000 },
+    );
+  });
+
+  it("cover a range exactly if they cover each key in it", () => {
+    const letters = ["", "a", "b", "c", "d"];
+    const all = letters.flatMap((first) => letters.map((second) => first + second));
+    fc.assert(
+      fc.property(grants, text, text, (given, start, end) => {
+        fc.pre(end === "" || start < end);
+        const inside = all.filter((each) => each >= start && (end === "" || each < end));
+        const covers = (some: typeof given) =>
+          inside.every((each) => some.some(({ prefix }) => each.startsWith(prefix)));
+        const range = { key: Buffer.from(start), endKey: Buffer.from(end) };
+        const reach = reachOf(given);
+        for (const kind of [ReadKind.READ_SCAN, ReadKind.READ_REVERSE_SCAN])
+          assert.equal(mayRead(reach, read({ kind, ...range })), covers(given));
+        const deletion = command({ kind: CommandKind.CMD_DELETE_RANGE, ...range });
+        assert.equal(mayWrite(reach, deletion), covers(given.filter(({ access }) => access === "write")));
+      }),
+      { numRuns: 3_000 },
+    );
+  });
+
+  it("take a prefix as its UTF-8 bytes", () => {
+    const reach = reachOf([{ prefix: "ÿ", access: "read" }]);
+    const may = (bytes: Buffer) => mayRead(reach, read({ kind: ReadKind.READ_GET, key: bytes }));
+    assert.deepEqual([Buffer.from("ÿx"), Buffer.from([255]), Buffer.from("Ā")].map(may), [true, false, false]);
+  });
+});

@@ -1,0 +1,84 @@
+/** Whether a user's grants cover all that a command or read touches. Pure. A kind that is not named here is refused. */
+import { isInRange, toLatin1 } from "@rhea/common";
+import { CommandKind, ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+
+/** [start, end), Latin-1; an empty end is the end of the keyspace. */
+interface Span {
+  readonly start: string;
+  readonly end: string;
+}
+
+/** The keys that one user may read and write. Invariant: in each list no two spans touch. */
+export interface Reach {
+  readonly readable: readonly Span[];
+  readonly writable: readonly Span[];
+}
+
+/** Works out what grants come to. Writing includes reading: several commands answer with the value of before. */
+export function reachOf(grants: readonly Grant[]): Reach {
+  return { readable: spansOf(grants), writable: spansOf(grants.filter(({ access }) => access === "write")) };
+}
+
+/** Whether all keys that the command may change can be written. */
+export function mayWrite({ writable }: Reach, command: Command): boolean {
+  switch (command.kind) {
+    case CommandKind.CMD_PUT:
+    case CommandKind.CMD_PUT_IF_ABSENT:
+    case CommandKind.CMD_GET_AND_PUT:
+    case CommandKind.CMD_COMPARE_AND_PUT:
+    case CommandKind.CMD_DELETE:
+    case CommandKind.CMD_GET_SEQUENCE:
+    case CommandKind.CMD_RESET_SEQUENCE:
+      return hasKey(writable, command.key);
+    case CommandKind.CMD_COMPARE_AND_PUT_ALL:
+    case CommandKind.CMD_PUT_LIST:
+    case CommandKind.CMD_DELETE_LIST:
+      return command.entries.every(({ key }) => hasKey(writable, key));
+    case CommandKind.CMD_DELETE_RANGE:
+      return hasRange(writable, command);
+    case CommandKind.CMD_NOOP:
+      return true;
+    default:
+      return false;
+  }
+}
+
+/** Whether all keys that the read may show can be read. A scan is refused, never cut: a part must not pass for the whole. */
+export function mayRead({ readable }: Reach, read: Read): boolean {
+  switch (read.kind) {
+    case ReadKind.READ_GET:
+    case ReadKind.READ_CONTAINS_KEY:
+    case ReadKind.READ_LATEST_SEQUENCE:
+      return hasKey(readable, read.key);
+    case ReadKind.READ_MULTI_GET:
+      return read.keys.every((key) => hasKey(readable, key));
+    case ReadKind.READ_SCAN:
+    case ReadKind.READ_REVERSE_SCAN:
+      return hasRange(readable, read);
+    default:
+      return false;
+  }
+}
+
+function hasKey(spans: readonly Span[], key: Uint8Array): boolean {
+  const text = toLatin1(key);
+  return spans.some(({ start, end }) => isInRange(text, start, end));
+}
+
+function hasRange(spans: readonly Span[], { key, endKey }: Pick<Read, "key" | "endKey">): boolean {
+  const [from, to] = [toLatin1(key), toLatin1(endKey)];
+  return spans.some(({ start, end }) => isInRange(from, start, end) && (end === "" || (to !== "" && to <= end)));
+}
+
+function spansOf(grants: readonly Grant[]): readonly Span[] {
+  const spans: { start: string; end: string }[] = [];
+  for (const start of grants.map(({ prefix }) => toLatin1(Buffer.from(prefix))).sort()) {
+    if (start === "") return [{ start, end: "" }];
+    // UTF-8 has no byte 255, so the last one can always be raised.
+    const end = start.slice(0, -1) + String.fromCharCode(start.charCodeAt(start.length - 1) + 1);
+    const last = spans.at(-1);
+    if (last === undefined || last.end < start) spans.push({ start, end });
+    else if (last.end < end) last.end = end;
+  }
+  return spans;
+}

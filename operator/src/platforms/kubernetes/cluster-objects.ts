@@ -35,6 +35,13 @@ export function isOfAnother({ metadata }: KubeObject, uid: string): boolean {
   return owners.length > 0 && !owners.some((owner) => owner.uid === uid);
 }
 
+/** Whether an object is somebody else's: by its controller, or where it has none (kept volumes, orphans) by its label. */
+export function isForeign({ metadata }: KubeObject, clusterName: string): boolean {
+  const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true);
+  if (controller === undefined) return metadata?.labels?.[CLUSTER_LABEL] !== clusterName;
+  return controller.kind !== "RheaCluster" || controller.name !== clusterName;
+}
+
 /** Gathers the objects of a cluster by their labels. */
 export function gatherObjects(
   key: string,

@@ -238,7 +238,9 @@ describe("objects that follow from the spec", () => {
 
   it("lose the network policy when it is switched off", async () => {
     const fixture = makeFixture({ networkPolicy: { enabled: false } });
-    fixture.put(RESOURCES.networkPolicies, { metadata: { name: "demo", namespace: "ns" } });
+    fixture.put(RESOURCES.networkPolicies, {
+      metadata: { name: "demo", namespace: "ns", ownerReferences: ownedBy(fixture.objects().identity) },
+    });
     await syncAll(fixture);
     assert.ok(fixture.writes.includes("delete networkpolicies demo"));
   });

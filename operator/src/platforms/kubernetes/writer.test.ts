@@ -1,10 +1,20 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { RESOURCES, type KubeClient } from "../../kube/index.js";
+import { RESOURCES, type KubeClient, type Secret } from "../../kube/index.js";
+import { buildSecret, labelsOf, ownedBy } from "../../specs/index.js";
+import { makeFixture } from "./platform-fixture.js";
 import { createWriter } from "./writer.js";
 
 describe("deleting an object", () => {
-  const pod = { metadata: { name: "demo-pd-0", namespace: "ns", uid: "u1", resourceVersion: "7" } };
+  const pod = {
+    metadata: {
+      name: "demo-pd-0",
+      namespace: "ns",
+      uid: "u1",
+      resourceVersion: "7",
+      labels: labelsOf({ name: "demo" }),
+    },
+  };
 
   const remove = async (answer: () => Promise<unknown>) => {
     const asked: unknown[] = [];
@@ -30,4 +40,34 @@ describe("deleting an object", () => {
     const { removal } = await remove(() => Promise.reject(new RheaError("KUBE_CONFLICT", "changed")));
     assert.equal(removal, "changed");
   });
+});
+
+describe("an object that has a name which the operator wants", () => {
+  const labels = labelsOf({ name: "demo" });
+  const certificate = {
+    apiVersion: "cert-manager.io/v1",
+    kind: "Certificate",
+    name: "demo",
+    uid: "c",
+    controller: true,
+  };
+  for (const [whose, metadata, isOurs] of [
+    ["nobody's", {}, false],
+    ["another cluster's", { ownerReferences: ownedBy({ name: "demo-user", uid: "other" }) }, false],
+    ["another controller's, with our labels", { labels, ownerReferences: [certificate] }, false],
+    ["ours and has lost its labels", { ownerReferences: ownedBy({ name: "demo", uid: "cluster-1" }) }, true],
+    ["ours and has lost its owner", { labels }, true],
+  ] as const) {
+    it(`is ${isOurs ? "written and deleted" : "left alone"} where it is ${whose}`, async () => {
+      const fixture = makeFixture();
+      const live = { metadata: { name: "demo-client", namespace: "ns", ...metadata } } as Secret;
+      fixture.put(RESOURCES.secrets, live);
+      for (const write of [
+        () => fixture.writer.apply(RESOURCES.secrets, buildSecret(fixture.objects().identity, "demo-client", {})),
+        () => fixture.writer.remove(RESOURCES.secrets, live),
+      ])
+        await (isOurs ? write() : assert.rejects(write, /Secret ns\/demo-client is there and does not belong/));
+      assert.equal(fixture.writes.length, isOurs ? 2 : 0);
+    });
+  }
 });

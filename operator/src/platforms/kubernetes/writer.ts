@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { KubeObject, ObjectKey, Resource } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
+import { isForeign } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 
 /**
@@ -14,7 +15,7 @@ type Removal = "gone" | "leaving" | "changed";
 export interface Writer {
   /** Makes an object under its fixed name; one that is there is left as it is. */
   create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void>;
-  /** Sets what the object says and takes over the fields from whoever had them. */
+  /** Sets what the object says and takes over the fields from whoever had them. OPERATION_REFUSED where a foreign object has its name. */
   apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void>;
   /** Sets the status. An object that is gone needs none. */
   applyStatus<T extends KubeObject>(resource: Resource<T>, object: NoInfer<Partial<T>> & KubeObject): Promise<void>;
@@ -37,6 +38,7 @@ export function createWriter(
   timeoutMs = () => TIMEOUT_MS,
 ): Writer {
   const options = () => ({ timeoutMs: timeoutMs(), ...(signal === undefined ? {} : { signal }) });
+  const clusterName = key.slice(key.indexOf("/") + 1);
 
   const begin = () => {
     if (!isLeader()) throw new RheaError("CANCELLED", "this operator does not lead any more: it writes nothing");
@@ -62,13 +64,7 @@ export function createWriter(
     const owners = live.metadata?.ownerReferences ?? [];
     const isOurs = owner === undefined || (owners.length === 0 ? hasLabels : owners.some(({ uid }) => uid === owner));
     if (live.metadata?.deletionTimestamp !== undefined || (hasLabels && isOurs)) return;
-    if (!isOurs) {
-      const { name, namespace = "" } = keyOf(object);
-      throw new RheaError(
-        "OPERATION_REFUSED",
-        `${resource.kind} ${namespace}/${name} is there and does not belong to this cluster: delete or rename it`,
-      );
-    }
+    if (!isOurs) throw notOurs(resource, object);
     wrote(resource, await kube.mergePatch(resource, keyOf(object), { metadata: { labels } }, options()));
   };
 
@@ -84,6 +80,9 @@ export function createWriter(
       }
     },
     async apply(resource, object) {
+      // The caches have only what carries our labels, so the API server is asked.
+      const live = await kube.find(resource, keyOf(object), options());
+      if (live !== undefined && isForeign(live, clusterName)) throw notOurs(resource, live);
       begin();
       wrote(resource, await kube.apply(resource, object, options()));
     },
@@ -106,6 +105,7 @@ export function createWriter(
       const { uid, resourceVersion, deletionTimestamp, deletionGracePeriodSeconds = 0 } = seen.metadata ?? {};
       const isLeaving = deletionTimestamp !== undefined;
       if (isLeaving && (graceSeconds === undefined || deletionGracePeriodSeconds <= graceSeconds)) return "leaving";
+      if (isForeign(seen, clusterName)) throw notOurs(resource, seen);
       begin();
       try {
         const outcome = await kube.delete(resource, keyOf(seen), {
@@ -127,6 +127,14 @@ export function createWriter(
       }
     },
   };
+}
+
+function notOurs<T extends KubeObject>({ kind }: Resource<T>, { metadata }: T): RheaError {
+  const object = `${kind} ${metadata?.namespace ?? ""}/${metadata?.name ?? ""}`;
+  return new RheaError(
+    "OPERATION_REFUSED",
+    `${object} is there and does not belong to this cluster: delete or rename it`,
+  );
 }
 
 /** Makes one write of several that do not need one another; returns what refused it, and throws only what ends the pass. */

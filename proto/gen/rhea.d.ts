@@ -488,9 +488,6 @@ export interface ErrorInit {
   readonly maybeApplied?: boolean | undefined;
 }
 export declare const Error: MessageCodec<Error, ErrorInit>;
-export interface Empty {}
-export interface EmptyInit {}
-export declare const Empty: MessageCodec<Empty, EmptyInit>;
 export interface PdHeader {
   clusterId: number;
 }
@@ -1163,39 +1160,6 @@ export interface RegionHealthInit {
   readonly fullyReplicated?: boolean | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
-export interface AskSplitRequest {
-  header: PdHeader | null;
-  region: Region | null;
-  reason: string;
-}
-export interface AskSplitRequestInit {
-  readonly header?: PdHeaderInit | null | undefined;
-  readonly region?: RegionInit | null | undefined;
-  readonly reason?: string | undefined;
-}
-export declare const AskSplitRequest: MessageCodec<AskSplitRequest, AskSplitRequestInit>;
-export interface AskSplitResponse {
-  childRegionId: number;
-  childPeerIds: number[];
-}
-export interface AskSplitResponseInit {
-  readonly childRegionId?: number | undefined;
-  readonly childPeerIds?: readonly number[] | undefined;
-}
-export declare const AskSplitResponse: MessageCodec<AskSplitResponse, AskSplitResponseInit>;
-export interface ReportSplitRequest {
-  header: PdHeader | null;
-  parent: Region | null;
-  child: Region | null;
-  parentLeader: Peer | null;
-}
-export interface ReportSplitRequestInit {
-  readonly header?: PdHeaderInit | null | undefined;
-  readonly parent?: RegionInit | null | undefined;
-  readonly child?: RegionInit | null | undefined;
-  readonly parentLeader?: PeerInit | null | undefined;
-}
-export declare const ReportSplitRequest: MessageCodec<ReportSplitRequest, ReportSplitRequestInit>;
 export interface GetStoresRequest {
   header: PdHeader | null;
   includeTombstones: boolean;

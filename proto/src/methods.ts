@@ -74,8 +74,6 @@ export const PdMethods = {
   Heartbeats: method("/rhea.Pd/Heartbeats", "stream", pb.StoreToPd, pb.PdToStore, STORES),
   GetRegion: method("/rhea.Pd/GetRegion", "unary", pb.GetRegionRequest, pb.GetRegionResponse, USERS),
   ScanRegions: method("/rhea.Pd/ScanRegions", "unary", pb.ScanRegionsRequest, pb.ScanRegionsResponse, USERS),
-  AskSplit: method("/rhea.Pd/AskSplit", "unary", pb.AskSplitRequest, pb.AskSplitResponse, STORES),
-  ReportSplit: method("/rhea.Pd/ReportSplit", "unary", pb.ReportSplitRequest, pb.Empty, STORES),
   GetStores: method("/rhea.Pd/GetStores", "unary", pb.GetStoresRequest, pb.GetStoresResponse, EVERYBODY),
   DrainStore: method("/rhea.Pd/DrainStore", "unary", pb.StoreRequest, pb.StoreResponse, ADMINS),
   CancelDrain: method("/rhea.Pd/CancelDrain", "unary", pb.StoreRequest, pb.StoreResponse, ADMINS),

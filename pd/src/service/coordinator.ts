@@ -265,16 +265,6 @@ export class Coordinator {
       this.logger.log("debug", "region report refused", { storeId, regionId: stats.region?.regionId, reason: stopped });
   }
 
-  /** Takes in both halves of a split at once. */
-  onSplit(parent: RegionDescriptor, child: RegionDescriptor): void {
-    for (const region of [parent, child]) {
-      const outcome = this.cluster.regions.put(region);
-      if (outcome.kind === "stored") this.#saveRegion(region, outcome.evicted);
-      const known = this.cluster.regions.get(region.regionId);
-      if (known !== undefined) this.operations.advance(known, this.nowMs());
-    }
-  }
-
   /** Sends the region's leader the step that is due. */
   dispatch(regionId: number): void {
     const region = this.cluster.regions.get(regionId);

@@ -13,7 +13,7 @@ import { serveHeartbeats } from "./heartbeats.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
 import { rebuildRecords } from "./rebuild-api.js";
-import { askSplit, getRegion, reportSplit, scanRegions } from "./regions-api.js";
+import { getRegion, scanRegions } from "./regions-api.js";
 import {
   cancelDrain,
   drainStore,
@@ -163,8 +163,6 @@ class PdMember implements Pd {
     bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, clusterId, leading));
     server.unary(m.GetRegion, (request) => this.#answer((pd) => getRegion(pd, request)));
     server.unary(m.ScanRegions, (request) => this.#answer((pd) => scanRegions(pd, request)));
-    server.unary(m.AskSplit, (request) => this.#answer((pd) => askSplit(pd, request)));
-    server.unary(m.ReportSplit, (request) => this.#answer((pd) => reportSplit(pd, request)));
     server.unary(m.GetStores, (request) => this.#answerAlways((pd) => getStores(pd, request)));
     server.unary(m.DrainStore, (request) => this.#answer((pd) => drainStore(pd, request)));
     server.unary(m.CancelDrain, (request) => this.#answer((pd) => cancelDrain(pd, request)));

@@ -1,18 +1,14 @@
-/** Routes and splits through the API. */
-import { fromLatin1, RheaError, toLatin1 } from "@rhea/common";
+/** Routes through the API. */
+import { RheaError, toLatin1 } from "@rhea/common";
 import type {
-  AskSplitRequest,
-  AskSplitResponseInit,
-  EmptyInit,
   GetRegionRequest,
   GetRegionResponseInit,
   RegionRouteInit,
-  ReportSplitRequest,
   ScanRegionsRequest,
   ScanRegionsResponseInit,
   StoreInit,
 } from "@rhea/proto";
-import { describeRegion, peerById, regionFromProto, regionToProto, type RegionView } from "../cluster/index.js";
+import { peerById, regionToProto, type RegionView } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { regionHealth } from "./region-health.js";
 
@@ -67,36 +63,4 @@ function answer(
     leader: peerById(region, region.leaderPeerId) ?? null,
   }));
   return { routes, stores };
-}
-
-/** Gives ids for a split that a store has in mind. Throws EPOCH_NOT_MATCH with the current region if its view is not PD's. */
-export async function askSplit(coordinator: Coordinator, request: AskSplitRequest): Promise<AskSplitResponseInit> {
-  if (request.region === null) throw new RheaError("INVALID_ARGUMENT", "AskSplit: the region is missing");
-  const asked = regionFromProto(request.region);
-  const known = coordinator.cluster.regions.get(asked.regionId);
-  if (known === undefined) throw new RheaError("REGION_NOT_FOUND", `region ${asked.regionId} is not known`);
-  if (asked.confVer !== known.confVer || asked.version !== known.version) {
-    throw new RheaError(
-      "EPOCH_NOT_MATCH",
-      `${describeRegion(asked)} is not PD's ${describeRegion(known)}: report the region first`,
-      {
-        details: { regionId: known.regionId, currentRegions: [detail(known)] },
-      },
-    );
-  }
-  const firstId = await coordinator.ids.allocate(1 + known.peers.length);
-  return { childRegionId: firstId, childPeerIds: known.peers.map((_, i) => firstId + 1 + i) };
-}
-
-function detail(region: RegionView) {
-  const { regionId, startKey, endKey, confVer, version, peers } = region;
-  return { regionId, startKey: fromLatin1(startKey), endKey: fromLatin1(endKey), epoch: { confVer, version }, peers };
-}
-
-/** Takes in both halves of a split that happened. */
-export function reportSplit(coordinator: Coordinator, request: ReportSplitRequest): EmptyInit {
-  if (request.parent === null || request.child === null)
-    throw new RheaError("INVALID_ARGUMENT", "ReportSplit: parent and child are needed");
-  coordinator.onSplit(regionFromProto(request.parent), regionFromProto(request.child));
-  return {};
 }

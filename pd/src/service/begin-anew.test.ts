@@ -84,6 +84,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const [store] = stores as [VirtualStore];
     await assert.rejects(ask(world, store), /another process of it runs: this disk is a copy/);
     await assert.rejects(ask(world, store, { uuid: Buffer.alloc(16) }), /not the registered one/);
+    await assert.rejects(ask(world, store, { name: "another" }), /not the registered one/);
     await assert.rejects(ask(world, store, { storeId: 900 }), /PD does not know it/);
     const cared = await startCluster("operator");
     const [lost] = cared.stores as [VirtualStore];

@@ -61,9 +61,9 @@ function requireOwnDecision(
   { settings }: ClusterView,
   connected: string | undefined,
 ): void {
-  const { storeId, uuid, bootNonce } = identity;
+  const { storeId, name, uuid, bootNonce } = identity;
   if (settings.repair === "operator") throw refusal(storeId, "the operator replaces stores in this cluster");
-  if (known.uuid !== uuid) throw refusal(storeId, "its identity is not the registered one");
+  if (known.uuid !== uuid || known.name !== name) throw refusal(storeId, "its identity is not the registered one");
   if (known.lifecycle === "tombstone") throw refusal(storeId, "it was removed from the cluster for good");
   if (connected !== undefined && connected !== bootNonce)
     throw refusal(storeId, "another process of it runs: this disk is a copy");

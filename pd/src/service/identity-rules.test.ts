@@ -50,6 +50,7 @@ describe("requireAdmissible", () => {
     assert.equal(admit({ bootNonce: "c" }), "STALE_IDENTITY");
     assert.equal(admit({ incarnation: 0 }), "STALE_IDENTITY");
     assert.equal(admit({ uuid: "other", incarnation: 2 }), "STALE_IDENTITY");
+    assert.equal(admit({ name: "other", incarnation: 2 }), "STALE_IDENTITY");
     const bury = (cluster: ReturnType<typeof sampleCluster>) => cluster.stores.setIntent(1, { lifecycle: "tombstone" });
     assert.equal(admit({ incarnation: 2 }, bury), "STALE_IDENTITY");
   });

@@ -43,7 +43,9 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, logEnd: 
   const { storeId } = identity;
   const stale = (why: string) => new RheaError("STALE_IDENTITY", `store ${storeId} (${known.name}): ${why}`);
   if (known.lifecycle === "tombstone") throw stale("it was removed from the cluster for good");
-  if (known.uuid !== identity.uuid) throw stale(`uuid ${identity.uuid} is not the registered ${known.uuid}`);
+  if (known.uuid !== identity.uuid) throw stale(`uuid ${identity.uuid} is not the registered one`);
+  // The name is what a certificate proves; stores know each other's uuid.
+  if (known.name !== identity.name) throw stale(`a store keeps its name, and this one says ${identity.name}`);
   if (identity.incarnation < known.incarnation) {
     throw stale(
       `incarnation ${identity.incarnation} is older than ${known.incarnation}: a newer process of this store has started`,

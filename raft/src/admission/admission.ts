@@ -2,7 +2,15 @@
  * Holds the peers of a restarted process back until somebody who would know has said that its disk is no older image: the placement driver, or,
  * group by group, the stores of all other voters. docs/design/0009-lives.md says why that is enough. Called by the host only.
  */
-import { RheaError, type Logger, type Net, type RpcServer, type Scheduler, type TimerHandle } from "@rhea/common";
+import {
+  RheaError,
+  type Caller,
+  type Logger,
+  type Net,
+  type RpcServer,
+  type Scheduler,
+  type TimerHandle,
+} from "@rhea/common";
 import {
   RaftMethods,
   type AdmissionRequest,
@@ -137,7 +145,7 @@ export class Admission {
 
   addTo(server: RpcServer): void {
     if (this.#options.settings === undefined) return;
-    server.unary(RaftMethods.Admission, (request: AdmissionRequest) => this.#answer(request));
+    server.unary(RaftMethods.Admission, (request: AdmissionRequest, { caller }) => this.#answer(request, caller));
     server.unary(RaftMethods.EndWait, (request: EndWaitRequest) => this.#endWait(request));
   }
 
@@ -289,12 +297,12 @@ export class Admission {
 
   // --- answering ---
 
-  async #answer({ handshake, groups }: AdmissionRequest): Promise<AdmissionResponseInit> {
+  async #answer({ handshake, groups }: AdmissionRequest, caller: Caller | undefined): Promise<AdmissionResponseInit> {
     const { identities, logger, membersOf } = this.#options;
     if (handshake === null) throw new RheaError("INVALID_ARGUMENT", "a question without a handshake");
     this.#requireOpen();
     const { storeId } = handshake;
-    const refusal = identities.check(handshake);
+    const refusal = identities.check(handshake, caller);
     if (refusal !== undefined) {
       logger.log("error", "refused a process", { storeId, code: refusal.code, why: refusal.message });
       throw refusal;

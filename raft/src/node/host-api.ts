@@ -124,6 +124,8 @@ export interface RaftHostOptions {
    * the addresses count that members of a group were added with, then what the store itself said when it dialled in.
    */
   resolveStore?(storeId: number): string | undefined;
+  /** The name in a store's certificate: a certificate that names another cannot call as that store. Undefined, the default: not known, not checked. */
+  readonly storeName?: (storeId: number) => string | undefined;
   /** `host:port` at which others reach this process: said to them, for those that have no other way to know it. Default: not said. */
   readonly address?: string;
   /**

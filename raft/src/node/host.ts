@@ -93,7 +93,7 @@ class Host implements RaftHost, GroupHost<Group> {
     const { address = "", admission } = options;
     const durableFrame = (): number | undefined => (admission === undefined ? undefined : log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
-    const identities = (this.#identities = new IdentityBook(local, admission?.lives));
+    const identities = (this.#identities = new IdentityBook(local, admission?.lives, options.storeName));
     const resolve = addressBook(options, identities, () => this.#groups.values());
     this.#resolve = resolve;
     this.#staging = new SnapshotStaging(disk, options.snapshotDirectory, incarnation);

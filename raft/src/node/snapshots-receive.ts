@@ -93,7 +93,7 @@ export class SnapshotReceiver {
         }
         this.#count++;
         isCounted = true;
-        reception = await this.#open(chunk);
+        reception = await this.#open(chunk, stream);
         return;
       }
       if (!chunk.end) {
@@ -125,13 +125,13 @@ export class SnapshotReceiver {
     });
   }
 
-  async #open(chunk: SnapshotChunk): Promise<Reception> {
+  async #open(chunk: SnapshotChunk, { caller }: ChunkStream): Promise<Reception> {
     const { handshake, header, files } = chunk;
     const { identities, staging } = this.#options;
     if (handshake === null || header === null || header.snapshot === null) {
       throw new RheaError("INVALID_ARGUMENT", "a snapshot begins with a handshake and a header");
     }
-    const refusal = identities.check(handshake) ?? this.#options.judge(handshake.storeId, header);
+    const refusal = identities.check(handshake, caller) ?? this.#options.judge(handshake.storeId, header);
     if (refusal !== undefined) throw refusal;
     await identities.whenNoted(handshake.storeId);
     for (const { name } of files) {

@@ -1,5 +1,5 @@
 /** Who speaks with whom: what a handshake says, and what a process refuses. */
-import { RheaError } from "@rhea/common";
+import { RheaError, callerUri, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
 import { LifeBook } from "../identity/life-book.js";
@@ -29,12 +29,18 @@ export interface LocalIdentity {
 export class IdentityBook {
   readonly local: LocalIdentity;
   readonly #lives: LifeBook;
+  readonly #nameOf: ((storeId: number) => string | undefined) | undefined;
   readonly #addresses = new Map<number, string>();
   /** Number of the first frame that this process writes; 0: not said. */
   readonly #logEnd: number;
 
-  /** `lives`: default: remembered as long as the process lives. */
-  constructor(local: LocalIdentity, lives: LifeBook = LifeBook.inMemory()) {
+  /** `lives`: default: remembered as long as the process lives. `nameOf`: `storeName` of the host's options. */
+  constructor(
+    local: LocalIdentity,
+    lives: LifeBook = LifeBook.inMemory(),
+    nameOf?: (storeId: number) => string | undefined,
+  ) {
+    this.#nameOf = nameOf;
     this.local = local;
     this.#lives = lives;
     const found = local.durableFrame();
@@ -86,8 +92,8 @@ export class IdentityBook {
     };
   }
 
-  /** Returns why a handshake must be refused, or undefined after taking note of it. */
-  check(handshake: Handshake): RheaError | undefined {
+  /** Returns why a handshake must be refused, or undefined after taking note of it. `caller`: who sent it, by its certificate. */
+  check(handshake: Handshake, caller?: Caller): RheaError | undefined {
     const { clusterId, storeId } = this.local;
     const from = `store ${handshake.storeId}`;
     if (handshake.protocolVersion !== PROTOCOL_VERSION) {
@@ -102,6 +108,9 @@ export class IdentityBook {
       const stores = `store ${handshake.toStoreId}, but this is store ${storeId}`;
       return new RheaError("NOT_FOUND", `${from} looks for ${stores}: refresh the address`);
     }
+    const name = this.#nameOf?.(handshake.storeId);
+    if (caller !== undefined && name !== undefined && caller.name !== name)
+      return new RheaError("PERMISSION_DENIED", `${callerUri(caller)} may not speak for ${from}, which is ${name}`);
     const { incarnation, bootNonce } = handshake;
     if (handshake.storeId === 0 || incarnation > MAX_INCARNATION || bootNonce.length > MAX_NONCE_BYTES) {
       const life = `incarnation ${incarnation} with a boot nonce of ${bootNonce.length} bytes`;

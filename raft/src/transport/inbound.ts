@@ -93,7 +93,7 @@ export class Inbound {
       ? new RheaError("SHUTTING_DOWN", "the store is closing")
       : handshake === null
         ? new RheaError("INVALID_ARGUMENT", `${stream.remote}: the first message of a raft stream must be a handshake`)
-        : identities.check(handshake);
+        : identities.check(handshake, stream.caller);
     if (refusal !== undefined || handshake === null) {
       const error = refusal ?? new RheaError("INVALID_ARGUMENT", "no handshake");
       const { remote } = stream;

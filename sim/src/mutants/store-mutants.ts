@@ -36,7 +36,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: "raft/src/node/host.ts",
-        find: "new IdentityBook(local, admission?.lives)",
+        find: "new IdentityBook(local, admission?.lives, options.storeName)",
         replace: "new IdentityBook(local)",
       },
     ],

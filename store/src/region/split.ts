@@ -10,6 +10,8 @@ import type { PendingCommand } from "./reply-sink.js";
 export const FIRST_INDEX = 5;
 /** Its term there. */
 export const FIRST_TERM = 5;
+/** The log stores ids in 48 bits. */
+const MAX_ID = 2 ** 48 - 1;
 
 /** Applies the split at its place of the log; the epoch has been checked. Sets the applied index itself. */
 export async function applySplit(
@@ -94,6 +96,11 @@ function planSplit(
   if (split.childPeerIds.length !== descriptor.peers.length) {
     return refuse(`it has ${descriptor.peers.length} peers, the command brings ${split.childPeerIds.length} peer ids`);
   }
+  // At every feature level: a replica of an earlier version does not survive such a split.
+  const { childRegionId, childPeerIds } = split;
+  const areIds = [childRegionId, ...childPeerIds].every((id) => id >= 1 && id <= MAX_ID);
+  if (!areIds || childRegionId === parent.regionId || new Set(childPeerIds).size < childPeerIds.length)
+    return refuse(`there can be no new region ${childRegionId} with the peers ${childPeerIds.join(", ")}`);
   const version = descriptor.epoch.version + 1;
   const { confVer } = descriptor.epoch;
   return {

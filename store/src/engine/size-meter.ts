@@ -1,5 +1,6 @@
 /** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
 import { DATA, namespaceRange } from "../format/keys.js";
+import type { Extent } from "../region/load.js";
 import type { Region } from "../region/region.js";
 import { createPacer } from "./pacer.js";
 
@@ -53,6 +54,8 @@ export async function measureRegion(region: Region): Promise<Measurement> {
 
 /** Measures due regions one after the other. */
 export class SizeMeter {
+  /** Above this PD splits a region; none before PD has said. */
+  limit: Extent = { bytes: Infinity, keys: Infinity };
   #isRunning = false;
 
   /** Measures those of `regions` that are led here (only they report) and due, unless a round is under way. Errors go to the region's next reader. */
@@ -61,11 +64,13 @@ export class SizeMeter {
     this.#isRunning = true;
     try {
       for (const region of [...regions]) {
-        if (!region.isLeader || !region.load.isDue) continue;
+        if (!region.isLeader || !region.load.isDue(this.limit)) continue;
         if (region.exclusive !== undefined) continue;
         const { version } = region.descriptor.epoch;
-        const { bytes, keys, middleKey } = await measureRegion(region);
-        if (region.descriptor.epoch.version === version) region.load.measured(bytes, keys, middleKey);
+        const { bytes, keys } = await measureRegion(region);
+        if (region.descriptor.epoch.version !== version) continue;
+        region.load.measured({ bytes, keys });
+        region.context.onChanged(region);
       }
     } finally {
       this.#isRunning = false;

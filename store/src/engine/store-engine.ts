@@ -63,7 +63,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #room: DiskRoom;
   readonly #space: SpaceWatch;
   readonly #givenUp: GivenUp;
-  readonly #meter = new SizeMeter();
+  readonly meter = new SizeMeter();
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
   readonly #context: RegionContext;
@@ -589,7 +589,7 @@ export class StoreEngineCore implements StoreEngine {
     const { env } = this.#parts.options;
     env.scheduler.setTimer(METER_INTERVAL_MS, () => {
       if (this.#isClosing) return;
-      Promise.all([this.#meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
+      Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
       this.#meterLater();
     });
   }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { PdToStore, StoreToPd, type StoreToPdInit } from "@rhea/proto";
+import { SizeMeter } from "../engine/size-meter.js";
+import { RegionLoad } from "../region/load.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { PdClient, type PdClientOptions } from "./pd-client.js";
 
@@ -26,10 +28,11 @@ describe("PdClient", () => {
     const regions = Array.from({ length: COUNT }, (_, at) => longRegion(at + 1));
     const internal = {
       ...{ node: { status: () => ({ progress: [] }) }, membersSinceMs: 0 },
-      load: { hasTraffic: false, approximateSize: 0, approximateKeys: 0, take: () => ({}) },
+      load: new RegionLoad(0, 0),
     };
     const engine = {
       ...{ regions: () => regions, internal: () => internal, featureLevel: 1, hasHistory: () => true },
+      meter: new SizeMeter(),
       heldPeers: () => [{ regionId: 1, peerId: 1, confVer: 1 }],
     };
     const sent: StoreToPd[] = [];

@@ -8,6 +8,16 @@ export interface LoadCounts {
   readonly keysWritten: number;
 }
 
+/** How much a region holds, or may hold. */
+export interface Extent {
+  readonly bytes: number;
+  readonly keys: number;
+}
+
+const NOTHING: Extent = { bytes: 0, keys: 0 };
+const MEASURES = ["bytes", "keys"] as const;
+/** A region just below its limit is walked again when this share of the limit was written, not for every overwrite. */
+const RECHECK_RATIO = 1 / 16;
 /** Below this many changed bytes a region is not measured again. */
 const MEASURE_MIN_BYTES = 1 << 20;
 
@@ -20,8 +30,8 @@ export class RegionLoad {
   #keys: number;
   #measuredSize: number;
   #changedBytes = 0;
-  /** Engine-free key near the middle by bytes, as of the last measurement. */
-  middleKey: string | undefined;
+  /** What the last walk in this process found; nothing where the range has changed since. */
+  #found = NOTHING;
 
   constructor(size: number, keys: number) {
     this.#size = size;
@@ -37,9 +47,24 @@ export class RegionLoad {
     return Math.max(0, this.#keys);
   }
 
-  /** Whether enough changed since the last measurement to make the estimate doubtful. */
-  get isDue(): boolean {
-    return this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2);
+  /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. */
+  isDue(limit: Extent): boolean {
+    if (this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
+    const estimate = { bytes: this.#size, keys: this.#keys };
+    const found = this.#found;
+    return MEASURES.some(
+      (by) => found[by] <= limit[by] && estimate[by] > Math.max(limit[by], found[by] + limit[by] * RECHECK_RATIO),
+    );
+  }
+
+  /** The estimate for PD, which splits what is above `limit`: it is above only where a walk has found it so. */
+  reported(limit: Extent): { approximateSize: number; approximateKeys: number } {
+    const bounded = (estimate: number, by: keyof Extent) =>
+      this.#found[by] > limit[by] ? estimate : Math.min(estimate, limit[by]);
+    return {
+      approximateSize: bounded(this.approximateSize, "bytes"),
+      approximateKeys: bounded(this.approximateKeys, "keys"),
+    };
   }
 
   read(keys: number, bytes: number): void {
@@ -63,24 +88,24 @@ export class RegionLoad {
   }
 
   /** Takes the result of a walk over the region. */
-  measured(size: number, keys: number, middleKey: string | undefined): void {
-    this.#size = size;
-    this.#keys = keys;
-    this.#measuredSize = size;
+  measured(found: Extent): void {
+    this.estimate(found.bytes, found.keys);
+    this.#found = found;
     this.#changedBytes = 0;
-    this.middleKey = middleKey;
   }
 
   /** Forgets what is known of the size: the next look measures. */
   invalidate(): void {
     this.#changedBytes = Number.MAX_SAFE_INTEGER;
-    this.middleKey = undefined;
+    this.#found = NOTHING;
   }
 
-  /** Sets an estimate, for both halves of a split until they are measured. */
+  /** Takes figures that were not measured here: those of a snapshot, or of half a region that split. */
   estimate(size: number, keys: number): void {
     this.#size = size;
     this.#keys = keys;
+    this.#measuredSize = size;
+    this.#found = NOTHING;
   }
 
   /** Counts since the region was opened here. */

@@ -178,7 +178,7 @@ export class Region implements OverlayParticipant {
     this.#durableIndex = applied.index;
     this.revision = applied.revision;
     this.time = new RegionTime(this.context.env.clock, applied.stamp);
-    this.load.measured(applied.approximateSize, applied.approximateKeys, undefined);
+    this.load.estimate(applied.approximateSize, applied.approximateKeys);
     this.sessions = stored.sessions;
     this.#isRecordDirty = false;
     this.#isRecordDurable = true;

@@ -1,6 +1,13 @@
-# The same image for those who have a container builder: docker build -f images/Dockerfile -t rhea:0.1.0 .
+# The same image for those who have a container builder; images/README.md has the command.
 # `npm run image` makes it without one, and is what the end-to-end tests run; this file is kept in step by hand and is not tested here.
-FROM node:20-bookworm-slim AS build
+ARG NODE_IMAGE
+ARG BASE_IMAGE
+FROM ${NODE_IMAGE} AS build
+ARG NODE_IMAGE
+ARG BASE_IMAGE
+RUN for image in "$NODE_IMAGE" "$BASE_IMAGE"; do \
+      case "$image" in *@sha256:*) ;; *) echo "$image: give it with its digest, NAME@sha256:..." >&2; exit 1 ;; esac; \
+    done
 WORKDIR /opt/rhea
 COPY . .
 RUN npm ci --ignore-scripts --no-audit --no-fund && npm run build
@@ -22,7 +29,7 @@ RUN mkdir -p /out/bin /out/data/rhea /out/data/rhea-log \
     done; chmod 755 /out/bin/*
 
 # A base with the C and C++ libraries of Debian 12 and nothing else: no shell, no package manager.
-FROM gcr.io/distroless/cc-debian12
+FROM ${BASE_IMAGE}
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY --from=build /opt/rhea /opt/rhea
 COPY --from=build /out/bin/ /usr/local/bin/

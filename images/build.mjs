@@ -1,6 +1,6 @@
 // `npm run image`: the container image of Rhea without a Docker daemon: this machine's Node, the packages that the programs need, and
 // our build. Equal input gives an equal digest. images/README.md says what is in it.
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT, setupOrExit } from "../scripts/setup.mjs";
@@ -9,11 +9,12 @@ import { appLayers } from "./app-layers.mjs";
 import { writeArchive } from "./archive.mjs";
 import { nodeLayer, USER } from "./node-layer.mjs";
 import { git, withRevision } from "./revision.mjs";
+import { billOfMaterials } from "./sbom.mjs";
 
 const USAGE = `usage: npm run image -- [options]
   --name NAME       name of the image, with a registry if it is to be pushed to one (default: rhea)
   --tag TAG         its tag (default: the version in package.json)
-  --out FILE        the archive to write (default: rhea.tar)
+  --out FILE        the archive to write (default: rhea.tar); FILE.cdx.json lists what is in it
   --format FORMAT   docker: for docker, containerd, kind, k3s, minikube, podman (default); oci: an OCI layout alone
   --no-build        take the build as it is
   --rev COMMIT      the image of another commit of this repository, HEAD~1 for example
@@ -72,6 +73,7 @@ function buildImage(root, { version, revision, created, name, out, format }) {
     { comment: `rhea ${version}: ${names.join(", ")}`, entries: programs },
   ];
   const { digest, size, layers: written } = writeArchive({ created, config, layers }, { out, name, format });
+  writeFileSync(`${out}.cdx.json`, `${JSON.stringify(billOfMaterials({ name, digest, created }, layers), null, 2)}\n`);
   const megabytes = (/** @type {number} */ bytes) => `${(bytes / 1e6).toFixed(1)} MB`;
   for (const layer of written) console.log(`  ${megabytes(layer.size).padStart(9)}  ${layer.comment}`);
   const seconds = ((performance.now() - started) / 1000).toFixed(1);

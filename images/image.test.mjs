@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { writeArchive } from "./archive.mjs";
 import { neededPackages } from "./packages.mjs";
+import { billOfMaterials } from "./sbom.mjs";
 import { tar } from "./tar.mjs";
 
 /** @typedef {import("./tar.mjs").Entry} Entry */
@@ -121,5 +122,21 @@ describe("packages of the image", () => {
   it("refuses a lock file that lacks one", () => {
     const { "node_modules/yaml": _, ...torn } = lock;
     assert.throws(() => neededPackages(torn, ["store"]), /common needs yaml/);
+  });
+});
+
+describe("bill of materials", () => {
+  it("names Node and each version of a package once, and nothing that is only a folder of one", () => {
+    const entries = new Map([
+      ["app/node_modules/@a/b/package.json", file('{"name":"@a/b","version":"1.0.0"}')],
+      ["app/node_modules/@a/b/esm/package.json", file('{"type":"module"}')],
+      ["app/x/node_modules/@a/b/package.json", file('{"name":"@a/b","version":"1.0.0"}')],
+      ["app/y/node_modules/@a/b/package.json", file('{"name":"@a/b","version":"2.0.0"}')],
+    ]);
+    const { components } = billOfMaterials({ name: "rhea", digest: "", created: "" }, [{ entries }]);
+    assert.deepEqual(
+      components.map(({ purl }) => purl),
+      [`pkg:generic/node@${process.versions.node}`, "pkg:npm/%40a/b@1.0.0", "pkg:npm/%40a/b@2.0.0"],
+    );
   });
 });

@@ -24,6 +24,9 @@ spec:
         - name: put
           image: rhea:0.1.0
           command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, put, greeting, hello]
+          resources:
+            requests: { cpu: 10m, memory: 64Mi }
+            limits: { memory: 256Mi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -34,6 +37,9 @@ spec:
         - name: get
           image: rhea:0.1.0
           command: [rheactl, --cluster-file=/etc/rhea/client/cluster.json, get, greeting]
+          resources:
+            requests: { cpu: 10m, memory: 64Mi }
+            limits: { memory: 256Mi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

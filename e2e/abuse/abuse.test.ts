@@ -1,0 +1,154 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { connect } from "node:net";
+import type { RheaClient } from "@rhea/client";
+import { KvMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
+import { isAlive, killAll, until } from "../harness/process.js";
+import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated } from "../harness/tls-cluster.js";
+import { RawCaller } from "./caller.js";
+import { METHODS, chooser, damagedRequest, validRequest, type AnyMethod, type Choose } from "./messages.js";
+
+const INPUTS = Number(process.env["RHEA_ABUSE_INPUTS"] ?? 2_000);
+const ROUND = 1_000;
+const AT_ONCE = 8;
+const MAX_GROWTH_BYTES = 100 << 20;
+const KEPT = Array.from({ length: 50 }, (_, i) => `kept/${i}`).sort();
+
+/** Written out here, not taken from the table that is under test. */
+const FOR_CLIENTS = ["Kv/Operations", "Kv/Routes", "Pd/ClusterInfo", "Pd/GetRegion", "Pd/ScanRegions", "Pd/GetStores"];
+/** With these an administrator may take data or stores away, as it should. */
+const DESTRUCTIVE = /Kv\/Operations|DrainStore|RemoveStore|ReportDiskLost|ResetPeers/;
+
+describe("a cluster that is abused", function () {
+  this.timeout(120_000 + 20 * INPUTS);
+  let cluster: TlsCluster;
+  let root: RheaClient;
+  let choose: Choose;
+  let regions: readonly Region[];
+  let stores: readonly Store[];
+  const callers: RawCaller[] = [];
+
+  const callerAs = async (role: string, name: string, clusterId = CLUSTER_ID) => {
+    const caller = new RawCaller(await cluster.certificate(role, name, clusterId));
+    callers.push(caller);
+    return caller;
+  };
+  const send = (caller: RawCaller, method: AnyMethod, make: typeof validRequest) => {
+    const to = choose(stores);
+    const subject = { region: choose(regions), to, from: choose(stores.filter((store) => store !== to)) };
+    const address = method.path.startsWith("/rhea.Pd/") ? cluster.address(PD) : to.address;
+    return caller.send(address, method, make(method, subject, choose));
+  };
+  const checkWhole = async () => {
+    for (const [name, running] of cluster.processes)
+      assert.ok(isAlive(running.pid), `${name} ended: ${running.said().slice(-1_500)}`);
+    await root.put("open/alive", "yes");
+    const rows = (await root.scan()).map(({ key, value }) => `${key.toString()}=${value.toString()}`);
+    assert.deepEqual(
+      rows.filter((row) => !row.startsWith("open/")),
+      KEPT.map((key) => `${key}=${key}`),
+    );
+    await untilReplicated(root);
+    const known = await root.admin.regions();
+    regions = known.routes.flatMap(({ region }) => region ?? []);
+    stores = known.stores;
+  };
+  const residentBytes = async (member: string) => {
+    const status = await readFile(`/proc/${cluster.processes.get(member)?.pid}/status`, "utf8");
+    return 1_024 * Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1]);
+  };
+
+  before(async () => {
+    cluster = new TlsCluster();
+    root = await cluster.open();
+    await root.putAll(KEPT.map((key) => ({ key, value: key })));
+    const grants = [
+      { prefix: "open/", access: "write" },
+      { prefix: "kept/", access: "read" },
+    ];
+    await root.admin.setClusterConfig({ users: { list: [{ name: "mallory", grants }] } });
+    await checkWhole();
+  });
+  beforeEach(() => {
+    choose = chooser(Number(process.env["RHEA_TEST_SEED"]));
+  });
+  afterEach(() => {
+    for (const caller of callers.splice(0)) caller.close();
+  });
+  after(() => cluster.close());
+
+  it("lets a client call six methods, and another cluster or an unreadable certificate none", async () => {
+    for (const [caller, allowed] of [
+      [await callerAs("client", "mallory"), FOR_CLIENTS],
+      [await callerAs("admin", "root", CLUSTER_ID + 1), []],
+      [await callerAs("client", "Mallory"), []],
+      [await callerAs("root", "root"), []],
+    ] as const) {
+      const passed: string[] = [];
+      for (const method of METHODS)
+        if ((await send(caller, method, validRequest)) !== "PERMISSION_DENIED")
+          passed.push(method.path.slice("/rhea.".length));
+      assert.deepEqual(passed, allowed);
+    }
+    await checkWhole();
+  });
+
+  it("lets no store speak raft in the name of another", async () => {
+    const rogue = await callerAs("store", "store-9");
+    for (const method of [RaftMethods.Admission, RaftMethods.Messages, RaftMethods.Snapshot])
+      assert.equal(await send(rogue, method, validRequest), "PERMISSION_DENIED", method.path);
+    await checkWhole();
+  });
+
+  it(`keeps its processes, data and memory over ${INPUTS} damaged messages, and starts again after them`, async () => {
+    const client = await callerAs("client", "mallory");
+    const attackers: readonly (readonly [RawCaller, readonly AnyMethod[]])[] = [
+      [client, [KvMethods.Operations]],
+      [client, [KvMethods.Operations]],
+      [client, METHODS],
+      [await callerAs("admin", "careless"), METHODS.filter(({ path }) => !DESTRUCTIVE.test(path))],
+      [await callerAs("store", "store-9"), METHODS],
+      [await callerAs("pd", "pd-9"), METHODS],
+    ];
+    const before = await Promise.all(STORES.map(residentBytes));
+    for (let sent = 0; sent < INPUTS; sent += ROUND) {
+      const lanes = Array.from({ length: AT_ONCE }, async () => {
+        for (let i = 0; i < ROUND / AT_ONCE; i++) {
+          const [caller, methods] = choose(attackers);
+          await send(caller, choose(methods), damagedRequest);
+        }
+      });
+      await Promise.all(lanes);
+      await checkWhole();
+    }
+    for (const [i, store] of STORES.entries()) {
+      const isBack = async () => (await residentBytes(store)) < (before[i] ?? 0) + MAX_GROWTH_BYTES || undefined;
+      await until(`the memory of ${store} is back at ${before[i]} bytes`, isBack, 60_000);
+    }
+    await killAll();
+    await cluster.start([PD, ...STORES]);
+    await checkWhole();
+  });
+
+  it("serves while nonsense and half requests stand open on all its ports", async () => {
+    const nonsense = [
+      "",
+      "GET // HTTP/1.1\r\nHost: x\r\n\r\n",
+      "GET /%zz?% HTTP/1.0\r\n\r\n",
+      "GET /metrics HT",
+      "\x16\x03\x01\x7f",
+    ];
+    const addresses = [PD, ...STORES].flatMap((member) => [cluster.address(member), cluster.address(member, "status")]);
+    const opening = addresses.flatMap((address) =>
+      nonsense.map(async (text) => {
+        const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+        await once(socket, "connect");
+        socket.on("error", () => socket.destroy()).write(text);
+        return socket;
+      }),
+    );
+    const sockets = await Promise.all(opening);
+    await checkWhole().finally(() => sockets.forEach((socket) => socket.destroy()));
+  });
+});

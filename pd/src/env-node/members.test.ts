@@ -12,7 +12,7 @@ import { Cable } from "../testing/cuttable-net.js";
 
 const header = { clusterId: 3 };
 
-/** Members in this process, on real time with ticks of 20 ms. */
+/** Members in this process, on real time. With shorter ticks than the usual ones a busy machine unseats leaders. */
 class Group {
   readonly root = mkdtempSync(join(tmpdir(), "rhea-members-"));
   readonly cable = new Cable(grpcNet());
@@ -31,7 +31,7 @@ class Group {
       {
         ...{ ...header, name, address, advertiseAddress: undefined, dataDir: join(this.root, name) },
         ...{ join: from, isExpected: options.isExpected ?? false, settings: DEFAULT_SETTINGS },
-        ...{ version: "test", featureLevel: options.featureLevel ?? 1, raft: { tickMs: 20 } },
+        ...{ version: "test", featureLevel: options.featureLevel ?? 1 },
       },
       {
         env: {
@@ -263,19 +263,19 @@ describe("PD's members in one process", function () {
 
   it("raise the feature level when all speak it, keep it over failovers, and refuse who does not", async () => {
     await group.startThree();
-    const level = async (name: string) => (await group.ask(name, PdMethods.ClusterInfo, { header })).featureLevel;
-    assert.equal(await level("a"), 1);
+    const level = async () => (await group.askLeader(PdMethods.ClusterInfo, { header })).featureLevel;
+    assert.equal(await level(), 1);
     for (const name of ["c", "b", "a"]) {
       await group.stop(name);
       await group.until("a leader", () => group.leading());
       await group.start(name, { join: true, featureLevel: 2 });
-      const { leader } = await group.settled(3);
-      if (name !== "a") assert.equal(await level(leader), 1);
+      await group.settled(3);
+      if (name !== "a") assert.equal(await level(), 1);
     }
     const raised = () =>
       group.until("level 2", async () => {
         const found = await group.leading();
-        return found !== undefined && (await level(found.leader)) === 2 ? found.leader : undefined;
+        return found !== undefined && (await level()) === 2 ? found.leader : undefined;
       });
     const leader = await raised();
     const store = { storeId: 1, name: "s", address: "x:1", uuid: Buffer.alloc(16, 1), featureLevel: 1 };

@@ -79,7 +79,7 @@ export const ERROR_CODES = {
     grpc: 7,
     exit: 1,
     retryable: false,
-    when: "the caller's certificate names no role that may do this, or somebody else than it says to be",
+    when: "the caller's certificate names no role or user that may do this, or somebody else than it says to be",
   },
   OPERATION_REFUSED: {
     grpc: 9,

@@ -165,6 +165,22 @@ describe("rheactl", () => {
     );
   });
 
+  it("means by a name the store that began anew, while PD still lists the lost one of that name", async () => {
+    const drained: number[] = [];
+    admin.stores = async () =>
+      [
+        { store: { storeId: 2, name: "two" }, diskLost: true },
+        { store: { storeId: 3, name: "three" }, diskLost: true },
+        { store: { storeId: 9, name: "two" }, diskLost: false },
+      ] as StoreInfo[];
+    admin.drainStore = async (storeId) => {
+      drained.push(storeId);
+      return { store: null, drainBlocked: "" } as StoreInfo;
+    };
+    for (const store of ["two", "three"]) await rheactl(["drain", store]);
+    assert.deepEqual(drained, [9, 3]);
+  });
+
   it("prints help with the exit codes", async () => {
     const { code, out } = await rheactl(["--help"]);
     assert.equal(code, 0);

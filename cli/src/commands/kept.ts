@@ -29,7 +29,7 @@ export async function keptList(context: CommandContext, store: string | undefine
       : [store];
   const found: { store: string; kept: KeptRange }[] = [];
   let firstError: RheaError | undefined;
-  for (const name of names) {
+  for (const name of new Set(names)) {
     try {
       const list = await withStore(context, name, (kept) => kept.list());
       found.push(...list.map((kept) => ({ store: name, kept })));

@@ -29,7 +29,9 @@ export async function storeAddressOf(context: CommandContext, store: string): Pr
 
 async function knownStore(context: CommandContext, text: string, advice: string): Promise<KnownStore> {
   const admin = await context.admin();
-  for (const { store } of await admin.stores())
+  // A store that began anew has the name of its lost self, which is listed until its last peer is replaced.
+  const lostLast = (await admin.stores()).toSorted((a, b) => Number(a.diskLost) - Number(b.diskLost));
+  for (const { store } of lostLast)
     if (store !== null && (store.name === text || String(store.storeId) === text)) return store;
   throw new RheaError("NOT_FOUND", `store ${text}: PD knows none of this name or id: ${advice}`);
 }

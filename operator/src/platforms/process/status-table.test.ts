@@ -80,9 +80,11 @@ describe("status table", () => {
     const hints = renderHints(STATUS, "examples/rheacluster.yaml", undefined).join("\n");
     assert.match(hints, /\.\/rheactl put a 1 && \.\/rheactl get a/);
     assert.match(hints, /stores\.replicas to 5 in examples\/rheacluster\.yaml/);
+    assert.match(hints, /rheactl split --key.*stores\.replicas/s, "a single region leaves new stores empty");
     assert.match(hints, /kill -9 4711 /);
     const alone = renderHints(STATUS, undefined, "/d").join("\n");
     assert.match(alone, /nobody looks after it.*\.\/rheactl --data-dir \/d put a 1/s);
     assert.doesNotMatch(alone, /kill/);
+    assert.match(alone, /npm start -- --data-dir \/d does, npm start -- --data-dir \/d --stop stops it/);
   });
 });

@@ -40,7 +40,8 @@ export function renderHints(
   const rheactl = `./rheactl${where}`;
   const first = `  ${rheactl} put a 1 && ${rheactl} get a`;
   const found = `clients reach it at PD ${status.pd.join(", ")}; data, logs and settings are in ${status.dataDir}`;
-  const alone = "it runs on, and nobody looks after it: npm start does, npm start -- --stop stops it";
+  const start = where === "" ? "npm start" : `npm start --${where}`;
+  const alone = `it runs on, and nobody looks after it: ${start} does, npm start --${where} --stop stops it`;
   if (file === undefined) return [found, alone, "", "to try:", first];
   const victim = status.processes.find(({ role, pid }) => role === "store" && pid !== undefined);
   return [
@@ -48,7 +49,8 @@ export function renderHints(
     "",
     "three things to try:",
     first,
-    `  set stores.replicas to 5 in ${file} and save; later 3 again`,
+    `  for k in b g m r w; do ${rheactl} split --key $k; done`,
+    `    then set stores.replicas to 5 in ${file} and save; later 3 again`,
     `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes go on, and it is started again)`,
   ];
 }

@@ -57,6 +57,10 @@ describe("replicas that differ", function () {
       wrong.map(({ storeId, state }) => [storeId, state]),
       [[odd, "differs"]],
     );
+    const pages = (cluster.running?.status().processes ?? []).map(async ({ statusAddress }) =>
+      (await fetch(`http://${statusAddress}/metrics`)).text(),
+    );
+    assert.match((await Promise.all(pages)).join("\n"), /^rhea_store_odd_replicas_total [1-9]/m);
     await until("a new replica in the place of the odd one", async () => {
       const operations = await again.admin.operations({ includeFinished: true });
       return operations.find(

@@ -8,7 +8,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: "skipSync",
     file: `${LOG}/frame-pipeline.ts`,
-    find: "await this.#sync(() => file.datasync());\n    } catch (cause) {\n      this.#fail(`frame",
+    find: "await this.#sync(() => this.#syncAlone(file));\n    } catch (cause) {\n      this.#fail(`frame",
     replace: "await this.#sync(() => Promise.resolve());\n    } catch (cause) {\n      this.#fail(`frame",
     breaks: "frames are never synced",
     flavour: "crashes",

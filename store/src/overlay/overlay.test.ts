@@ -314,6 +314,19 @@ describe("turn markers", () => {
     assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
   });
 
+  it("miss the very first batches too, which leave no gap between others", async () => {
+    const kv = createFakeKv({});
+    await write(kv, [[1], [2], [3], [4]]);
+    kv.lose("Lm\0\0\0\0\0\0\0\x01");
+    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "lost", regions: new Set([1]), sequence: 1 });
+    kv.lose("Lm\0\0\0\0\0\0\0\x02");
+    const { check, markers } = await openTurnMarkers(kv);
+    assert.deepEqual(check, { kind: "lostAny", sequence: 2 });
+    markers.settle(check);
+    await write(kv, [[5]], markers);
+    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
+  });
+
   it("trust no region when two batches in a row are lost", async () => {
     const kv = createFakeKv({});
     await write(kv, [[1], [2], [3], [4]]);

@@ -126,11 +126,13 @@ export async function openTurnMarkers(kv: KvEngine): Promise<{ markers: TurnMark
   let lostSequence = 0;
   let isAnyLost = false;
   let first: number | undefined;
-  let expected = 0;
-  const start = turnMarkerKey(newest?.marker.first ?? 0);
+  const counted = newest?.marker.first;
+  // The oldest that counts must be there too; batches are numbered from 1. Older builds do not say which that is.
+  let expected = counted === undefined ? undefined : Math.max(counted, 1);
+  const start = turnMarkerKey(counted ?? 0);
   for await (const { sequence, marker } of read(kv, { start, end: TURN_MARKER_RANGE.end }, 1_000)) {
     first ??= sequence;
-    const missing = first === sequence ? 0 : sequence - expected;
+    const missing = sequence - (expected ?? sequence);
     if (missing > 0) lostSequence = sequence - 1;
     if (missing > 1) isAnyLost = true;
     if (missing === 1) for (const region of marker.previous) lost.add(region);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
@@ -12,6 +12,21 @@ describeKvEngine("leveldb", async () => {
 });
 
 describe("leveldb engine", () => {
+  it("refuses tables whose file CURRENT is missing with CORRUPTION, and deletes none of them", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
+    const engine = await openLevelKv({ directory });
+    const batch = engine.batch();
+    batch.put("a", Buffer.from("1"));
+    await engine.write(batch);
+    await engine.reclaim("", "");
+    await engine.close();
+    rmSync(join(directory, "CURRENT"));
+    const before = readdirSync(directory);
+    await assert.rejects(openLevelKv({ directory }), { code: "CORRUPTION" });
+    assert.deepEqual(readdirSync(directory), before);
+    rmSync(directory, { recursive: true });
+  });
+
   it("refuses a directory that is open elsewhere with LOCKED", async () => {
     const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
     const engine = await openLevelKv({ directory });

@@ -1,4 +1,6 @@
 /** The `leveldb` engine: classic-level behind the engine interface. Always `sync: true`, never `repair()`. */
+import { existsSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { ClassicLevel, type ChainedBatch, type Iterator } from "classic-level";
 import { RheaError, asBuffer, fromLatin1, toLatin1 } from "@rhea/common";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange, KvSnapshot } from "../kv/engine.js";
@@ -23,6 +25,7 @@ const CLEAR_SLICE = 2_000;
 
 /** Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open, DISK_FAILED else. */
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
+  await refuseOrphanedTables(options.directory);
   const db: Db = new ClassicLevel<Buffer, Buffer>(options.directory, {
     keyEncoding: "buffer",
     valueEncoding: "buffer",
@@ -38,6 +41,22 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
     throw openError(options.directory, error);
   }
   return new LevelKv(db, options.directory);
+}
+
+/** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and go on with what its log has. */
+async function refuseOrphanedTables(directory: string): Promise<void> {
+  const file = `${directory}/CURRENT`;
+  if (existsSync(file)) return;
+  // One that is absent is made by opening it, which also says what is wrong with one that cannot be read.
+  const names = await readdir(directory).catch(() => []);
+  if (!names.some((name) => /\.(ldb|sst)$/.test(name))) return;
+  throw new RheaError(
+    "CORRUPTION",
+    `${file} is missing, but tables are there; replace this store, do not repair the files`,
+    {
+      details: { file },
+    },
+  );
 }
 
 class LevelBatch implements KvBatch {

@@ -10,6 +10,7 @@ import { connect } from "@rhea/client/env-node";
 import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import { openLog, type RaftLog } from "@rhea/raft";
+import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS } from "./harness/process.js";
 
 interface Result {
@@ -208,6 +209,13 @@ describe("rheactl offline log", function () {
       const again = await rheactl("offline", "data", "export", dataDir, "region", "3");
       assert.equal(again.out, out);
       assert.match(again.err, /newest writes may be missing/);
+      if (engine !== "leveldb") return;
+      const kv = await openLevelKv({ directory: join(dataDir, "data", engine) });
+      await kv.clearRange("Lm", "Lm\0\0\0\0\0\0\0\x02");
+      await kv.close();
+      const holed = await rheactl("offline", "data", "export", dataDir, "region", "3");
+      assert.equal(holed.out, out);
+      assert.match(holed.err, /the key-value engine has lost writes/);
     });
   }
 });

@@ -44,6 +44,10 @@ export async function dataExport(context: OfflineContext, directory: string, kin
     if (replica === undefined) {
       throw new RheaError("NOT_FOUND", `${directory}: there is no ${kind} ${id}; see rheactl offline data list`);
     }
+    if (!replica.isWhole) {
+      const advice = "rows may be missing or old; prefer the copy of another store";
+      context.stderr.write(`${kind} ${id}: the key-value engine has lost writes: ${advice}\n`);
+    }
     const lack = replica.kind === "region" ? await whatLacks(directory, replica) : undefined;
     if (lack !== undefined) context.stderr.write(`region ${id}: ${lack}\n`);
     await exportRows(context.stdout, wireRows(replica));

@@ -11,6 +11,7 @@ import { loadKept } from "../kept/kept-record.js";
 import { rowsInEngine, rowsInFiles, type KeptRow } from "../kept/kept-rows.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
+import { openTurnMarkers } from "../overlay/turn-markers.js";
 import { openLevelKv } from "./leveldb-engine.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
@@ -24,6 +25,8 @@ export interface StoppedReplica {
   readonly appliedIndex: number;
   /** Roughly. */
   readonly bytes: number;
+  /** False where the engine has lost a batch, which may have held rows of this replica. */
+  readonly isWhole: boolean;
   readonly rows: () => AsyncGenerator<KeptRow[]>;
 }
 
@@ -65,14 +68,20 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
 
 async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<StoppedReplica[]> {
   const rowsHere = (descriptor: RegionDescriptor) => () => rowsInEngine(kv.snapshot(), descriptor);
+  // A damaged marker must not keep anybody from saving what is left.
+  const isWhole = await openTurnMarkers(kv).then(
+    ({ check }) => check.kind === "whole",
+    () => false,
+  );
   const regions = (await loadRegions(kv))
     .filter(({ record }) => !record.awaitingSnapshot)
     .map(({ record: { descriptor, peerId }, applied }): StoppedReplica => ({
-      ...{ kind: "region", id: descriptor.regionId, peerId, descriptor },
+      ...{ kind: "region", id: descriptor.regionId, peerId, descriptor, isWhole },
       ...{ appliedIndex: applied.index, bytes: applied.approximateSize, rows: rowsHere(descriptor) },
     }));
   const kept = (await loadKept(kv)).map(({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
     ...{ kind: "kept", id, peerId, descriptor, appliedIndex: applied.index, bytes: applied.approximateSize },
+    isWhole: isWhole || place !== "engine",
     rows: place === "engine" ? rowsHere(descriptor) : () => rowsInFiles(nodeDisk, `${keptDirectory}/${id}`),
   }));
   return [...regions, ...kept];

@@ -114,6 +114,11 @@ export async function del(context: CommandContext, keys: readonly string[], opti
   if (isRange === keys.length > 0) {
     throw new RheaError("INVALID_ARGUMENT", "del: either keys or a range (--prefix, or --start and --end) is needed");
   }
+  // An unset shell variable looks so, and would widen the range to an end of the keyspace.
+  if (start?.length === 0 || options.end === "") {
+    const all = "to delete all keys: del --end m, then del --start m";
+    throw new RheaError("INVALID_ARGUMENT", `del: --prefix, --start and --end must not be empty; ${all}`);
+  }
   const client = await context.client();
   if (isRange) await client.deleteRange(start, end);
   else if (keys.length === 1) await client.delete(keys[0] ?? "");

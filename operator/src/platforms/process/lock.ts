@@ -42,7 +42,7 @@ export function lockDataDir(layout: Layout): DataDirLock {
       if (holder !== undefined) {
         throw new RheaError(
           "LOCKED",
-          `${layout.root} is in use by process ${holder.pid}: end that one (npm start -- --stop), or choose another --data-dir`,
+          `${layout.root} is in use by process ${holder.pid}: end that one (npm start -- --stop --data-dir ${layout.root}), or choose another --data-dir`,
         );
       }
       removeStale(layout.lockFile);

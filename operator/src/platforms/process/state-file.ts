@@ -1,4 +1,5 @@
 import { mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { RheaCluster } from "../../api/index.js";
@@ -142,7 +143,8 @@ function isEntry(entry: Partial<PdEntry> | null): boolean {
 }
 
 function corrupt(file: string, what: string, cause?: unknown): RheaError {
-  const advice = "restore it; to start over, save the data with rheactl offline data export, then npm start -- --reset";
+  const reset = `npm start -- --reset --data-dir ${dirname(dirname(file))}`;
+  const advice = `restore it; to start over, save the data with rheactl offline data export, then ${reset}`;
   return new RheaError("CORRUPTION", `${file} ${what}: ${advice}`, {
     details: { file },
     cause,

@@ -28,6 +28,7 @@ import { enlist } from "../pd-client/registration.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
 import { UserBook } from "../pd-client/user-book.js";
 import type { StoreConfig } from "./config.js";
+import { claimEngine } from "./engine-owner.js";
 import { deleteOlderLater, finishSettingAside, forgetNote } from "./older-data.js";
 import type { FakePd } from "./fake-pd.js";
 import { startLevelSurvey } from "./level-survey.js";
@@ -117,6 +118,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     if (identity.name !== config.name) {
       throw new RheaError("INVALID_CONFIG", `${config.dataDir} is of store "${identity.name}", not "${config.name}"`);
     }
+    await claimEngine(disk, `${dataDirectory}/${config.engine}`, identity.uuid, isNew);
     const watch = watchIdentity(() => verifyIdentity(places, identity), scheduler, onFatal);
     closers.push(() => watch.close());
 

@@ -138,6 +138,20 @@ describe("three store processes with a fake PD", function () {
     await start(3);
   });
 
+  it("do not start on the key-value engine of another store", async () => {
+    for (const id of [2, 1]) await stores.get(id)?.end("SIGTERM");
+    const engineOf = (id: number) => join(root, `store-${id}`, "data", "leveldb");
+    const swap = () => {
+      renameSync(engineOf(2), join(root, "aside"));
+      renameSync(engineOf(1), engineOf(2));
+      renameSync(join(root, "aside"), engineOf(1));
+    };
+    swap();
+    await assert.rejects(start(1), /leveldb is another store's/);
+    swap();
+    await Promise.all([start(2), start(1)]);
+  });
+
   it("refuse a second process on the same directory with LOCKED, and a wrong key with its place", async () => {
     await assert.rejects(
       startStoreProcess({

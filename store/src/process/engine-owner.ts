@@ -1,0 +1,16 @@
+/** The engine's directory says whose it is: clusters that were built alike have the same ids, so another store's rows would pass for this one's. */
+import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+
+const FILE = "OWNER";
+
+/**
+ * Throws DISK_LOST where `directory` is marked as another store's. One without a mark, as earlier versions left it, gets this store's; so does
+ * that of a new store, which was found to hold no region.
+ */
+export async function claimEngine(disk: Disk, directory: string, uuid: string, isNew: boolean): Promise<void> {
+  const file = `${directory}/${FILE}`;
+  if (isNew || (await disk.stat(file)) === undefined) return replaceFile(disk, directory, FILE, Buffer.from(uuid));
+  if ((await readWholeFile(disk, file)).toString() === uuid) return;
+  const advice = "bring this store's own back, or replace the store under a new name";
+  throw new RheaError("DISK_LOST", `${directory} is another store's: ${advice}`, { details: { file } });
+}

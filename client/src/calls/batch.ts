@@ -93,7 +93,8 @@ export function createBatchCalls(calls: SingleKeyCalls): BatchCalls {
     async batch(operations, options) {
       const results: PromiseSettledResult<BatchValue>[] = [];
       for (const group of groupBatch(operations)) {
-        results.push(...(await Promise.allSettled(group.map((operation) => run(calls, operation, options)))));
+        const settled = await Promise.allSettled(group.map((operation) => run(calls, operation, options)));
+        for (const result of settled) results.push(result);
       }
       return results;
     },

@@ -76,7 +76,7 @@ export class WriteRecord<P extends Piece> {
 
   /** A region has answered. `isApplied` false: it declined, and wrote nothing. */
   answer(pieces: readonly P[], isApplied: boolean): void {
-    (isApplied ? this.#applied : this.#notApplied).push(...pieces);
+    for (const piece of pieces) (isApplied ? this.#applied : this.#notApplied).push(piece);
   }
 
   /** Throws {@link PartialWriteError} if a part failed. */

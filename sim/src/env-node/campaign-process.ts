@@ -1,8 +1,8 @@
 /** Runs worlds in a process of their own, with a planted bug or without, so that a campaign uses more than one core. */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { STORE_MUTANTS, type Mutant } from "../mutants/index.js";
+import { STORE_MUTANTS, type Mutant, type TestedMutant } from "../mutants/index.js";
 import type { RaftWorldReport } from "../raft/raft-world.js";
 import type { WorldReport } from "../world/sim-world.js";
 
@@ -86,6 +86,20 @@ export async function catchMutant(
     return "stop";
   });
   return caught;
+}
+
+/** Runs the test of a planted bug with that bug in the product; gives what mocha said, in TAP. */
+export function runTestWith(mutant: TestedMutant): Promise<string> {
+  const [file, title] = mutant.test;
+  // Mocha must import the test: what it requires does not pass the loader.
+  const node = ["--no-experimental-require-module", "--conditions=rhea-source", "--import", LOADER, "--import=tsx"];
+  const mocha = ["node_modules/mocha/bin/mocha.js", "--no-config", "--exit", "--timeout=20000", "--reporter=tap"];
+  const env = { ...process.env, NODE_OPTIONS: "", RHEA_MUTANT: JSON.stringify(mutant) };
+  return new Promise((resolve) => {
+    execFile(process.execPath, [...node, ...mocha, "--fgrep", title, file], { cwd: ROOT, env }, (_failed, out, err) =>
+      resolve(out + err),
+    );
+  });
 }
 
 /** Seconds that an act takes. */

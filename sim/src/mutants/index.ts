@@ -5,8 +5,9 @@ import { NODE_MUTANTS } from "./node-mutants.js";
 import type { Mutant } from "./mutant.js";
 import { STORE_MUTANTS } from "./store-mutants.js";
 
-export type { Mutant } from "./mutant.js";
+export type { Mutant, TestedMutant } from "./mutant.js";
+export { TESTED_MUTANTS } from "./tested-mutants.js";
 export { STORE_MUTANTS } from "./store-mutants.js";
 
-/** Every mutant. */
+/** Every mutant for the worlds. */
 export const MUTANTS: readonly Mutant[] = [...CORE_MUTANTS, ...LOG_MUTANTS, ...NODE_MUTANTS, ...STORE_MUTANTS];

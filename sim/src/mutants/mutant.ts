@@ -12,12 +12,22 @@ export interface Change {
 }
 
 /** One planted bug. */
-export interface Mutant extends Change {
+interface PlantedBug extends Change {
   readonly name: string;
   /** Where the product is protected twice: what else must go. */
   readonly also?: readonly Change[];
   /** What goes wrong, in one sentence. */
   readonly breaks: string;
+}
+
+/** One that no world can notice, so that a test beside the code has to. */
+export interface TestedMutant extends PlantedBug {
+  /** The test that must fail: its file, and a part of its title. */
+  readonly test: readonly [file: string, title: string];
+}
+
+/** One that worlds must notice. */
+export interface Mutant extends PlantedBug {
   /** The kind of raft world, or the focus of store worlds, that it is looked for in. */
   readonly flavour: Flavour | Focus;
   /** Seeds from 1 on, within which it must be caught. */

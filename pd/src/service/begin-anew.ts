@@ -12,11 +12,9 @@ import {
 } from "../cluster/index.js";
 import { isLivePeer, proveRemoval } from "../operations/index.js";
 import { emptinessDoubt } from "../schedule/index.js";
+import { DRAIN_ORIGIN, leftBehind } from "./left-behind.js";
 import type { Coordinator } from "./coordinator.js";
 import { RECONNECT_MS } from "./region-health.js";
-
-/** Who asked for the drain of a store that began anew. */
-const DRAIN_ORIGIN = "store";
 
 /**
  * Answers a process that was refused as an older image. Where it may begin anew, its store counts as lost from now on: other stores replace its
@@ -34,9 +32,7 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
     const wasTold = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
     if (waitsFor !== "" || wasTold) return undefined;
     coordinator.logger.log("warn", "store with an older disk begins anew under another id", { storeId, name });
-    const drainTotal = cluster.regions.usage(storeId).regionIds.size;
-    const diskLostReason = "its process found that its disk is an older image";
-    return { diskLost: true, diskLostReason, lifecycle: "draining", drainTotal, drainOrigin: DRAIN_ORIGIN };
+    return leftBehind(cluster.regions.usage(storeId).regionIds.size);
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");
   coordinator.broadcastStore(storeId);

@@ -127,6 +127,20 @@ describe("PD that lost its records", () => {
     assert.ok(world.isHealthy());
   });
 
+  it("replaces a store whose process had begun anew under another id just before", async () => {
+    const { world, stores } = await startCluster(3, 4);
+    const older = stores[0]!;
+    world.kill(older);
+    const anew = await world.addStore();
+    anew.name = `s${older.storeId}`;
+    await world.time.pass(5000);
+    await world.wipePd();
+    await rebuild(world, { incomplete: true });
+    await world.time.pass(60_000);
+    assert.equal(world.peersOn(anew.storeId), 4);
+    assert.equal(world.leading.cluster.stores.get(older.storeId)?.lifecycle, "tombstone");
+  });
+
   it("repairs what is left though ranges are lost for good", async () => {
     const { world, stores } = await startCluster(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) world.kill(store);

@@ -8,6 +8,7 @@ import type { PdLoss, StoreToPd } from "@rhea/proto";
 import type { Cluster, StoreIdentity } from "../cluster/index.js";
 import type { IdSource, Records } from "../metadata/index.js";
 import { judgeReport, judgeStore, makeSurvey, Testimonies, type Survey } from "../rebuild/index.js";
+import { leftBehind } from "./left-behind.js";
 
 /** What it works on. */
 export interface RecordsLossOptions {
@@ -27,6 +28,14 @@ export interface RecordsLossOptions {
   readonly logger: Logger;
   /** The records say something else now: this coordinator must end and another begin. */
   readonly onChanged: () => void;
+}
+
+/** Whether a store is silent, and a later one speaks under its name and at its address. */
+function hasSuccessor({ storeId, name, address }: StoreIdentity, stores: Survey["stores"]): boolean {
+  const there = stores.filter(
+    ({ isHeard, isTaken, store }) => isHeard && isTaken && store.name === name && store.address === address,
+  );
+  return there.length > 0 && there.every(({ store }) => store.storeId > storeId);
 }
 
 /** The state of the loss, if there was one. */
@@ -189,11 +198,16 @@ export class RecordsLoss {
   }
 
   /** Returns how many stores there are now. One that only PD had in its records and that holds no range is not of this cluster any more, or never was. */
-  async #replaceStores({ stores, gaps }: Survey): Promise<number> {
+  async #replaceStores({ stores, gaps, regions }: Survey): Promise<number> {
     const { cluster, records } = this.#options;
     const taken = stores.filter(({ isTaken }) => isTaken).map(({ store }) => store);
     for (const store of taken) {
       cluster.stores.putIdentity(store, 0);
+      // Else it would keep its successor from their address until it counts as down.
+      if (hasSuccessor(store, stores)) {
+        const held = regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === store.storeId));
+        cluster.stores.setIntent(store.storeId, leftBehind(held.length));
+      }
       const record = cluster.stores.get(store.storeId);
       if (record !== undefined) await records.saveStore(record);
     }

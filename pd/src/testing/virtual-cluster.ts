@@ -43,6 +43,8 @@ const SELF = {
 export interface VirtualStore {
   readonly storeId: number;
   readonly labels: Record<string, string>;
+  /** Also the host of its address. Default: by its id. */
+  name?: string;
   incarnation: number;
   isAlive: boolean;
   /** Messages from PD. */
@@ -63,9 +65,9 @@ export interface VirtualStore {
 }
 
 /** A store as it registers, and as others know it. */
-function wireOf({ storeId, incarnation, labels }: VirtualStore): Store {
+function wireOf({ storeId, name = `s${storeId}`, incarnation, labels }: VirtualStore): Store {
   return {
-    ...{ storeId, name: `s${storeId}`, address: `s${storeId}:1`, statusAddress: "", raftAddress: "" },
+    ...{ storeId, name, address: `${name}:1`, statusAddress: "", raftAddress: "" },
     ...{ uuid: Buffer.alloc(16, storeId), incarnation, bootNonce: Buffer.alloc(8, incarnation) },
     ...{ state: 0, labels, version: "0", featureLevel: 1 },
   };

@@ -166,6 +166,33 @@ describe("a site whose stores all restart", function () {
     assert.equal((await (await reconnect()).getSequence("numbers", 1)).start, next);
   });
 
+  it("finds the log of an older disk no longer, however often it is started", async () => {
+    await bringBackOlderDisk("running");
+    const [a, b] = stores as [Part, Part, Part];
+    await start(b);
+    const ends: string[] = [];
+    for (let times = 0; times < 3; times++) {
+      await start(a);
+      await a.process.says(/this disk is an older image: waits/, 60_000);
+      ends.push(/ends before frame (\d+)/.exec(await readyPage(a))?.[1] ?? assert.fail("not refused by its log"));
+      await kill(a);
+    }
+    assert.deepEqual(ends, Array(3).fill(ends[0]));
+  });
+
+  it("takes the newest disk after starts in vain that PD has heard of", async () => {
+    const [a, b] = stores as [Part, Part, Part];
+    await kill(...stores);
+    for (let times = 0; times < 2; times++) {
+      await start(a);
+      await a.process.says(/groups wait until it is sure/, 60_000);
+      a.process.kill("SIGTERM");
+      await a.process.ended;
+    }
+    await Promise.all([start(a), start(b)]);
+    await check("first");
+  });
+
   it("comes back by itself without PD", async () => {
     await kill(pd, ...stores);
     await Promise.all(stores.map(start));

@@ -26,6 +26,7 @@ export {
   claimIdentity,
   createIdentity,
   moveIdentity,
+  noteFoundFrame,
   noteTakingPart,
   readIdentity,
   verifyIdentity,

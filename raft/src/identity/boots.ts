@@ -19,6 +19,8 @@ export interface VainBoots {
   readonly incarnation: number;
   /** The first 8 bytes of their boot nonces, the oldest first. */
   readonly marks: readonly string[];
+  /** The newest frame of the log as the first of them found it; absent: none has opened the log. */
+  readonly frame?: number;
 }
 
 /** Returns the part of a boot nonce by which later boots name it, in hex. */
@@ -37,8 +39,8 @@ export function marksOf(incarnation: number, boots: VainBoots | undefined): read
 }
 
 /** Adds a boot that has not taken part in anything yet. */
-export function addBoot(incarnation: number, marks: readonly string[], nonce: Uint8Array): VainBoots {
-  return { incarnation, marks: [...marks, bootMark(nonce)].slice(-MAX_BOOTS) };
+export function addBoot(incarnation: number, earlier: VainBoots | undefined, nonce: Uint8Array): VainBoots {
+  return { ...earlier, incarnation, marks: [...(earlier?.marks ?? []), bootMark(nonce)].slice(-MAX_BOOTS) };
 }
 
 /** Whether a boot names another one as an earlier boot of its incarnation. */

@@ -97,10 +97,38 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
   const claimed: Identity = {
     ...identity,
     incarnation,
-    ...(bootNonce === undefined ? {} : { vainBoots: addBoot(incarnation, earlierBoots, bootNonce) }),
+    ...(bootNonce === undefined
+      ? {}
+      : { vainBoots: addBoot(incarnation, earlierBoots.length > 0 ? vainBoots : undefined, bootNonce) }),
   };
   await writeBoth(places, claimed);
   return { ...claimed, previousIncarnation, earlierBoots };
+}
+
+/**
+ * Gives the newest frame that the log had when this incarnation began; its first start notes `frame` as that, durably. Starts in vain write frames
+ * too: if those counted, an older image would only have to be started often enough. Throws DISK_FULL, DISK_FAILED.
+ */
+export async function noteFoundFrame(
+  { disk, logDirectory }: IdentityDirectories,
+  { clusterId, storeId, name, uuid, incarnation, vainBoots }: Identity,
+  frame: number,
+): Promise<number> {
+  if (vainBoots === undefined) return frame;
+  if (vainBoots.frame !== undefined) return Math.min(vainBoots.frame, frame);
+  try {
+    await writeFile(disk, logDirectory, {
+      clusterId,
+      storeId,
+      name,
+      uuid,
+      incarnation,
+      vainBoots: { ...vainBoots, frame },
+    });
+  } catch (thrown) {
+    throw diskError(`${logDirectory}/${FILE}`, thrown);
+  }
+  return frame;
 }
 
 /**

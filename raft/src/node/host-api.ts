@@ -85,6 +85,8 @@ export interface AdmissionSettings {
   readonly lives: LifeBook;
   /** Makes durable that this start takes part: called once, before the first group does. What it rejects with stops the process. */
   readonly noteTakingPart?: () => Promise<void>;
+  /** Up to which frame others are told that the log is durable. Default: as the log says. */
+  readonly durableFrame?: () => number | undefined;
 }
 
 /** What a host needs. */

@@ -91,7 +91,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#logger = options.logger;
     const logger = seldomLogger(options.logger, clock); // for what other stores can cause
     const { address = "", admission } = options;
-    const durableFrame = (): number | undefined => (admission === undefined ? undefined : log.durableFrame?.());
+    const durableFrame = (): number | undefined => admission && (admission.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
     const identities = (this.#identities = new IdentityBook(local, admission?.lives, options.storeName));
     const resolve = addressBook(options, identities, () => this.#groups.values());

@@ -42,13 +42,7 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
   const stored = await loadRegions(kv);
   const place = { disk: env.disk, directory: options.logDirectory, onFailed: fatal };
   const { admission: authority, noteTakingPart } = options;
-  const admission =
-    authority === undefined
-      ? undefined
-      : {
-          ...{ authority, lives: await LifeBook.open(place) },
-          ...(noteTakingPart === undefined ? {} : { noteTakingPart }),
-        };
+  const book = authority === undefined ? undefined : { authority, lives: await LifeBook.open(place) };
   const log = await raft.openLog({
     disk: env.disk,
     directory: options.logDirectory,
@@ -67,11 +61,22 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
         "one of them is an older image; replace this store under a new name",
     );
   }
+  // What is written before this start takes part makes its disk no newer: it is neither claimed at the next start nor told to anybody now.
+  let foundFrame = await options.noteFoundFrame?.(log.durableFrame?.() ?? 0).catch(async (error: unknown) => {
+    await log.close();
+    throw error;
+  });
+  const durableFrame = (): number | undefined => foundFrame ?? log.durableFrame?.();
+  const takePart = async (): Promise<void> => {
+    await noteTakingPart?.();
+    foundFrame = undefined;
+  };
+  const admission = book && { ...book, durableFrame, ...(noteTakingPart && { noteTakingPart: takePart }) };
   const overlay = new Overlay({ kv, markers, maxBytes: limits.overlayBytes, onFailed: fatal });
   const replies = new TurnQueue(env.scheduler);
   const level = new LevelInForce(keptLevel, overlay);
   const counters = createCounters();
-  const engine = new StoreEngineCore({ options, limits, log, overlay, level, counters, replies, fatal });
+  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
   const host = raft.createRaftHost({
     clusterId: options.clusterId,
     storeId: options.storeId,

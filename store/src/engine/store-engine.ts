@@ -35,6 +35,8 @@ export interface EngineParts {
   readonly options: StoreEngineOptions;
   readonly limits: StoreLimits;
   readonly log: RaftLog;
+  /** Up to which frame others are told that the log is durable. */
+  readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
   readonly level: LevelInForce;
   readonly counters: EngineCounters;
@@ -67,7 +69,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
   readonly #context: RegionContext;
-  /** The first frame that this process writes: its disk was that new when it started. */
+  /** The first frame that this incarnation writes: its disk was that new when it started. */
   readonly logEnd: number;
   #host: RaftHost | undefined;
   #isClosing = false;
@@ -284,7 +286,7 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   durableFrame(): number {
-    return this.#parts.log.durableFrame?.() ?? 0;
+    return this.#parts.durableFrame() ?? 0;
   }
 
   logStats(): LogStats {

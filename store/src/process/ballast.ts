@@ -7,6 +7,8 @@ import type { Disk, Rng, Scheduler, TimerHandle } from "@rhea/common";
 const NAME = "room-to-start";
 /** So much of a volume at most: small ones are for data too. */
 const VOLUME_RATIO = 1 / 16;
+/** What a start can need. A short store writes all of it before it serves, so it must not grow with the reserve. */
+const MAX_BYTES = 128 << 20;
 /** Written and made durable piece by piece, so that the log's own syncs do not wait long. */
 const PIECE_BYTES = 1 << 20;
 /** From a start to the first look, and between two looks. */
@@ -70,7 +72,7 @@ export class Ballast {
     if (reserveBytes === 0) return;
     let size = (await disk.stat(this.#path))?.size ?? 0;
     const { freeBytes, totalBytes } = await disk.space(directory);
-    const wanted = Math.floor(Math.min(reserveBytes / 2, totalBytes * VOLUME_RATIO, (size + freeBytes) / 2));
+    const wanted = Math.floor(Math.min(MAX_BYTES, reserveBytes / 2, totalBytes * VOLUME_RATIO, (size + freeBytes) / 2));
     if (size >= wanted) return;
     const piece = env.rng.bytes(PIECE_BYTES); // zeros would take no room on a volume that compresses
     const file = await disk.open(this.#path, { create: true });

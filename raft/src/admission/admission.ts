@@ -32,7 +32,8 @@ const QUIET_MS = 2_000;
 /** What admission needs of its host. */
 export interface AdmissionOptions {
   /** Undefined: nothing is held back. `noteTakingPart`: makes durable that this process takes part in something. */
-  readonly settings: { readonly authority: Authority; readonly noteTakingPart?: () => Promise<void> } | undefined;
+  readonly settings:
+    { readonly authority: Authority; readonly noteTakingPart?: (isPartly: boolean) => Promise<void> } | undefined;
   readonly identities: IdentityBook;
   readonly net: Net;
   readonly scheduler: Scheduler;
@@ -75,6 +76,8 @@ export class Admission {
   /** It is durable that this process takes part in something. */
   #isNoted: boolean;
   #noting: Promise<void> | undefined;
+  /** What is noted says that some groups still wait. */
+  #isPartly = false;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -195,8 +198,14 @@ export class Admission {
 
   /** Whether it is durable that this process takes part in something; sees to it if not. */
   #takesPart(): boolean {
-    const { settings } = this.#options;
-    this.#noting ??= settings?.noteTakingPart?.().then(
+    if (!this.#isNoted && this.#noting === undefined)
+      this.#note([...this.#waiting.keys()].some((groupId) => this.#judge(groupId).kind === "waits"));
+    return this.#isNoted;
+  }
+
+  #note(isPartly: boolean): void {
+    this.#isPartly = isPartly;
+    this.#noting = this.#options.settings?.noteTakingPart?.(isPartly).then(
       () => {
         this.#isNoted = true;
         this.#look();
@@ -205,12 +214,12 @@ export class Admission {
         this.#options.onFatal(RheaError.from(error));
       },
     );
-    return this.#isNoted;
   }
 
   #begin(groupId: number, begin: () => void): void {
     this.#waiting.delete(groupId);
     begin();
+    if (this.#waiting.size === 0 && this.#isPartly) this.#note(false);
     if (this.#waiting.size === 0 && this.#hasComplained)
       this.#options.logger.log("info", "all groups of this store take part again");
   }
@@ -337,6 +346,7 @@ export class Admission {
     this.#state = "open";
     this.#stopAsking();
     for (const [groupId, begin] of [...this.#waiting]) this.#begin(groupId, begin);
+    await this.#noting;
     return waiting;
   }
 

@@ -23,6 +23,43 @@ export interface VainBoots {
   readonly frame?: number;
 }
 
+/**
+ * Incarnations that took part in some groups while others still waited. Who knows the disk for an older image may be among those that had not
+ * answered, so the higher numbers that follow prove nothing by themselves: later starts name these boots too.
+ */
+export interface UnprovenBoots {
+  /** The first of them. */
+  readonly from: number;
+  /** The last; they say nothing to any incarnation but the next. */
+  readonly to: number;
+  /** The marks of all their boots. */
+  readonly marks: readonly string[];
+}
+
+/** Adds the boots of an incarnation that took part in only some of its groups. */
+export function addUnproven(earlier: UnprovenBoots | undefined, { incarnation, marks }: VainBoots): UnprovenBoots {
+  return {
+    from: earlier?.from ?? incarnation,
+    to: incarnation,
+    marks: [...(earlier?.marks ?? []), ...marks].slice(-MAX_BOOTS),
+  };
+}
+
+/** A last mark that begins so is no boot's: its other half is the incarnation from which on all boots are named. */
+const NAMES_ALL = "00000000";
+
+/** Returns what a boot names: those of its own incarnation and, where a nonce has the room, the unproven ones before. */
+export function namedBoots(own: readonly string[], unproven: UnprovenBoots | undefined): readonly string[] {
+  if (unproven === undefined || own.length + unproven.marks.length >= MAX_BOOTS) return own;
+  return [...unproven.marks, ...own, NAMES_ALL + unproven.from.toString(16).padStart(MARK_BYTES, "0")];
+}
+
+/** Whether a boot says that it names all boots that its disk had in an earlier incarnation. */
+export function namesAllOf(nonce: Uint8Array, incarnation: number): boolean {
+  const last = nonce.length > RANDOM_BYTES ? bootMark(nonce.subarray(-MARK_BYTES)) : "";
+  return last.startsWith(NAMES_ALL) && Number.parseInt(last, 16) <= incarnation;
+}
+
 /** Returns the part of a boot nonce by which later boots name it, in hex. */
 export function bootMark(nonce: Uint8Array): string {
   return Buffer.from(nonce.subarray(0, MARK_BYTES)).toString("hex");

@@ -4,7 +4,7 @@
  */
 import { RheaError, crc32, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
-import { addBoot, marksOf, type VainBoots } from "./boots.js";
+import { addBoot, addUnproven, marksOf, namedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
 
 const FILE = "identity.json";
 const VERSION = 1;
@@ -23,6 +23,8 @@ export interface Identity {
   readonly incarnation: number;
   /** Boots of this incarnation, while none of them has taken part in anything. */
   readonly vainBoots?: VainBoots;
+  /** Boots of the incarnations before, while none of them has taken part in all of its groups. */
+  readonly unproven?: UnprovenBoots;
 }
 
 /** The two places. */
@@ -39,7 +41,7 @@ export interface IdentityDirectories {
 export interface ClaimedIdentity extends Identity {
   /** The data directory's incarnation before: a log with frames of a newer one belongs to other data. */
   readonly previousIncarnation: number;
-  /** Marks of the earlier boots of this incarnation, in hex. */
+  /** Marks of the earlier boots that this one names, in hex. */
   readonly earlierBoots: readonly string[];
 }
 
@@ -89,7 +91,7 @@ export async function createIdentity(
 export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uint8Array): Promise<ClaimedIdentity> {
   const found = await readIdentity(places);
   if (found === undefined) throw lost(`${places.logDirectory} and ${places.dataDirectory} have no ${FILE}`);
-  const { vainBoots, ...identity } = found.log;
+  const { vainBoots, unproven, ...identity } = found.log;
   const previousIncarnation = found.data.incarnation;
   const isWhole = identity.incarnation === previousIncarnation;
   const earlierBoots = isWhole && bootNonce !== undefined ? marksOf(previousIncarnation, vainBoots) : [];
@@ -97,49 +99,43 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
   const claimed: Identity = {
     ...identity,
     incarnation,
+    ...(unproven?.to === incarnation - 1 ? { unproven } : {}),
     ...(bootNonce === undefined
       ? {}
       : { vainBoots: addBoot(incarnation, earlierBoots.length > 0 ? vainBoots : undefined, bootNonce) }),
   };
   await writeBoth(places, claimed);
-  return { ...claimed, previousIncarnation, earlierBoots };
+  return { ...claimed, previousIncarnation, earlierBoots: namedBoots(earlierBoots, claimed.unproven) };
 }
 
 /**
  * Gives the newest frame that the log had when this incarnation began; its first start notes `frame` as that, durably. Starts in vain write frames
  * too: if those counted, an older image would only have to be started often enough. Throws DISK_FULL, DISK_FAILED.
  */
-export async function noteFoundFrame(
-  { disk, logDirectory }: IdentityDirectories,
-  { clusterId, storeId, name, uuid, incarnation, vainBoots }: Identity,
-  frame: number,
-): Promise<number> {
+export async function noteFoundFrame(places: IdentityDirectories, identity: Identity, frame: number): Promise<number> {
+  const { vainBoots, unproven } = identity;
   if (vainBoots === undefined) return frame;
   if (vainBoots.frame !== undefined) return Math.min(vainBoots.frame, frame);
-  try {
-    await writeFile(disk, logDirectory, {
-      clusterId,
-      storeId,
-      name,
-      uuid,
-      incarnation,
-      vainBoots: { ...vainBoots, frame },
-    });
-  } catch (thrown) {
-    throw diskError(`${logDirectory}/${FILE}`, thrown);
-  }
+  await noteBoots(places, identity, { vainBoots: { ...vainBoots, frame }, ...(unproven && { unproven }) });
   return frame;
 }
 
 /**
- * Notes, durably, that this start takes part in something, before it does: the next one is another incarnation. Throws DISK_FULL, DISK_FAILED.
+ * Notes, durably, that this start takes part in something, before it does: the next one is another incarnation. `isPartly`: some of its groups
+ * still wait; to be called again when none does. Throws DISK_FULL, DISK_FAILED.
  */
-export async function noteTakingPart(
+export function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
+  const { vainBoots, unproven } = identity;
+  return noteBoots(places, identity, isPartly && vainBoots ? { unproven: addUnproven(unproven, vainBoots) } : {});
+}
+
+async function noteBoots(
   { disk, logDirectory }: IdentityDirectories,
   { clusterId, storeId, name, uuid, incarnation }: Identity,
+  boots: Pick<Identity, "vainBoots" | "unproven">,
 ): Promise<void> {
   try {
-    await writeFile(disk, logDirectory, { clusterId, storeId, name, uuid, incarnation });
+    await writeFile(disk, logDirectory, { clusterId, storeId, name, uuid, incarnation, ...boots });
   } catch (thrown) {
     throw diskError(`${logDirectory}/${FILE}`, thrown);
   }

@@ -3,7 +3,7 @@
  * restarted. docs/design/0009-lives.md says what rests on it.
  */
 import { RheaError, compareBytes, crc32, readWholeFile, replaceFile, type Disk } from "@rhea/common";
-import { bootMark, isNamedBy } from "./boots.js";
+import { bootMark, isNamedBy, namesAllOf } from "./boots.js";
 
 const FILE = "lives.json";
 const VERSION = 1;
@@ -86,10 +86,10 @@ export class LifeBook {
         `incarnation ${incarnation} after ${known.incarnation} was met: its disk is an older image`,
       );
     }
-    if (known?.incarnation === incarnation) {
+    if (known !== undefined && (known.incarnation === incarnation || namesAllOf(bootNonce, known.incarnation))) {
       if (compareBytes(known.bootNonce, bootNonce) === 0) return undefined;
       if (!isNamedBy(bootNonce, known.bootNonce))
-        return stale(storeId, `incarnation ${incarnation} from two boots: its disk is an older image, or a copy`);
+        return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is an older image, or a copy`);
     }
     this.#newest.set(storeId, { incarnation, bootNonce: Uint8Array.from(bootNonce) });
     if (this.#place === undefined) return undefined;

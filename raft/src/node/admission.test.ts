@@ -82,6 +82,28 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     deepEqual(c.texts(), ["first", "acknowledged", "later"]);
   });
 
+  for (const disk of ["older", "newest"]) {
+    it(`is known for the ${disk} disk also after it has taken part in another group, on PD's word alone`, async () => {
+      a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
+      await world.write("alone", [a], 8);
+      a.kill();
+      const bringBack = a.image();
+      await a.open();
+      await world.write("without PD");
+      for (const store of world.stores) store.kill();
+      if (disk === "older") bringBack();
+      for (let starts = 0; starts < 2; starts++) {
+        await a.open();
+        a.host.admit();
+        for (let i = 0; i < 20; i++) await world.write(`its log grows ${starts} ${i}`, [a], 8);
+        a.kill();
+      }
+      for (const store of world.stores) await store.open();
+      await world.time.run(1_000);
+      equal(a.fatal[0]?.code, disk === "older" ? "STALE_IDENTITY" : undefined);
+    });
+  }
+
   it("may start as often as it likes before the others are there", async () => {
     for (const store of world.stores) store.kill();
     for (let starts = 0; starts < 3; starts++) {

@@ -292,7 +292,9 @@ export class TestStore {
   }
 
   /** Advances the incarnation as a store does. */
-  async #beginLife(random: Uint8Array): Promise<{ bootNonce: Uint8Array; noteTakingPart?: () => Promise<void> }> {
+  async #beginLife(
+    random: Uint8Array,
+  ): Promise<{ bootNonce: Uint8Array; noteTakingPart?: (isPartly: boolean) => Promise<void> }> {
     if (this.world.admission === undefined) {
       this.incarnation++;
       return { bootNonce: random };
@@ -303,7 +305,7 @@ export class TestStore {
     const identity = await claimIdentity(places, random);
     this.incarnation = identity.incarnation;
     const bootNonce = bootNonceAfter(identity.earlierBoots, random);
-    return { bootNonce, noteTakingPart: () => noteTakingPart(places, identity) };
+    return { bootNonce, noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly) };
   }
 
   #startGroup(data: GroupData, host: RaftHost): RaftNode {

@@ -67,8 +67,8 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
     throw error;
   });
   const durableFrame = (): number | undefined => foundFrame ?? log.durableFrame?.();
-  const takePart = async (): Promise<void> => {
-    await noteTakingPart?.();
+  const takePart = async (isPartly: boolean): Promise<void> => {
+    await noteTakingPart?.(isPartly);
     foundFrame = undefined;
   };
   const admission = book && { ...book, durableFrame, ...(noteTakingPart && { noteTakingPart: takePart }) };

@@ -140,7 +140,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       bootNonce,
       admission: fakePd === undefined ? "pd" : "members",
       noteFoundFrame: (frame) => noteFoundFrame(places, identity, frame),
-      noteTakingPart: () => noteTakingPart(places, identity),
+      noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly),
       kv,
       logDirectory: places.logDirectory,
       snapshotDirectory: `${dataDirectory}/snapshots`,

@@ -1385,6 +1385,7 @@ export interface PdStoreRecord {
   drainOrigin: string;
   diskLostReason: string;
   setLabels: Record<string, string>;
+  logFrame: number;
 }
 export interface PdStoreRecordInit {
   readonly store?: StoreInit | null | undefined;
@@ -1393,6 +1394,7 @@ export interface PdStoreRecordInit {
   readonly drainOrigin?: string | undefined;
   readonly diskLostReason?: string | undefined;
   readonly setLabels?: Record<string, string> | undefined;
+  readonly logFrame?: number | undefined;
 }
 export declare const PdStoreRecord: MessageCodec<PdStoreRecord, PdStoreRecordInit>;
 export interface PdBootstrapRecord {

@@ -12158,6 +12158,7 @@ export const rhea = $root.rhea = (() => {
         PdStoreRecord.prototype.drainOrigin = "";
         PdStoreRecord.prototype.diskLostReason = "";
         PdStoreRecord.prototype.setLabels = $util.emptyObject;
+        PdStoreRecord.prototype.logFrame = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
 
         PdStoreRecord.create = function(properties) {
             return new PdStoreRecord(properties);
@@ -12183,6 +12184,8 @@ export const rhea = $root.rhea = (() => {
             if (message.setLabels != null && $Object.hasOwnProperty.call(message, "setLabels"))
                 for (let keys = $Object.keys(message.setLabels), i = 0; i < keys.length; ++i)
                     writer.uint32(50).fork().uint32(10).string(keys[i]).uint32(18).string(message.setLabels[keys[i]]).ldelim();
+            if (message.logFrame != null && $Object.hasOwnProperty.call(message, "logFrame") && (typeof message.logFrame === "object" ? message.logFrame.low || message.logFrame.high : message.logFrame !== 0))
+                writer.uint32(56).uint64(message.logFrame);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -12292,6 +12295,15 @@ export const rhea = $root.rhea = (() => {
                         if (key === "__proto__")
                             $util.makeProp(message.setLabels, key);
                         message.setLabels[key] = value;
+                        continue;
+                    }
+                case 7: {
+                        if (wireType !== 0)
+                            break;
+                        if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                            message.logFrame = value;
+                        else
+                            delete message.logFrame;
                         continue;
                     }
                 }

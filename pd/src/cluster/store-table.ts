@@ -2,6 +2,9 @@
 import type { StoreStats } from "@rhea/proto";
 import type { PersistedStore, StoreIdentity, StoreIntent, StoreView } from "./store.js";
 
+/** More frames than a log can have: a store that says so proves nothing, and would be refused at every later start. */
+const MAX_FRAME = 2 ** 48;
+
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type StoreRecord = Mutable<StoreView>;
 
@@ -46,7 +49,7 @@ export class StoreTable implements StoresView {
     const known = this.#stores.get(identity.storeId);
     if (known?.uuid !== identity.uuid) {
       const fresh = { drainTotal: 0, drainOrigin: "", diskLost: false, diskLostReason: "", setLabels: {} };
-      this.restore({ ...identity, lifecycle: "up", ...fresh }, nowMs);
+      this.restore({ ...identity, lifecycle: "up", logFrame: 0, ...fresh }, nowMs);
       return true;
     }
     const before = pickIdentity({ ...known, labels: known.ownLabels });
@@ -69,6 +72,7 @@ export class StoreTable implements StoresView {
     store.lastHeartbeatMs = nowMs;
     if (stats === null) return;
     store.stats = stats;
+    if (stats.logFrame <= MAX_FRAME) store.logFrame = Math.max(store.logFrame, stats.logFrame);
     store.departuresAtStats = departures;
     store.faults = new Map(
       stats.faults.map(({ regionId, peerId, code, message }) => [regionId, { peerId, code, message }]),

@@ -41,6 +41,8 @@ export interface StoreView extends StoreIdentity {
   readonly drainOrigin: string;
   readonly diskLost: boolean;
   readonly diskLostReason: string;
+  /** Newest frame that the store has said to be durable in its log. Never falls. */
+  readonly logFrame: number;
   /** A heartbeat stream is open. */
   readonly isConnected: boolean;
   /** Monotonic ms of the last heartbeat, or of when this PD began to lead if there was none since. */
@@ -146,6 +148,7 @@ export function storeToRecord(store: StoreView): PdStoreRecordInit {
     diskLost: store.diskLost,
     diskLostReason: store.diskLostReason,
     setLabels: store.setLabels,
+    logFrame: store.logFrame,
   };
 }
 
@@ -168,5 +171,6 @@ export function storeFromRecord(record: PdStoreRecord): PersistedStore | undefin
     diskLost: record.diskLost,
     diskLostReason: record.diskLostReason,
     setLabels: { ...record.setLabels },
+    logFrame: record.logFrame,
   };
 }

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { Store, StoreState } from "@rhea/proto";
+import { Store, StoreState, StoreToPd } from "@rhea/proto";
 import { identityFromProto, storeToProto } from "../cluster/index.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { beginAnew } from "./begin-anew.js";
@@ -51,6 +51,18 @@ describe("a store that asks to begin anew because its disk is an older image", (
     await world.restartPd();
     await world.time.pass(5000);
     assert.match(await ask(world, stores[0]!), /have not been reported since this PD leads/);
+  });
+
+  it("is known by its shorter log after a restart of PD too, and leaves its place to the newest disk", async () => {
+    const { world, stores } = await startCluster();
+    const [store] = stores as [VirtualStore];
+    world.leading.onMessage(store.storeId, StoreToPd.decode(StoreToPd.encode({ stats: { logFrame: 70 } }).finish()));
+    await world.time.pass(100);
+    world.kill(store);
+    await world.restartPd();
+    const next = { ...identityFromProto(registered(world, store)), incarnation: store.incarnation + 1 };
+    await assert.rejects(world.leading.putStore({ ...next, bootNonce: "aa" }, true, 70), { code: "STALE_IDENTITY" });
+    await world.leading.putStore({ ...next, bootNonce: "bb" }, true, 71);
   });
 
   it("is asked about anew each time: what another store has lost since counts", async () => {

@@ -36,6 +36,9 @@ import { RecordsLoss } from "./records-loss.js";
 import { SessionTable, type SessionStream } from "./sessions.js";
 import { StoreChanges } from "./store-changes.js";
 
+/** The length of a store's log is written down this often at most. */
+const KEEP_FRAME_MS = 3_000;
+
 const TICK_MS = 500;
 
 /** What a coordinator needs. */
@@ -77,6 +80,7 @@ export class Coordinator {
   readonly #options: CoordinatorOptions;
   readonly #level: FeatureLevel;
   readonly #claims = new HeldPeerClaims();
+  readonly #keptFrames = new Map<number, { readonly logFrame: number; readonly atMs: number }>();
   readonly #storeChanges = new StoreChanges();
   readonly #tombstoning = new Set<number>();
   /** Stores whose record is newer in memory than on disk. */
@@ -248,10 +252,20 @@ export class Coordinator {
     if (message.fullRound) this.#noteHeldPeers(storeId, message);
     if (message.stats === null) return;
     if (!hadStats) this.#kick();
+    this.#keepLogFrame(store, nowMs);
     for (const { regionId } of message.stats.faults) {
       const region = this.cluster.regions.get(regionId);
       if (region !== undefined && this.planner.check(region, nowMs) !== undefined) this.dispatch(regionId);
     }
+  }
+
+  /** Writes down how long a store's log is: after a restart of the whole site PD may be the only one to know an older image by it. */
+  #keepLogFrame({ storeId, logFrame }: StoreView, nowMs: number): void {
+    const kept = this.#keptFrames.get(storeId) ?? { logFrame: 0, atMs: -Infinity };
+    if (logFrame === kept.logFrame || nowMs - kept.atMs < KEEP_FRAME_MS) return;
+    this.#keptFrames.set(storeId, { logFrame, atMs: nowMs });
+    // After a failure the store's next figures try again.
+    this.changeStore(storeId, () => ({})).catch(() => this.#keptFrames.delete(storeId));
   }
 
   /** Passes one region report through the pipeline. */

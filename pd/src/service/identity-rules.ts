@@ -2,9 +2,6 @@
 import { RheaError } from "@rhea/common";
 import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } from "../cluster/index.js";
 
-/** More frames than a log can have: a store that says so proves nothing, and would be refused at every later start. */
-const MAX_FRAME = 2 ** 48;
-
 /**
  * Throws unless the process may act as this store: STALE_IDENTITY for a tombstone, another uuid, an older incarnation or another boot
  * of the same one that this one does not name, or a log that ends (`logEnd`, 0: not said) before a frame that an earlier boot had made durable; DISK_LOST for a known name under a new id; ALREADY_EXISTS for the address of another live store.
@@ -54,8 +51,8 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, logEnd: 
   if (identity.incarnation === known.incarnation && !isSameOrLaterBoot(identity, known)) {
     throw stale(`another process with incarnation ${identity.incarnation} exists: is the data directory a copy?`);
   }
-  const { logFrame } = known.stats ?? { logFrame: 0 };
-  if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame && logFrame <= MAX_FRAME) {
+  const { logFrame } = known;
+  if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
     throw stale(
       `${log}: its disk is an older image; bring its newest disk back, or replace the store under a new name`,

@@ -7,6 +7,10 @@ import { ask, print, type CommandContext } from "./context.js";
 /** Stores connect again within about this long after a start of PD: an incomplete picture is looked at again until then. */
 const SETTLE_MS = 10_000;
 const LOOK_MS = 500;
+const OLDER_DISKS = [
+  "If you go on without the silent stores, you vouch that no store here runs from a backup or an older snapshot of its disk.",
+  "Stop any that does: only a silent one may know, and acknowledged writes would be lost.",
+];
 
 /** Options of `pd rebuild`. */
 export interface RebuildOptions {
@@ -79,6 +83,7 @@ function describe(survey: PdSurvey, missing: readonly string[]): string {
     `${regionCount} regions have a leader; ${missing.length === 0 ? "every key is covered" : missing.join("; ")}`,
     ...gaps.map(({ startKey, endKey }) => `  no leader ${range(startKey, endKey)}`),
     ...conflicts.map((conflict) => `  contradiction: ${conflict}`),
+    ...(stores.every(({ heard }) => heard) ? [] : OLDER_DISKS),
     `New ids begin at ${nextId}. Only PD knew, and so is lost: settings made with rheactl cluster --set, drains under way,`,
     "labels set by hand, and which stores were removed for good (do not start those again).",
     "",

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { RheaError } from "@rhea/common";
 import { nodeDisk, nodeRng } from "@rhea/common/env-node";
 import { StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
@@ -9,7 +10,7 @@ import { createFakeKv } from "../testing/fake-kv.js";
 import { createFakeRaft } from "../testing/fake-raft.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { openEngineWith } from "../engine/open-engine-with.js";
-import { enlist, joinCluster, type PdCalls } from "./registration.js";
+import { enlist, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
 
 /** A PD that knows `stores` and gives the first region to whoever asks first, or to nobody. */
 function scriptedPd(
@@ -47,6 +48,16 @@ describe("registration", () => {
   });
   afterEach(() => rmSync(root, { recursive: true }));
   const places = () => ({ disk: nodeDisk, logDirectory: join(root, "log"), dataDirectory: join(root, "data") });
+
+  it("waits while PD has lost its records, and for nothing else", async () => {
+    const waits: string[] = [];
+    const attempt = () => Promise.reject(new RheaError(waits.length < 2 ? "PD_RECORDS_LOST" : "DISK_LOST", "why"));
+    await assert.rejects(
+      whenPdHasRecords({ pause: () => Promise.resolve() }, attempt, (why) => waits.push(why)),
+      { code: "DISK_LOST" },
+    );
+    assert.deepEqual(waits, ["why", "why"]);
+  });
 
   it("gives a new store an id from PD and an identity in both directories", async () => {
     const { pd } = scriptedPd();

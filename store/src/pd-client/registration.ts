@@ -8,6 +8,7 @@ import type { PdChannel } from "./pd-channel.js";
 /** A first start waits this long for PD before it gives up. */
 const FIRST_CONTACT_MS = 120_000;
 const CALL_MS = 10_000;
+const RECORDS_LOOK_MS = 1_000;
 /** The part of a channel to PD that registration uses. */
 export type PdCalls = Pick<PdChannel, "call">;
 
@@ -45,6 +46,25 @@ export async function enlist(
   }
   const { firstId } = await pd.call(PdMethods.AllocId, { header, count: 1 }, CALL_MS);
   await createIdentity(places, { clusterId, name: who.name, storeId: firstId, uuid: rng.bytes(16).toString("hex") });
+}
+
+/** Repeats `attempt` for as long as PD has lost its records: a person brings them back, and nothing is wrong with this store. */
+export async function whenPdHasRecords(
+  pd: Pick<PdChannel, "pause">,
+  attempt: () => Promise<void>,
+  onWait: (why: string) => void,
+): Promise<void> {
+  for (;;) {
+    try {
+      await attempt();
+      return;
+    } catch (thrown) {
+      const { code, message } = RheaError.from(thrown);
+      if (code !== "PD_RECORDS_LOST") throw thrown;
+      onWait(message);
+    }
+    await pd.pause(RECORDS_LOOK_MS);
+  }
 }
 
 /** What {@link joinCluster} needs. */

@@ -2,7 +2,7 @@
  * A store from its directories to serving: identity, engine, services, PD. Runs on any environment; the Node main and the simulator call
  * it. Closes in reverse order.
  */
-import { RheaError, type Disk, type RpcServer } from "@rhea/common";
+import { RheaError, seldomLogger, type Disk, type RpcServer } from "@rhea/common";
 import { FEATURE_LEVEL, StoreState, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
@@ -25,7 +25,7 @@ import type { KvEngine } from "../kv/engine.js";
 import { AddressBook } from "../pd-client/address-book.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient } from "../pd-client/pd-client.js";
-import { enlist } from "../pd-client/registration.js";
+import { enlist, whenPdHasRecords } from "../pd-client/registration.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
 import { UserBook } from "../pd-client/user-book.js";
 import type { StoreConfig } from "./config.js";
@@ -254,7 +254,7 @@ async function prepareDirectory(disk: Disk, directory: string): Promise<void> {
 /** Gives a store without identity one, or finds out that it must not have one. */
 async function makeIdentity(
   config: StoreConfig,
-  { env, fakePd }: StoreDependencies,
+  { env, fakePd, onPhase }: StoreDependencies,
   places: IdentityDirectories,
   kv: KvEngine,
   pd: PdChannel | undefined,
@@ -270,7 +270,16 @@ async function makeIdentity(
     );
   }
   if (pd !== undefined) {
-    await enlist(pd, places, { clusterId: config.clusterId, name: config.name, replaces }, env.rng);
+    const who = { clusterId: config.clusterId, name: config.name, replaces };
+    const logger = seldomLogger(env.logger, env.clock);
+    await whenPdHasRecords(
+      pd,
+      () => enlist(pd, places, who, env.rng),
+      (why) => {
+        onPhase?.(`waits for a store id: ${why}`);
+        logger.log("warn", "waits for a store id", { why });
+      },
+    );
     return;
   }
   const own = fakePd?.stores.find((store) => store.name === config.name);

@@ -28,8 +28,8 @@ export interface SimStore extends SimProcess<RunningStore> {
   readonly engine: RunningStore["engine"] | undefined;
   /** It runs from an older image of its disk. */
   isOld: boolean;
-  /** It has voted or acknowledged something since that older image was made: what it says from the image may be wrong. */
-  hasVouched: boolean;
+  /** Regions in which it has voted or acknowledged something since that older image was made: what it says from the image may be wrong. */
+  readonly vouchedIn: Set<number>;
 }
 
 const KV_REWRITE_BYTES = 256 * 1024;
@@ -78,7 +78,7 @@ export function createSimStore(setting: StoreSetting, node: string): SimStore {
     storeId: { get: () => storeId },
     engine: { get: () => process.running?.engine },
     isOld: { value: false, writable: true },
-    hasVouched: { value: false, writable: true },
+    vouchedIn: { value: new Set() },
   });
   return store;
 }

@@ -111,15 +111,15 @@ export async function runWorld(seed: number, options: WorldOptions = {}): Promis
     },
   });
 
-  // An older disk that lived on since has forgotten votes and entries that it vouched for: whatever it says may be wrong.
+  // An older disk that lived on since has forgotten votes and entries that it vouched for: whatever it says in those regions may be wrong.
   net.tap = (from, _to, path, message, isAnswer) => {
     if (isAnswer || path !== RaftMethods.Messages.path) return;
     const store = stores.find(({ node }) => node === from);
     if (store?.mayEnd !== true) return;
     for (const { type, reject, groupId = 0, term = 0 } of (message as RaftBatchInit).messages ?? []) {
       if (reject === true || (type !== VOTE_RESPONSE && type !== APPEND_RESPONSE)) continue;
-      if (!store.isOld) store.hasVouched = true;
-      else if (store.hasVouched) {
+      if (!store.isOld) store.vouchedIn.add(groupId);
+      else if (store.vouchedIn.has(groupId)) {
         const what = type === VOTE_RESPONSE ? "votes" : "acknowledges";
         onViolation(
           new InvariantError(`${from} runs from an older disk and ${what} in region ${groupId}, term ${term}`),
@@ -175,7 +175,8 @@ export async function runWorld(seed: number, options: WorldOptions = {}): Promis
   );
   // Nothing moves any more: what PD knows, what stores hold and what clients read must be one.
   await until(HEAL_LIMIT_MS, "PD's map is not that of the stores", async () => {
-    await admin.setClusterConfig({ schedulingPaused: true });
+    // An older disk may be found out only now: then PD has to repair once more.
+    await admin.setClusterConfig({ schedulingPaused: isConverged(stores, "members") === "" });
     return isConverged(stores) || compareWithPd(stores, await admin.regions(), await admin.operations());
   });
   await until(HEAL_LIMIT_MS, "the last reads did not end", () => clients.readAll());

@@ -62,7 +62,7 @@ export function createSiteFaults({ queue, random, admin, walls, stores, members,
       old.mayEnd = true;
       old.kill();
       const restore = old.disk.image();
-      old.hasVouched = false;
+      old.vouchedIn.clear();
       old.start();
       later(300, 1_500, () => {
         behind.kill();

@@ -20,7 +20,7 @@ export {
   type RouteTable,
 } from "./cli/index.js";
 export type { ConfState, Entry, HardState, PeerId } from "./core/types.js";
-export { bootNonceAfter } from "./identity/boots.js";
+export { bootNonceAfter, isOfAnotherDisk, logEndAfter, type Life } from "./identity/boots.js";
 export type { VainBoots } from "./identity/boots.js";
 export {
   claimIdentity,
@@ -34,7 +34,7 @@ export {
 export type { ClaimedIdentity, Identity, IdentityDirectories } from "./identity/identity.js";
 export { watchIdentity } from "./identity/identity-watch.js";
 export type { IdentityWatch } from "./identity/identity-watch.js";
-export { LifeBook, type Life, type LifeBookPlace } from "./identity/life-book.js";
+export { LifeBook, type LifeBookPlace } from "./identity/life-book.js";
 export type { WaitingGroup } from "./admission/admission.js";
 export type { Authority } from "./admission/judge.js";
 export { openLog, openMemoryLog } from "./log/index.js";

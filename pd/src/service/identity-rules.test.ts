@@ -47,7 +47,7 @@ describe("requireAdmissible", () => {
   });
 
   it("refuses copies, older incarnations, other disks and tombstones as STALE_IDENTITY", () => {
-    assert.equal(admit({ bootNonce: "c" }), "STALE_IDENTITY");
+    assert.equal(admit({ bootNonce: "cc" }), "STALE_IDENTITY");
     assert.equal(admit({ incarnation: 0 }), "STALE_IDENTITY");
     assert.equal(admit({ uuid: "other", incarnation: 2 }), "STALE_IDENTITY");
     assert.equal(admit({ name: "other", incarnation: 2 }), "STALE_IDENTITY");
@@ -65,6 +65,21 @@ describe("requireAdmissible", () => {
     assert.doesNotThrow(start("c", 71));
     assert.doesNotThrow(start("c", 0)); // an earlier version does not say
     assert.doesNotThrow(start("b", 20)); // the same process registers again
+  });
+
+  it("judges a store that took part in only some regions meanwhile by the boots and log ends of then", () => {
+    const cluster = sampleCluster(2);
+    cluster.stores.putIdentity({ ...known, bootNonce: "b".repeat(32) }, NOW);
+    cluster.stores.heard(1, StoreStats.decode(StoreStats.encode({ logFrame: 70 }).finish()), NOW);
+    const after = (incarnation: number, logEnd: number, boot: string) => () => {
+      const heading = [incarnation, logEnd].map((each) => each.toString(16).padStart(16, "0")).join("");
+      const bootNonce = "c".repeat(32) + heading + boot.repeat(16);
+      requireAdmissible({ ...known, incarnation: incarnation + 1, bootNonce }, cluster, NOW, 500);
+    };
+    assert.throws(after(1, 10, "d"), /another process with incarnation 1/);
+    assert.doesNotThrow(after(1, 10, "b"));
+    assert.throws(after(2, 70, "d"), /ends before frame 70/);
+    assert.doesNotThrow(after(2, 71, "d"));
   });
 
   it("believes no length that a log cannot have: the store would be refused for ever", () => {

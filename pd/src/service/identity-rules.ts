@@ -1,5 +1,6 @@
 /** Who may be a store: the rules of identity, incarnation, name and address. Pure. */
 import { RheaError } from "@rhea/common";
+import { isOfAnotherDisk, logEndAfter, type Life } from "@rhea/raft";
 import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } from "../cluster/index.js";
 
 /**
@@ -36,7 +37,7 @@ export function requireLevel({ storeId, name, featureLevel, version }: StoreIden
   );
 }
 
-function requireSameIdentity(identity: StoreIdentity, known: StoreView, logEnd: number): void {
+function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEnd: number): void {
   const { storeId } = identity;
   const stale = (why: string) => new RheaError("STALE_IDENTITY", `store ${storeId} (${known.name}): ${why}`);
   if (known.lifecycle === "tombstone") throw stale("it was removed from the cluster for good");
@@ -48,10 +49,11 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, logEnd: 
       `incarnation ${identity.incarnation} is older than ${known.incarnation}: a newer process of this store has started`,
     );
   }
-  if (identity.incarnation === known.incarnation && !isSameOrLaterBoot(identity, known)) {
-    throw stale(`another process with incarnation ${identity.incarnation} exists: is the data directory a copy?`);
+  if (isOfAnotherDisk(lifeOf(identity), lifeOf(known))) {
+    throw stale(`another process with incarnation ${known.incarnation} exists: is the data directory a copy?`);
   }
   const { logFrame } = known;
+  const logEnd = logEndAfter({ ...lifeOf(identity), logEnd: ownLogEnd }, known.incarnation);
   if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
     throw stale(
@@ -60,12 +62,8 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, logEnd: 
   }
 }
 
-/**
- * A store that has taken part in nothing since may start again in its incarnation: behind its own 16 random bytes stand the first 8 of each boot before.
- */
-function isSameOrLaterBoot({ bootNonce }: StoreIdentity, known: StoreView): boolean {
-  const earlier: readonly string[] = bootNonce.slice(32).match(/.{16}/g) ?? [];
-  return bootNonce === known.bootNonce || earlier.includes(known.bootNonce.slice(0, 16));
+function lifeOf({ incarnation, bootNonce }: StoreIdentity): Life {
+  return { incarnation, bootNonce: Buffer.from(bootNonce, "hex") };
 }
 
 function requireOtherAddress(identity: StoreIdentity, other: StoreView): void {

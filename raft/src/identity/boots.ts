@@ -28,36 +28,62 @@ export interface VainBoots {
  * answered, so the higher numbers that follow prove nothing by themselves: later starts name these boots too.
  */
 export interface UnprovenBoots {
-  /** The first of them. */
-  readonly from: number;
-  /** The last; they say nothing to any incarnation but the next. */
+  /** The last of them; they say nothing to any incarnation but the next. */
   readonly to: number;
-  /** The marks of all their boots. */
+  /** For each, the oldest first: a heading with its number, where it found the log's end (0: not said), and the marks of its boots. */
   readonly marks: readonly string[];
 }
 
-/** Adds the boots of an incarnation that took part in only some of its groups. */
-export function addUnproven(earlier: UnprovenBoots | undefined, { incarnation, marks }: VainBoots): UnprovenBoots {
-  return {
-    from: earlier?.from ?? incarnation,
-    to: incarnation,
-    marks: [...(earlier?.marks ?? []), ...marks].slice(-MAX_BOOTS),
-  };
-}
+/** A mark that begins so is a heading, no boot's. */
+const HEADING = "00000000";
+const markOfNumber = (number: number): string => number.toString(16).padStart(2 * MARK_BYTES, "0");
 
-/** A last mark that begins so is no boot's: its other half is the incarnation from which on all boots are named. */
-const NAMES_ALL = "00000000";
+/** Adds an incarnation that took part in only some of its groups. */
+export function addUnproven(
+  earlier: UnprovenBoots | undefined,
+  { incarnation, frame = -1, marks }: VainBoots,
+): UnprovenBoots {
+  const all = [...(earlier?.marks ?? []), markOfNumber(incarnation), markOfNumber(frame + 1), ...marks];
+  return { to: incarnation, marks: all.slice(0, MAX_BOOTS) };
+}
 
 /** Returns what a boot names: those of its own incarnation and, where a nonce has the room, the unproven ones before. */
 export function namedBoots(own: readonly string[], unproven: UnprovenBoots | undefined): readonly string[] {
-  if (unproven === undefined || own.length + unproven.marks.length >= MAX_BOOTS) return own;
-  return [...unproven.marks, ...own, NAMES_ALL + unproven.from.toString(16).padStart(MARK_BYTES, "0")];
+  const all = [...(unproven?.marks ?? []), ...own];
+  return all.length < MAX_BOOTS ? all : own;
 }
 
-/** Whether a boot says that it names all boots that its disk had in an earlier incarnation. */
-export function namesAllOf(nonce: Uint8Array, incarnation: number): boolean {
-  const last = nonce.length > RANDOM_BYTES ? bootMark(nonce.subarray(-MARK_BYTES)) : "";
-  return last.startsWith(NAMES_ALL) && Number.parseInt(last, 16) <= incarnation;
+function unprovenOf(nonce: Uint8Array): { readonly incarnation: number; readonly logEnd: number }[] {
+  const found = [];
+  for (let at = RANDOM_BYTES; at + 2 * MARK_BYTES <= nonce.length; at += MARK_BYTES) {
+    const mark = bootMark(nonce.subarray(at));
+    if (!mark.startsWith(HEADING)) continue;
+    at += MARK_BYTES;
+    found.push({ incarnation: parseInt(mark, 16), logEnd: parseInt(bootMark(nonce.subarray(at)), 16) });
+  }
+  return found;
+}
+
+/** One start of a process. */
+export interface Life {
+  /** From its identity file: rises with every start after one that took part in something. */
+  readonly incarnation: number;
+  /** 16 random bytes of this start, then the marks of the earlier boots that it names. */
+  readonly bootNonce: Uint8Array;
+  /** Number of the frame after the last one in its log at this start; 0 or absent: not said. */
+  readonly logEnd?: number;
+}
+
+/** Whether `life` names all boots that its disk had in the incarnation of `met`, and `met` is not among them: that ran on another disk. */
+export function isOfAnotherDisk(life: Life, met: Life): boolean {
+  const namesAll = [life, ...unprovenOf(life.bootNonce)].some(({ incarnation }) => incarnation === met.incarnation);
+  return namesAll && Buffer.compare(life.bootNonce, met.bootNonce) !== 0 && !isNamedBy(life.bootNonce, met.bootNonce);
+}
+
+/** Returns where the log of `life` ended at its first start after `incarnation`, as far back as it tells; 0: not said. */
+export function logEndAfter(life: Life, incarnation: number): number {
+  const next = unprovenOf(life.bootNonce).find((each) => each.incarnation > incarnation && each.logEnd > 0);
+  return (next ?? life).logEnd ?? 0;
 }
 
 /** Returns the part of a boot nonce by which later boots name it, in hex. */
@@ -81,7 +107,7 @@ export function addBoot(incarnation: number, earlier: VainBoots | undefined, non
 }
 
 /** Whether a boot names another one as an earlier boot of its incarnation. */
-export function isNamedBy(later: Uint8Array, nonce: Uint8Array): boolean {
+function isNamedBy(later: Uint8Array, nonce: Uint8Array): boolean {
   const mark = bootMark(nonce);
   for (let at = RANDOM_BYTES; at + MARK_BYTES <= later.length; at += MARK_BYTES) {
     if (bootMark(later.subarray(at)) === mark) return true;

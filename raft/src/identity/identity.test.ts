@@ -9,6 +9,7 @@ import {
   claimIdentity,
   createIdentity,
   moveIdentity,
+  noteFoundFrame,
   noteTakingPart,
   readIdentity,
   verifyIdentity,
@@ -16,6 +17,8 @@ import {
   type IdentityDirectories,
 } from "./identity.js";
 import { watchIdentity, type IdentityWatch } from "./identity-watch.js";
+import { bootNonceAfter } from "./boots.js";
+import { LifeBook } from "./life-book.js";
 
 const NEW = { clusterId: 1, storeId: 7, name: "a", uuid: "00".repeat(16) };
 
@@ -34,6 +37,38 @@ describe("identity", () => {
     await createIdentity(places, NEW);
     assert.deepEqual(await claimIdentity(places), { ...NEW, incarnation: 1, previousIncarnation: 0, earlierBoots: [] });
     assert.deepEqual(await claimIdentity(places), { ...NEW, incarnation: 2, previousIncarnation: 1, earlierBoots: [] });
+  });
+
+  it("tells where each start found the log's end, until one has taken part in all of its groups", async () => {
+    await createIdentity(places, NEW);
+    const live = async (frame: number, isPartly: boolean) => {
+      const random = Buffer.alloc(16, frame);
+      const claimed = await claimIdentity(places, random);
+      await noteFoundFrame(places, claimed, frame);
+      await noteTakingPart(places, claimed, isPartly);
+      return {
+        incarnation: claimed.incarnation,
+        bootNonce: bootNonceAfter(claimed.earlierBoots, random),
+        logEnd: frame + 1,
+      };
+    };
+    const [first, second, , last] = [
+      await live(1, false),
+      await live(20, true),
+      await live(40, true),
+      await live(99, false),
+    ];
+    const isRefused = (met: typeof first, heardFrame: number) => {
+      const book = LifeBook.inMemory();
+      book.meet(7, met);
+      book.hearOfLog(7, met, heardFrame);
+      return book.meet(7, last) !== undefined;
+    };
+    assert.deepEqual(
+      [isRefused(first, 20), isRefused(first, 21), isRefused(second, 40), isRefused(second, 41)],
+      [false, true, false, true],
+    );
+    assert.equal((await live(100, false)).bootNonce.length, 16);
   });
 
   it("keeps its incarnation until a start has taken part in something, and names the starts before", async () => {

@@ -124,9 +124,13 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
  * Notes, durably, that this start takes part in something, before it does: the next one is another incarnation. `isPartly`: some of its groups
  * still wait; to be called again when none does. Throws DISK_FULL, DISK_FAILED.
  */
-export function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
-  const { vainBoots, unproven } = identity;
-  return noteBoots(places, identity, isPartly && vainBoots ? { unproven: addUnproven(unproven, vainBoots) } : {});
+export async function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
+  // The file knows where the log ended.
+  const reading = isPartly ? readFile(places.disk, places.logDirectory) : undefined;
+  const found = await reading?.catch((thrown: unknown) => {
+    throw diskError(`${places.logDirectory}/${FILE}`, thrown);
+  });
+  await noteBoots(places, identity, found?.vainBoots ? { unproven: addUnproven(found.unproven, found.vainBoots) } : {});
 }
 
 async function noteBoots(

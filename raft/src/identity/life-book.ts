@@ -3,20 +3,10 @@
  * restarted. docs/design/0009-lives.md says what rests on it.
  */
 import { RheaError, compareBytes, crc32, readWholeFile, replaceFile, type Disk } from "@rhea/common";
-import { bootMark, isNamedBy, namesAllOf } from "./boots.js";
+import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
 
 const FILE = "lives.json";
 const VERSION = 1;
-
-/** One start of a process. */
-export interface Life {
-  /** From its identity file: rises with every start after one that took part in something. */
-  readonly incarnation: number;
-  /** 16 random bytes of this start, then the marks of earlier boots of this incarnation: none of those took part in anything. */
-  readonly bootNonce: Uint8Array;
-  /** Number of the frame after the last one in its log at this start; 0 or absent: not said. */
-  readonly logEnd?: number;
-}
 
 /** How far the log of a store was durable, as it said in this life of it. */
 interface HeardLog {
@@ -73,8 +63,9 @@ export class LifeBook {
    * was taken while the store ran has the newest incarnation, but not the newest log.
    */
   meet(storeId: number, life: Life): RheaError | undefined {
-    const { incarnation, bootNonce, logEnd = 0 } = life;
+    const { incarnation, bootNonce } = life;
     const heard = this.#logs.get(storeId);
+    const logEnd = logEndAfter(life, heard?.incarnation ?? incarnation);
     if (heard !== undefined && logEnd > 0 && isEarlier(heard, life) && logEnd <= heard.frame) {
       const log = `a log that ends before frame ${logEnd} after ${heard.frame} was durable`;
       return stale(storeId, `${log}: its disk is an older image`);
@@ -86,11 +77,9 @@ export class LifeBook {
         `incarnation ${incarnation} after ${known.incarnation} was met: its disk is an older image`,
       );
     }
-    if (known !== undefined && (known.incarnation === incarnation || namesAllOf(bootNonce, known.incarnation))) {
-      if (compareBytes(known.bootNonce, bootNonce) === 0) return undefined;
-      if (!isNamedBy(bootNonce, known.bootNonce))
-        return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is an older image, or a copy`);
-    }
+    if (known !== undefined && isOfAnotherDisk(life, known))
+      return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is an older image, or a copy`);
+    if (known !== undefined && this.isNewest(storeId, life)) return undefined;
     this.#newest.set(storeId, { incarnation, bootNonce: Uint8Array.from(bootNonce) });
     if (this.#place === undefined) return undefined;
     this.#unsaved.add(storeId);

@@ -2,7 +2,7 @@
 import { InvariantError, RheaError, seldomLogger, type Logger, type RpcServer } from "@rhea/common";
 import type { Message } from "../core/types.js";
 import { Admission, type WaitingGroup } from "../admission/admission.js";
-import type { Life } from "../identity/life-book.js";
+import type { Life } from "../identity/boots.js";
 import { IdentityBook } from "../transport/identity.js";
 import { Inbound } from "../transport/inbound.js";
 import { addressBook } from "./addresses.js";

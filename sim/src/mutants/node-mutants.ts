@@ -139,8 +139,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: "raft/src/identity/life-book.ts",
-        find: "if (!isNamedBy(bootNonce, known.bootNonce))",
-        replace: "if (storeId < 0 && !isNamedBy(bootNonce, known.bootNonce))",
+        find: "isOfAnotherDisk(life, known)",
+        replace: "storeId < 0",
       },
     ],
     breaks: "a store that runs from an older image is listened to",

@@ -54,8 +54,8 @@ export async function measureRegion(region: Region): Promise<Measurement> {
 
 /** Measures due regions one after the other. */
 export class SizeMeter {
-  /** Above this PD splits a region; none before PD has said. */
-  limit: Extent = { bytes: Infinity, keys: Infinity };
+  /** Above this PD splits a region; undefined before PD has said. */
+  limit: Extent | undefined;
   #isRunning = false;
 
   /** Measures those of `regions` that are led here (only they report) and due, unless a round is under way. Errors go to the region's next reader. */
@@ -67,9 +67,10 @@ export class SizeMeter {
         if (!region.isLeader || !region.load.isDue(this.limit)) continue;
         if (region.exclusive !== undefined) continue;
         const { version } = region.descriptor.epoch;
+        const before = { ...region.load.total };
         const { bytes, keys } = await measureRegion(region);
         if (region.descriptor.epoch.version !== version) continue;
-        region.load.measured({ bytes, keys });
+        region.load.measured({ bytes, keys }, before);
         region.context.onChanged(region);
       }
     } finally {

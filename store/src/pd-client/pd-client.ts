@@ -187,7 +187,7 @@ export class PdClient {
   }
 
   #take(message: PdToStore, isRecorded: boolean): void {
-    const { addresses, engine, pd, onConfig } = this.#options;
+    const { addresses, engine, pd } = this.#options;
     const stores = isRecorded ? message.stores : addresses.hear(message.stores);
     if (isRecorded) addresses.update(stores);
     // It fails only if the key-value engine does, which stops the process.
@@ -195,7 +195,7 @@ export class PdClient {
     // So that an older disk of a store is known here too, though the two have never spoken.
     for (const store of stores) engine.host.meet(store.storeId, store);
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
-    if (message.config !== null) onConfig?.(message.config);
+    if (message.config !== null) this.#takeConfig(message.config);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;
@@ -209,6 +209,15 @@ export class PdClient {
         });
       });
     }
+  }
+
+  #takeConfig(config: ClusterConfig): void {
+    const { engine, onConfig } = this.#options;
+    const isFirst = engine.meter.limit === undefined;
+    engine.meter.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
+    // Until now sizes were told only as far as they were measured.
+    if (isFirst) this.#send({ regions: this.#reports.full() });
+    onConfig?.(config);
   }
 
   #nextRound(): void {

@@ -190,7 +190,6 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       const options = { env, pd, engine, addresses, clusterId, store, dataDirectory, measure };
       const onConfig = (told: ClusterConfig): void => {
         dependencies.onLogLevel?.(told.logLevel ?? "");
-        engine.meter.limit = { bytes: told.regionMaxBytes ?? Infinity, keys: told.regionMaxKeys ?? Infinity };
         if (told.users !== null) users.update(told.users.list);
       };
       pdClient = new PdClient({ ...options, onConfig, onRefused: onFatal });

@@ -48,8 +48,9 @@ export class RegionLoad {
   }
 
   /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. */
-  isDue(limit: Extent): boolean {
+  isDue(limit: Extent | undefined): boolean {
     if (this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
+    if (limit === undefined) return false;
     const estimate = { bytes: this.#size, keys: this.#keys };
     const found = this.#found;
     return MEASURES.some(
@@ -57,8 +58,8 @@ export class RegionLoad {
     );
   }
 
-  /** The estimate for PD, which splits what is above `limit`: it is above only where a walk has found it so. */
-  reported(limit: Extent): { approximateSize: number; approximateKeys: number } {
+  /** The estimate for PD, which splits what is above `limit`: it is above only where a walk has found it so. A limit that is not known yet may be any. */
+  reported(limit = this.#found): { approximateSize: number; approximateKeys: number } {
     const bounded = (estimate: number, by: keyof Extent) =>
       this.#found[by] > limit[by] ? estimate : Math.min(estimate, limit[by]);
     return {
@@ -87,9 +88,10 @@ export class RegionLoad {
     this.#changedBytes += keyBytes;
   }
 
-  /** Takes the result of a walk over the region. */
-  measured(found: Extent): void {
-    this.estimate(found.bytes, found.keys);
+  /** Takes the result of a walk over the region that began at the counts `before`: it has not seen what was written since. */
+  measured(found: Extent, before: LoadCounts): void {
+    const { bytesWritten, keysWritten } = this.#total;
+    this.estimate(found.bytes + bytesWritten - before.bytesWritten, found.keys + keysWritten - before.keysWritten);
     this.#found = found;
     this.#changedBytes = 0;
   }

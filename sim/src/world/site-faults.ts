@@ -95,8 +95,12 @@ export function createSiteFaults({ queue, random, admin, walls, stores, members,
         });
       }
       count("emptyPd");
+      const before = stores();
       const rebuild = (): void => {
-        admin.rebuildRecords({ preview: false, timeoutMs: 1_000 }).then(
+        // The person does not wait for a store that has ended for good meanwhile.
+        const incomplete =
+          before.some(({ refusal }) => refusal !== undefined) && stores().every(({ mayEnd }) => !mayEnd);
+        admin.rebuildRecords({ preview: false, incomplete, timeoutMs: 1_000 }).then(
           () => {
             count("rebuilt");
           },

@@ -20,7 +20,7 @@ export {
   type RouteTable,
 } from "./cli/index.js";
 export type { ConfState, Entry, HardState, PeerId } from "./core/types.js";
-export { bootNonceAfter, isOfAnotherDisk, logEndAfter, type Life } from "./identity/boots.js";
+export { bootMark, bootNonceAfter, isOfAnotherDisk, logEndAfter, type Life } from "./identity/boots.js";
 export type { VainBoots } from "./identity/boots.js";
 export {
   claimIdentity,

@@ -8,8 +8,8 @@ import { ask, print, type CommandContext } from "./context.js";
 const SETTLE_MS = 10_000;
 const LOOK_MS = 500;
 const OLDER_DISKS = [
-  "If you go on without the silent stores, you vouch that no store here runs from a backup or an older snapshot of its disk.",
-  "Stop any that does: only a silent one may know, and acknowledged writes would be lost.",
+  "If you go on without the silent stores, you vouch that no store has a disk from a backup or an older snapshot.",
+  "Stop any that has, and replace it afterwards: with it acknowledged writes can be lost.",
 ];
 
 /** Options of `pd rebuild`. */

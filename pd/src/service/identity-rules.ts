@@ -1,6 +1,6 @@
 /** Who may be a store: the rules of identity, incarnation, name and address. Pure. */
 import { RheaError } from "@rhea/common";
-import { isOfAnotherDisk, logEndAfter, type Life } from "@rhea/raft";
+import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "@rhea/raft";
 import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } from "../cluster/index.js";
 
 /**
@@ -53,7 +53,8 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
     throw stale(`another process with incarnation ${known.incarnation} exists: is the data directory a copy?`);
   }
   const { logFrame } = known;
-  const logEnd = logEndAfter({ ...lifeOf(identity), logEnd: ownLogEnd }, known.incarnation);
+  const heard = { incarnation: known.incarnation, boot: bootMark(lifeOf(known).bootNonce) };
+  const logEnd = logEndAfter({ ...lifeOf(identity), logEnd: ownLogEnd }, heard);
   if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
     throw stale(

@@ -76,7 +76,7 @@ export class Admission {
   /** It is durable that this process takes part in something. */
   #isNoted: boolean;
   #noting: Promise<void> | undefined;
-  /** What is noted says that some groups still wait. */
+  /** What is noted says that somebody who may know better has not answered. */
   #isPartly = false;
 
   constructor(options: AdmissionOptions) {
@@ -187,6 +187,7 @@ export class Admission {
         }
       }
     }
+    if (this.#isNoted && this.#isPartly && this.#isProven()) this.#note(false);
     for (const [storeId, groupIds] of asked) {
       let inquiry = this.#inquiries.get(storeId);
       if (inquiry === undefined)
@@ -198,9 +199,14 @@ export class Admission {
 
   /** Whether it is durable that this process takes part in something; sees to it if not. */
   #takesPart(): boolean {
-    if (!this.#isNoted && this.#noting === undefined)
-      this.#note([...this.#waiting.keys()].some((groupId) => this.#judge(groupId).kind === "waits"));
+    if (!this.#isNoted && this.#noting === undefined) this.#note(!this.#isProven());
     return this.#isNoted;
+  }
+
+  /** Whether all have answered who have to. PD is among them: an older disk does not know the groups that it was given since. */
+  #isProven(): boolean {
+    if (this.#options.settings?.authority === "pd" && !this.#isAccepted) return false;
+    return [...this.#waiting.keys()].every((groupId) => this.#judge(groupId).kind === "admitted");
   }
 
   #note(isPartly: boolean): void {
@@ -219,7 +225,6 @@ export class Admission {
   #begin(groupId: number, begin: () => void): void {
     this.#waiting.delete(groupId);
     begin();
-    if (this.#waiting.size === 0 && this.#isPartly) this.#note(false);
     if (this.#waiting.size === 0 && this.#hasComplained)
       this.#options.logger.log("info", "all groups of this store take part again");
   }
@@ -346,6 +351,7 @@ export class Admission {
     this.#state = "open";
     this.#stopAsking();
     for (const [groupId, begin] of [...this.#waiting]) this.#begin(groupId, begin);
+    if (this.#isPartly) this.#note(false);
     await this.#noting;
     return waiting;
   }

@@ -24,13 +24,13 @@ export interface VainBoots {
 }
 
 /**
- * Incarnations that took part in some groups while others still waited. Who knows the disk for an older image may be among those that had not
+ * Incarnations that took part in some groups while others still waited, or without PD's word. Who knows the disk for an older image may be among those that had not
  * answered, so the higher numbers that follow prove nothing by themselves: later starts name these boots too.
  */
 export interface UnprovenBoots {
   /** The last of them; they say nothing to any incarnation but the next. */
   readonly to: number;
-  /** For each, the oldest first: a heading with its number, where it found the log's end (0: not said), and the marks of its boots. */
+  /** For each, the oldest first: a heading with its number, where it found the log's end (0: not said), and the marks of its boots, the one that took part first. */
   readonly marks: readonly string[];
 }
 
@@ -43,7 +43,7 @@ export function addUnproven(
   earlier: UnprovenBoots | undefined,
   { incarnation, frame = -1, marks }: VainBoots,
 ): UnprovenBoots {
-  const all = [...(earlier?.marks ?? []), markOfNumber(incarnation), markOfNumber(frame + 1), ...marks];
+  const all = [...(earlier?.marks ?? []), markOfNumber(incarnation), markOfNumber(frame + 1), ...marks.toReversed()];
   return { to: incarnation, marks: all.slice(0, MAX_BOOTS) };
 }
 
@@ -53,13 +53,19 @@ export function namedBoots(own: readonly string[], unproven: UnprovenBoots | und
   return all.length < MAX_BOOTS ? all : own;
 }
 
-function unprovenOf(nonce: Uint8Array): { readonly incarnation: number; readonly logEnd: number }[] {
+function unprovenOf(
+  nonce: Uint8Array,
+): { readonly incarnation: number; readonly logEnd: number; readonly activeBoot: string }[] {
   const found = [];
   for (let at = RANDOM_BYTES; at + 2 * MARK_BYTES <= nonce.length; at += MARK_BYTES) {
     const mark = bootMark(nonce.subarray(at));
     if (!mark.startsWith(HEADING)) continue;
     at += MARK_BYTES;
-    found.push({ incarnation: parseInt(mark, 16), logEnd: parseInt(bootMark(nonce.subarray(at)), 16) });
+    found.push({
+      incarnation: parseInt(mark, 16),
+      logEnd: parseInt(bootMark(nonce.subarray(at)), 16),
+      activeBoot: bootMark(nonce.subarray(at + MARK_BYTES)),
+    });
   }
   return found;
 }
@@ -80,9 +86,15 @@ export function isOfAnotherDisk(life: Life, met: Life): boolean {
   return namesAll && Buffer.compare(life.bootNonce, met.bootNonce) !== 0 && !isNamedBy(life.bootNonce, met.bootNonce);
 }
 
-/** Returns where the log of `life` ended at its first start after `incarnation`, as far back as it tells; 0: not said. */
-export function logEndAfter(life: Life, incarnation: number): number {
-  const next = unprovenOf(life.bootNonce).find((each) => each.incarnation > incarnation && each.logEnd > 0);
+/** Returns where the log of `life` ended at its first start after the boot with that mark, as far back as it tells; 0: not said. */
+export function logEndAfter(
+  life: Life,
+  { incarnation, boot }: { readonly incarnation: number; readonly boot: string | undefined },
+): number {
+  const next = unprovenOf(life.bootNonce).find((each) => {
+    const wasInVain = each.incarnation === incarnation && boot !== undefined && boot !== each.activeBoot;
+    return each.logEnd > 0 && (each.incarnation > incarnation || wasInVain);
+  });
   return (next ?? life).logEnd ?? 0;
 }
 

@@ -17,7 +17,7 @@ import {
   type IdentityDirectories,
 } from "./identity.js";
 import { watchIdentity, type IdentityWatch } from "./identity-watch.js";
-import { bootNonceAfter } from "./boots.js";
+import { bootNonceAfter, type Life } from "./boots.js";
 import { LifeBook } from "./life-book.js";
 
 const NEW = { clusterId: 1, storeId: 7, name: "a", uuid: "00".repeat(16) };
@@ -31,6 +31,23 @@ describe("identity", () => {
   });
   afterEach(() => rmSync(root, { recursive: true }));
   const file = (where: "log" | "data"): string => join(root, where, "identity.json");
+  const boot = async (name: string, frame: number, takesPartIn: "none" | "some" | "all"): Promise<Life> => {
+    const random = Buffer.alloc(16, name);
+    const claimed = await claimIdentity(places, random);
+    await noteFoundFrame(places, claimed, frame);
+    if (takesPartIn !== "none") await noteTakingPart(places, claimed, takesPartIn === "some");
+    return {
+      incarnation: claimed.incarnation,
+      bootNonce: bootNonceAfter(claimed.earlierBoots, random),
+      logEnd: frame + 1,
+    };
+  };
+  const isRefused = (life: Life, met: Life, heardFrame: number): boolean => {
+    const book = LifeBook.inMemory();
+    book.meet(7, met);
+    book.hearOfLog(7, met, heardFrame);
+    return book.meet(7, life) !== undefined;
+  };
 
   it("is absent at first, then the same at every start with a rising incarnation", async () => {
     assert.equal(await readIdentity(places), undefined);
@@ -41,34 +58,25 @@ describe("identity", () => {
 
   it("tells where each start found the log's end, until one has taken part in all of its groups", async () => {
     await createIdentity(places, NEW);
-    const live = async (frame: number, isPartly: boolean) => {
-      const random = Buffer.alloc(16, frame);
-      const claimed = await claimIdentity(places, random);
-      await noteFoundFrame(places, claimed, frame);
-      await noteTakingPart(places, claimed, isPartly);
-      return {
-        incarnation: claimed.incarnation,
-        bootNonce: bootNonceAfter(claimed.earlierBoots, random),
-        logEnd: frame + 1,
-      };
-    };
-    const [first, second, , last] = [
-      await live(1, false),
-      await live(20, true),
-      await live(40, true),
-      await live(99, false),
+    const [first, second] = [await boot("a", 1, "all"), await boot("b", 20, "some")];
+    await boot("c", 40, "some");
+    const last = await boot("d", 99, "all");
+    assert.deepEqual([isRefused(last, first, 20), isRefused(last, first, 21)], [false, true]);
+    assert.deepEqual([isRefused(last, second, 40), isRefused(last, second, 41)], [false, true]);
+    assert.equal((await boot("e", 100, "none")).bootNonce.length, 16);
+  });
+
+  it("is known for an image that was taken while it waited: a boot that it has as in vain cannot have written more", async () => {
+    await createIdentity(places, NEW);
+    const [vain, active, last] = [
+      await boot("a", 20, "none"),
+      await boot("b", 20, "some"),
+      await boot("c", 99, "none"),
     ];
-    const isRefused = (met: typeof first, heardFrame: number) => {
-      const book = LifeBook.inMemory();
-      book.meet(7, met);
-      book.hearOfLog(7, met, heardFrame);
-      return book.meet(7, last) !== undefined;
-    };
     assert.deepEqual(
-      [isRefused(first, 20), isRefused(first, 21), isRefused(second, 40), isRefused(second, 41)],
-      [false, true, false, true],
+      [isRefused(last, vain, 20), isRefused(last, vain, 21), isRefused(last, active, 99)],
+      [false, true, false],
     );
-    assert.equal((await live(100, false)).bootNonce.length, 16);
   });
 
   it("keeps its incarnation until a start has taken part in something, and names the starts before", async () => {

@@ -122,7 +122,7 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
 
 /**
  * Notes, durably, that this start takes part in something, before it does: the next one is another incarnation. `isPartly`: some of its groups
- * still wait; to be called again when none does. Throws DISK_FULL, DISK_FAILED.
+ * still wait, or PD has not spoken; to be called again when that is over. Throws DISK_FULL, DISK_FAILED.
  */
 export async function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
   // The file knows where the log ended.

@@ -65,7 +65,7 @@ export class LifeBook {
   meet(storeId: number, life: Life): RheaError | undefined {
     const { incarnation, bootNonce } = life;
     const heard = this.#logs.get(storeId);
-    const logEnd = logEndAfter(life, heard?.incarnation ?? incarnation);
+    const logEnd = heard === undefined ? 0 : logEndAfter(life, heard);
     if (heard !== undefined && logEnd > 0 && isEarlier(heard, life) && logEnd <= heard.frame) {
       const log = `a log that ends before frame ${logEnd} after ${heard.frame} was durable`;
       return stale(storeId, `${log}: its disk is an older image`);

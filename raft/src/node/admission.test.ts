@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
+import { readIdentity } from "../identity/identity.js";
 import { settle } from "./test-settle.js";
 import { TestWorld, type TestStore } from "./test-store.js";
 
@@ -103,6 +104,18 @@ describe("raft host: a restarted store proves that its disk is no older image", 
       equal(a.fatal[0]?.code, disk === "older" ? "STALE_IDENTITY" : undefined);
     });
   }
+
+  it("stays unproven until PD has spoken, though no group waits: an older disk may not know all of its groups", async () => {
+    const unproven = async () =>
+      (await readIdentity({ disk: a.disk, logDirectory: "log", dataDirectory: "data" }))?.log.unproven;
+    a.kill();
+    await a.open();
+    await world.write("without PD");
+    equal((await unproven())?.to, a.incarnation);
+    a.host.admit();
+    await world.time.run(100);
+    equal(await unproven(), undefined);
+  });
 
   it("may start as often as it likes before the others are there", async () => {
     for (const store of world.stores) store.kill();

@@ -84,7 +84,7 @@ export interface AdmissionSettings {
   readonly authority: Authority;
   /** The lives of other processes that were met. */
   readonly lives: LifeBook;
-  /** Makes durable that this start takes part: called before the first group does, and again when none waits, if some did then (`isPartly`). What it rejects with stops the process. */
+  /** Makes durable that this start takes part: called before the first group does, and again when PD has spoken and none waits, if that was not so then (`isPartly`). What it rejects with stops the process. */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
   /** Up to which frame others are told that the log is durable. Default: as the log says. */
   readonly durableFrame?: () => number | undefined;

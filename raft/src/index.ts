@@ -21,7 +21,7 @@ export {
 } from "./cli/index.js";
 export type { ConfState, Entry, HardState, PeerId } from "./core/types.js";
 export { bootMark, bootNonceAfter, isOfAnotherDisk, logEndAfter, type Life } from "./identity/boots.js";
-export type { VainBoots } from "./identity/boots.js";
+export type { UnprovenBoots, VainBoots } from "./identity/boots.js";
 export {
   claimIdentity,
   createIdentity,

@@ -79,6 +79,20 @@ describe("identity", () => {
     );
   });
 
+  it("refuses data of one start ago beside a log that has run since, and leaves the log fit for its own data", async () => {
+    await createIdentity(places, NEW);
+    await boot("a", 1, "all");
+    const older = await readFile(file("data"));
+    const met = await boot("b", 20, "all");
+    const newest = await readFile(file("data"));
+    writeFileSync(file("data"), older);
+    await assert.rejects(boot("c", 30, "none"), { code: "DISK_LOST" });
+    writeFileSync(file("data"), newest);
+    await claimIdentity(places, Buffer.alloc(16, "d"));
+    writeFileSync(file("data"), newest); // that start was cut between its two files
+    assert.equal(isRefused(await boot("e", 30, "none"), met, 30), false);
+  });
+
   it("keeps its incarnation until a start has taken part in something, and names the starts before", async () => {
     await createIdentity(places, NEW);
     const start = (name: string) => claimIdentity(places, Buffer.from(name.repeat(16)));

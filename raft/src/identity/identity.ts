@@ -94,6 +94,14 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
   const { vainBoots, unproven, ...identity } = found.log;
   const previousIncarnation = found.data.incarnation;
   const isWhole = identity.incarnation === previousIncarnation;
+  // A start that was cut has not opened the log. Where the data's file has no boots, its writer did not tell.
+  const hasRun =
+    found.data.vainBoots?.incarnation === previousIncarnation &&
+    (vainBoots === undefined || vainBoots.frame !== undefined);
+  if (!isWhole && hasRun)
+    throw lost(
+      `the log has run in incarnation ${identity.incarnation}, the data are of ${previousIncarnation}: they are an older image`,
+    );
   const earlierBoots = isWhole && bootNonce !== undefined ? marksOf(previousIncarnation, vainBoots) : [];
   const incarnation = earlierBoots.length > 0 ? previousIncarnation : previousIncarnation + 1;
   const claimed: Identity = {

@@ -57,8 +57,8 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const { world, stores } = await startCluster();
     const [store] = stores as [VirtualStore];
     world.leading.onMessage(store.storeId, StoreToPd.decode(StoreToPd.encode({ stats: { logFrame: 70 } }).finish()));
-    await world.time.pass(100);
     world.kill(store);
+    await world.time.pass(4_000);
     await world.restartPd();
     const next = { ...identityFromProto(registered(world, store)), incarnation: store.incarnation + 1 };
     await assert.rejects(world.leading.putStore({ ...next, bootNonce: "aa" }, true, 70), { code: "STALE_IDENTITY" });

@@ -252,7 +252,6 @@ export class Coordinator {
     if (message.fullRound) this.#noteHeldPeers(storeId, message);
     if (message.stats === null) return;
     if (!hadStats) this.#kick();
-    this.#keepLogFrame(store, nowMs);
     for (const { regionId } of message.stats.faults) {
       const region = this.cluster.regions.get(regionId);
       if (region !== undefined && this.planner.check(region, nowMs) !== undefined) this.dispatch(regionId);
@@ -264,7 +263,7 @@ export class Coordinator {
     const kept = this.#keptFrames.get(storeId) ?? { logFrame: 0, atMs: -Infinity };
     if (logFrame === kept.logFrame || nowMs - kept.atMs < KEEP_FRAME_MS) return;
     this.#keptFrames.set(storeId, { logFrame, atMs: nowMs });
-    // After a failure the store's next figures try again.
+    // After a failure the next tick tries again.
     this.changeStore(storeId, () => ({})).catch(() => this.#keptFrames.delete(storeId));
   }
 
@@ -483,7 +482,10 @@ export class Coordinator {
     this.loss.noteProgress();
     this.operations.tick(nowMs);
     for (const regionId of this.operations.due(nowMs)) this.dispatch(regionId);
-    for (const store of this.cluster.stores.all()) this.#finishDrain(store);
+    for (const store of this.cluster.stores.all()) {
+      this.#finishDrain(store);
+      if (store.stats !== undefined) this.#keepLogFrame(store, nowMs);
+    }
     this.planner.tick(nowMs);
     void this.#level.consider(this.#spokenLevels());
   }

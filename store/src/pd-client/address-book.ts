@@ -1,6 +1,6 @@
 /** Where the stores are, as PD said last; kept on disk so that a restart with PD down finds its peers. */
 import { compareBytes, type Disk, type Logger } from "@rhea/common";
-import { Store, StoreState, type StoreInit } from "@rhea/proto";
+import { Store, StoreState, plain, type StoreInit } from "@rhea/proto";
 import { SavedWord } from "./saved-word.js";
 
 /** All stores that were ever announced and are not tombstones. */
@@ -53,16 +53,16 @@ export class AddressBook {
 
   /**
    * Takes in what a PD without records repeats: what stores say of themselves, also one that came while PD knew nothing and got an id for the second
-   * time. So it may say where a known store is, and never who it is. Returns the known ones.
+   * time. So it may say where a known store is, and never who it is, nor in which life.
    */
-  hear(stores: readonly Store[]): readonly Store[] {
-    const known = stores.filter(({ storeId, uuid }) => {
+  hear(stores: readonly Store[]): void {
+    const known = stores.flatMap(({ storeId, uuid, address, raftAddress, statusAddress }) => {
       const before = this.#stores.get(storeId);
-      return before !== undefined && compareBytes(before.uuid, uuid) === 0;
+      const isKnown = before !== undefined && compareBytes(before.uuid, uuid) === 0;
+      return isKnown ? [{ ...plain(before), address, raftAddress, statusAddress }] : [];
     });
     for (const store of stores) if (!this.#stores.has(store.storeId)) this.#rumours.set(store.storeId, store);
     this.update(known);
-    return known;
   }
 
   #find(storeId: number): Store | undefined {

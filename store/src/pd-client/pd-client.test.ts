@@ -71,11 +71,12 @@ describe("PdClient", () => {
     assert.equal(new Set(sent.flatMap((message) => message.regions.map(({ region }) => region?.regionId))).size, COUNT);
   });
 
-  it("tells PD at once that its last peer has ended, and again after PD has told it to destroy one", async () => {
+  it("tells PD at once that its last peer has ended, and again after PD has told it to destroy one; within a second that its log has grown", async () => {
     const env = createVirtualEnv();
     const engine = {
       ...{ regions: () => [], region: () => undefined, heldPeers: () => [], destroyPeer: async () => false },
       ...{ peerCount: 1, featureLevel: 1, hasHistory: () => true, raiseFeatureLevel: async () => undefined },
+      durableFrame: () => 0,
     };
     const said: (number | undefined)[] = [];
     let hear: (message: PdToStore) => void = () => undefined;
@@ -108,6 +109,9 @@ describe("PdClient", () => {
     hear(PdToStore.decode(PdToStore.encode({ destroy: [{ region, peerId: 8 }] }).finish()));
     await env.advance(20);
     assert.deepEqual(said, [1, 0, 0]);
+    engine.durableFrame = () => 9;
+    for (let round = 0; round < 4; round++) await env.advance(250);
+    assert.equal(said.length, 4);
     client.close();
   });
 });

@@ -75,6 +75,8 @@ export class PdClient {
   #isDraining = false;
   /** PD has not heard yet that the last peer here has ended: a drained store waits for that. */
   #owesFarewell = true;
+  /** Up to here PD knows this store's log: an image that is younger passes there for the newest disk. */
+  #toldFrame = 0;
   #hasJoined = false;
 
   constructor(options: PdClientOptions) {
@@ -188,12 +190,12 @@ export class PdClient {
 
   #take(message: PdToStore, isRecorded: boolean): void {
     const { addresses, engine, pd } = this.#options;
-    const stores = isRecorded ? message.stores : addresses.hear(message.stores);
-    if (isRecorded) addresses.update(stores);
+    if (isRecorded) addresses.update(message.stores);
+    else addresses.hear(message.stores);
     // It fails only if the key-value engine does, which stops the process.
     engine.raiseFeatureLevel(message.featureLevel).catch(() => undefined);
     // So that an older disk of a store is known here too, though the two have never spoken.
-    for (const store of stores) engine.host.meet(store.storeId, store);
+    if (isRecorded) for (const store of message.stores) engine.host.meet(store.storeId, store);
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
     if (message.config !== null) this.#takeConfig(message.config);
     for (const step of message.steps) this.#steps.start(step);
@@ -225,7 +227,8 @@ export class PdClient {
       this.#round++;
       if (this.#round % FULL_ROUND_ROUNDS === 0) this.#send(this.#fullRound());
       else this.#sendChanges();
-      if (this.#round % (this.#wasBusy ? STATS_ROUNDS_BUSY : STATS_ROUNDS_REST) === 0) void this.#sendStats();
+      const isBusy = this.#wasBusy || this.#options.engine.durableFrame() > this.#toldFrame;
+      if (this.#round % (isBusy ? STATS_ROUNDS_BUSY : STATS_ROUNDS_REST) === 0) void this.#sendStats();
       this.#nextRound();
     });
   }
@@ -255,6 +258,7 @@ export class PdClient {
       return;
     }
     this.#wasBusy = (stats.keysWritten ?? 0) > 0 || (stats.keysRead ?? 0) > 0;
+    this.#toldFrame = stats.logFrame ?? 0;
     this.#owesFarewell = (stats.peers?.count ?? 0) > 0;
     this.#send({ stats: { ...stats, drainingLeaders: this.#isDraining } });
   }

@@ -173,10 +173,10 @@ describe("process identity", () => {
     for (const path of [file, copy]) writeFileSync(path, "name: a\n");
     symlinkSync(file, link);
     const program = join(folder, "rhea-store.js");
-    writeFileSync(program, "setInterval(() => {}, 1000)");
+    writeFileSync(program, "console.log(1); setInterval(() => {}, 1000)");
     assert.equal(findProcess(program, file), undefined);
-    const child = spawn(process.execPath, [program, "--config", file], { stdio: "ignore" });
-    await once(child, "spawn");
+    const child = spawn(process.execPath, [program, "--config", file]);
+    await once(child.stdout, "data"); // at "spawn" the kernel may not show its command line yet
     const ended = once(child, "exit");
     try {
       assert.equal(findProcess(program, file)?.pid, child.pid);

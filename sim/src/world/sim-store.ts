@@ -4,6 +4,7 @@ import type { HostLimits } from "@rhea/raft";
 import { openMemoryKv, startStore, STORE_CONFIG, type RunningStore } from "@rhea/store";
 import { createSimProcess, type ProcessSetting, type SimProcess } from "./sim-process.js";
 import type { ConsensusChecker } from "./consensus-checker.js";
+import { checkEntryRanges } from "./entry-ranges.js";
 
 /** What all stores of a world share. */
 export interface StoreSetting extends ProcessSetting {
@@ -62,6 +63,8 @@ export function createSimStore(setting: StoreSetting, node: string): SimStore {
           },
           onCommitted: (groupId, peerId, term, entries) => {
             safety.onCommitted(groupId, peerId, term, entries);
+            const region = store.engine?.region(groupId);
+            if (region?.isLeader === true) checkEntryRanges(region.descriptor, entries);
             setting.onCommitted(store, groupId, entries[0]?.term ?? 0);
           },
           // What an older disk remembers regresses; it must keep quiet about it.

@@ -1,0 +1,25 @@
+/**
+ * An entry names the version that its commands were checked for, so their keys lie in that version's range. Clients notice a breach only when
+ * the very command is also sent again; this notices each one.
+ */
+import { InvariantError, isInRange, toLatin1 } from "@rhea/common";
+import { Command, EntryPayload } from "@rhea/proto";
+import type { RegionDescriptor } from "@rhea/store";
+
+/** Throws InvariantError for a key outside of `region` in a committed entry of its version. */
+export function checkEntryRanges(
+  { regionId, start, end, epoch }: RegionDescriptor,
+  entries: readonly { readonly type: string; readonly index: number; readonly data: Uint8Array }[],
+): void {
+  for (const { type, index, data } of entries) {
+    if (type !== "normal" || data.length === 0) continue;
+    const { version, commands } = EntryPayload.decode(data.subarray(1));
+    if (version !== epoch.version) continue;
+    const keyed = commands.map((bytes) => Command.decode(bytes)).flatMap((command) => [command, ...command.entries]);
+    const stray = keyed.map(({ key }) => toLatin1(key)).find((key) => key !== "" && !isInRange(key, start, end));
+    if (stray !== undefined)
+      throw new InvariantError(
+        `region ${regionId}: entry ${index} of version ${version} writes ${stray}, which that version does not own`,
+      );
+  }
+}

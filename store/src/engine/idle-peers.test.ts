@@ -35,6 +35,30 @@ async function restart({ engine, env, kv, raft }: Subject): Promise<Subject> {
 const voters = (...peerIds: number[]) =>
   peerIds.map((peerId) => ({ peerId, storeId: peerId % 10, role: PeerRole.VOTER }));
 
+/** A message for a peer of a region from "m" on; what there is of that region then. */
+function tell({ engine, raft }: Subject, groupId: number, toPeer: number): string | undefined {
+  const from = { fromPeer: 52, fromStore: 2, term: 7, epoch: { confVer: 3, version: 5 } };
+  raft.options?.onUnknownPeer?.({ ...from, groupId, toPeer, startKey: bytes("m"), endKey: bytes("") });
+  return engine.region(groupId)?.state;
+}
+
+describe("a peer that missed a split, and keeps the child out", () => {
+  for (const [members, state] of [
+    [[12, 13, 14], "awaiting"],
+    [[11, 12, 13], undefined],
+  ] as const) {
+    it(state === undefined ? "stays while it is a member" : "makes way within a second if it was removed", async () => {
+      const subject = await openBeside();
+      const epoch = { confVer: 4, version: 5 };
+      for (const storeId of [2, 3])
+        answers.set(storeId, [{ regionId: REGION, start: "", end: "m", epoch, peers: voters(...members) }]);
+      assert.equal(tell(subject, 50, 51), undefined);
+      await subject.env.advance(1_000);
+      assert.equal(tell(subject, 50, 51), state);
+    });
+  }
+});
+
 describe("a peer that a message made and nothing followed", () => {
   const folder = mkdtempSync(join(tmpdir(), "rhea-idle-"));
   after(() => {
@@ -52,13 +76,6 @@ describe("a peer that a message made and nothing followed", () => {
     answers.clear();
     assert.equal(tell(subject, 50, 51), "awaiting");
     return subject;
-  }
-
-  /** A message for a peer of a region from "m" on; what there is of that region then. */
-  function tell({ engine, raft }: Subject, groupId: number, toPeer: number): string | undefined {
-    const from = { fromPeer: 52, fromStore: 2, term: 7, epoch: { confVer: 3, version: 5 } };
-    raft.options?.onUnknownPeer?.({ ...from, groupId, toPeer, startKey: bytes("m"), endKey: bytes("") });
-    return engine.region(groupId)?.state;
   }
 
   /** Stores 2 and 3 hold region 50 with these members. */

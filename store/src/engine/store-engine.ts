@@ -2,10 +2,9 @@
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
-import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
-import { applyStateKey, regionKey, sessionRange } from "../format/keys.js";
+import type { RegionDescriptor } from "../format/descriptor.js";
+import { regionKey } from "../format/keys.js";
 import { GivenUp } from "../kept/given-up.js";
-import { untilItMayEnd } from "../kept/idle-peer.js";
 import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
 import type { Overlay } from "../overlay/overlay.js";
@@ -23,6 +22,7 @@ import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
 import type { LevelInForce } from "./feature-level.js";
 import { awaitingState, initialState } from "./initial-region.js";
+import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
 import { peerFault, type FaultyGroup, type Recovery } from "./recovery.js";
 import { createRegionHandle } from "./region-handle.js";
@@ -49,15 +49,11 @@ const METER_INTERVAL_MS = 1_000;
 /** Kept data go early while less than this many times the reserve is free: before writes are refused. */
 const SHORT_OF_SPACE = 2;
 
-/** Why a peer ended whose data are kept. */
-const REMOVED = "it was removed from the region";
-const REMOVED_HALFWAY = `${REMOVED} while its data were replaced or deleted: a part of them may be missing`;
-
 /** The engine. Made by `openStoreEngine`, which also gives it its host. */
 export class StoreEngineCore implements StoreEngine {
   readonly #parts: EngineParts;
   readonly #regions = new Map<number, Region>();
-  readonly #handles = new Map<Region, RegionHandle>();
+  readonly #handles = new WeakMap<Region, RegionHandle>();
   /** Groups that do not run and have no records here. */
   readonly #orphans = new Map<number, FaultyGroup>();
   readonly #ranges = new RangeIndex<Region>();
@@ -65,6 +61,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #room: DiskRoom;
   readonly #space: SpaceWatch;
   readonly #givenUp: GivenUp;
+  readonly #ends: PeerEnds;
   readonly meter = new SizeMeter();
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
@@ -92,6 +89,12 @@ export class StoreEngineCore implements StoreEngine {
       unsureRegions: () => [...this.host.waitingGroups().map(({ groupId }) => groupId), ...this.#faultyRegions()],
       resolveStore: (storeId) => options.resolveStore(storeId),
       allStores: () => (options.storeBook?.() ?? []).map(({ storeId }) => storeId ?? 0),
+    });
+    this.#ends = new PeerEnds({
+      ...{ options, log: parts.log, overlay, fatal, ranges: this.#ranges, givenUp: this.#givenUp },
+      host: () => this.host,
+      isClosing: () => this.#isClosing,
+      onGone: (regionId) => this.#regions.delete(regionId),
     });
     this.#space = new SpaceWatch({
       ...{ env: options.env, reserveBytes: limits.reserveBytes },
@@ -147,7 +150,7 @@ export class StoreEngineCore implements StoreEngine {
     const starts: ((() => void) | undefined)[] = [];
     for (const recovery of plan) starts.push(await this.#recover(recovery));
     const claims = [...this.#regions.values()].filter(({ state }) => state === "awaiting");
-    const lapsed = this.#ranges.release(claims, (claim, { state }) => state === "live" || this.#hasNothing(claim));
+    const lapsed = this.#ranges.release(claims, (claim, { state }) => state === "live" || this.#ends.hasNothing(claim));
     for (const claim of lapsed) claim.unfinished = undefined; // nothing has landed there, so its end clears nothing
     for (const start of starts) start?.();
     this.#givenUp.clears.start();
@@ -272,13 +275,13 @@ export class StoreEngineCore implements StoreEngine {
     if (proof.regionId !== regionId || proof.peers.some((peer) => peer.peerId === peerId)) return false;
     const orphan = this.#orphans.get(regionId);
     if (orphan?.peerId === peerId) {
-      await this.#appendTombstone(regionId, peerId, proof.epoch);
+      await this.#ends.appendTombstone(regionId, peerId, proof.epoch);
       this.#orphans.delete(regionId);
       return true;
     }
     const region = this.#regions.get(regionId);
     if (region?.peerId !== peerId || proof.epoch.confVer <= region.descriptor.epoch.confVer) return false;
-    return this.#endIfRemoved(
+    return this.#ends.endIfRemoved(
       region,
       proof.epoch,
       proof.peers.map(({ storeId }) => storeId),
@@ -314,7 +317,7 @@ export class StoreEngineCore implements StoreEngine {
     const present = this.#regions.get(groupId);
     if (present === undefined || toPeer <= present.peerId || epoch.confVer <= present.descriptor.epoch.confVer) return;
     this.#parts.options.env.scheduler.nextTurn(() =>
-      this.#inBackground(this.#endIfRemoved(present, epoch, [fromStore])),
+      this.#ends.inBackground(this.#ends.endIfRemoved(present, epoch, [fromStore])),
     );
   }
 
@@ -330,7 +333,10 @@ export class StoreEngineCore implements StoreEngine {
     if (lifecycle !== undefined && (lifecycle.state !== "destroyed" || lifecycle.peerId >= toPeer)) return;
     if (this.#isClosing || this.#orphans.has(groupId)) return;
     const range = { start: toLatin1(message.startKey), end: toLatin1(message.endKey) };
-    if (this.#ranges.overlapping(range).length > 0) return;
+    const inTheWay = this.#ranges.overlapping(range);
+    for (const other of inTheWay)
+      if (other.descriptor.epoch.version < epoch.version) this.#ends.inBackground(this.#ends.endIfOutdated(other));
+    if (inTheWay.length > 0) return;
     const peers = [{ peerId: toPeer, storeId: this.storeId, role: PeerRole.LEARNER }];
     const region = this.#register(awaitingState({ regionId: groupId, ...range, epoch, peers }, toPeer));
     region.markRecordDirty();
@@ -360,7 +366,10 @@ export class StoreEngineCore implements StoreEngine {
         return () => this.#start(region, false, false);
       }
       case "finishDestroy":
-        await this.#forget(this.#register(recovery.stored), recovery.stored.record.awaitingSnapshot ? "landed" : "own");
+        await this.#ends.forget(
+          this.#register(recovery.stored),
+          recovery.stored.record.awaitingSnapshot ? "landed" : "own",
+        );
         return undefined;
       case "drop":
         this.#parts.overlay.put(regionKey(recovery.stored.record.descriptor.regionId), undefined);
@@ -410,97 +419,8 @@ export class StoreEngineCore implements StoreEngine {
     }
     // Without its record the peer does not know since when it was a member, and claims nothing either.
     const isDoubtful = region.state === "awaiting" && region.descriptor.epoch.confVer > 0;
-    if (isDoubtful || region.hasLeft) this.#inBackground(this.#endIdle(region));
+    if (isDoubtful || region.hasLeft) this.#ends.inBackground(this.#ends.endIdle(region));
     this.#parts.options.onRegionChanged?.(region.regionId);
-  }
-
-  /** Ends a peer that somebody says was removed, once a quorum confirms it. One that has nothing yet gives up nothing, so nobody is asked. */
-  async #endIfRemoved(region: Region, epoch: Epoch, stores: readonly number[]): Promise<boolean> {
-    const confirmed = this.#hasNothing(region) ? epoch : await this.#givenUp.confirmRemoval(region, stores);
-    if (confirmed === undefined) return false;
-    await this.#destroy(region, confirmed);
-    return true;
-  }
-
-  /** A peer whose snapshot is in its log, and will land, has acknowledged what is in it: it may vote by then. */
-  #hasNothing({ state, regionId }: Region): boolean {
-    const log = this.#parts.log.group(regionId);
-    return state === "awaiting" && (log === undefined || (log.lastIndex === 0 && log.pendingInstall === undefined));
-  }
-
-  /**
-   * Ends a peer that has applied its own removal. In a store it keeps its vote for a while: a member that has not heard of the removal, or forgot it
-   * in a crash, counts in the old membership. PD's members know no other stores, and so have nobody to ask.
-   */
-  #leave(region: Region): void {
-    const { env, storeBook } = this.#parts.options;
-    if (storeBook === undefined) {
-      env.scheduler.nextTurn(() => this.#inBackground(this.#destroy(region, region.descriptor.epoch)));
-      return;
-    }
-    region.failPending(new RheaError("REGION_NOT_FOUND", `region ${region.regionId} leaves store ${this.storeId}`));
-    this.#inBackground(this.#endIdle(region));
-  }
-
-  async #endIdle(region: Region): Promise<void> {
-    const epoch = await untilItMayEnd(region, {
-      ...this.#parts.options.env,
-      isIdle: () => !this.#isClosing && (region.hasLeft || this.#hasNothing(region)),
-      ask: () => this.#givenUp.askOnce(region),
-      onUnknown: () => this.#ranges.delete(region),
-    });
-    if (epoch !== undefined) await this.#destroy(region, epoch);
-  }
-
-  /** Work that nobody waits for, and that fails only if a disk does or an invariant breaks. */
-  #inBackground(work: Promise<unknown>): void {
-    work.catch((error: unknown) => this.#parts.fatal(RheaError.from(error)));
-  }
-
-  /** Tombstone first, then the records; what the range holds is kept for a while. */
-  async #destroy(region: Region, epoch: Epoch): Promise<void> {
-    if (region.state === "destroyed" || this.#isClosing) return;
-    const wasLive = region.state === "live";
-    let isLanding = false;
-    region.state = "destroyed";
-    region.failPending(new RheaError("REGION_NOT_FOUND", `region ${region.regionId} left store ${this.storeId}`));
-    while (region.exclusive !== undefined) {
-      // A snapshot may be landing on a range that was only claimed before.
-      isLanding = true;
-      await region.exclusive.catch(() => undefined);
-    }
-    const { confVer, version } = epoch;
-    if (this.host.group(region.regionId) === undefined) {
-      await this.#appendTombstone(region.regionId, region.peerId, epoch);
-    } else {
-      await this.host.destroyGroup(region.regionId, { confVer, version });
-    }
-    await this.#forget(region, wasLive ? "own" : isLanding ? "landed" : "none");
-  }
-
-  async #appendTombstone(regionId: number, peerId: number, { confVer, version }: Epoch): Promise<void> {
-    await this.#parts.log.append([{ kind: "destroyed", groupId: regionId, peerId, confVer, version }]);
-  }
-
-  /** `data`: whether the range holds what the peer served, only a copy that had just come, or nothing of it. */
-  async #forget(region: Region, data: "own" | "landed" | "none"): Promise<void> {
-    const { overlay, options } = this.#parts;
-    const { regionId } = region;
-    region.state = "destroyed";
-    overlay.forget(region);
-    overlay.put(regionKey(regionId), undefined);
-    overlay.put(applyStateKey(regionId), undefined);
-    if (data === "own" && region.revision > 0)
-      this.kept.keep(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : REMOVED);
-    else if (data === "landed" || region.isIncomplete) this.#givenUp.clears.add(region.descriptor);
-    this.#ranges.delete(region);
-    this.#handles.delete(region);
-    await overlay.flush();
-    const sessions = sessionRange(regionId);
-    await options.kv.clearRange(sessions.start, sessions.end);
-    // Not before: a new peer of the region would lose the sessions that came with its snapshot.
-    this.#regions.delete(regionId);
-    options.onRegionChanged?.(regionId);
   }
 
   #mayCreateChild({ descriptor, peerId }: ChildPlan): boolean {
@@ -543,7 +463,7 @@ export class StoreEngineCore implements StoreEngine {
       },
       keep: (stored, reason) => this.kept.keep(stored, reason),
       vacate: (range) => this.kept.vacate(range),
-      destroyRemoved: (region) => this.#leave(region),
+      destroyRemoved: (region) => this.#ends.leave(region),
       onLeadership: (region, isLeader, term) => {
         options.onRegionLeadership?.(region.regionId, isLeader, term);
         options.onRegionChanged?.(region.regionId);
@@ -569,7 +489,7 @@ export class StoreEngineCore implements StoreEngine {
     // By then the group has failed with what it was applying: nothing else of it goes to the log. A process that stops before meets the entry again.
     this.#parts.options.env.scheduler.nextTurn(() => {
       if (this.#isClosing) return;
-      this.#inBackground(this.#parts.log.append([{ kind: "condemned", groupId: regionId, reason }]));
+      this.#ends.inBackground(this.#parts.log.append([{ kind: "condemned", groupId: regionId, reason }]));
     });
     return error;
   }

@@ -1,13 +1,11 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { LIMITS } from "@rhea/proto";
 
 /** A key: a string is taken as its UTF-8 bytes, so it must be well-formed. 1 to 4,096 bytes. */
 export type Key = string | Uint8Array;
 /** A value: a string is taken as its UTF-8 bytes, so it must be well-formed. Up to 6 MiB, may be empty. */
 export type Value = string | Uint8Array;
-
-const MAX_KEY_BYTES = 4096;
-const MAX_VALUE_BYTES = 6 * 1024 * 1024;
 
 function describe(bytes: Uint8Array): string {
   return JSON.stringify(Buffer.from(bytes.subarray(0, 40)).toString()) + (bytes.length > 40 ? "..." : "");
@@ -37,10 +35,10 @@ function toBytes(input: Key | Value, what: string): Buffer {
 export function encodeKey(key: Key): Buffer {
   const bytes = toBytes(key, "key");
   if (bytes.length === 0) throw new RheaError("KEY_TOO_LARGE", "key: it is empty, 1 to 4,096 bytes are allowed");
-  if (bytes.length > MAX_KEY_BYTES) {
+  if (bytes.length > LIMITS.keyBytes) {
     throw new RheaError(
       "KEY_TOO_LARGE",
-      `key ${describe(bytes)}: ${bytes.length} bytes, ${MAX_KEY_BYTES} are allowed: shorten it or store a digest`,
+      `key ${describe(bytes)}: ${bytes.length} bytes, ${LIMITS.keyBytes} are allowed: shorten it or store a digest`,
     );
   }
   return bytes;
@@ -49,10 +47,10 @@ export function encodeKey(key: Key): Buffer {
 /** Encodes a value. Throws VALUE_TOO_LARGE. `what`: the argument's name, for messages. */
 export function encodeValue(value: Value, what = "value"): Buffer {
   const bytes = toBytes(value, what);
-  if (bytes.length > MAX_VALUE_BYTES) {
+  if (bytes.length > LIMITS.valueBytes) {
     throw new RheaError(
       "VALUE_TOO_LARGE",
-      `${what}: ${bytes.length} bytes, ${MAX_VALUE_BYTES} (6 MiB) are allowed: split it over several keys`,
+      `${what}: ${bytes.length} bytes, ${LIMITS.valueBytes} (6 MiB) are allowed: split it over several keys`,
     );
   }
   return bytes;
@@ -80,16 +78,16 @@ export function checkRange(start: string, end: string): void {
  * a region starts at a key and keys have at most 4,096 bytes: the region that holds it is the last one below `end`.
  */
 export function lastKeyBelow(end: string): string {
-  if (end === "") return "\xff".repeat(MAX_KEY_BYTES);
+  if (end === "") return "\xff".repeat(LIMITS.keyBytes);
   const last = end.charCodeAt(end.length - 1);
   const head = end.slice(0, -1);
   if (last === 0) return head;
-  return (head + String.fromCharCode(last - 1)).padEnd(MAX_KEY_BYTES, "\xff");
+  return (head + String.fromCharCode(last - 1)).padEnd(LIMITS.keyBytes, "\xff");
 }
 
 /** Returns the least key above `key` (Latin-1), or undefined where there is none: a longest key has none that begins with it. */
 export function keyAfter(key: string): string | undefined {
-  if (key.length < MAX_KEY_BYTES) return `${key}\0`;
+  if (key.length < LIMITS.keyBytes) return `${key}\0`;
   let length = key.length;
   while (length > 0 && key.charCodeAt(length - 1) === 255) length--;
   return length === 0 ? undefined : key.slice(0, length - 1) + String.fromCharCode(key.charCodeAt(length - 1) + 1);

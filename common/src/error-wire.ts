@@ -12,11 +12,12 @@ export interface WireError {
   readonly leaderAddress: string;
   readonly retryAfterMs: number;
   readonly maybeApplied: boolean;
+  readonly issueAt: number;
 }
 
 /** Makes the message from code, message and the details that have a field; the cause stays here. */
 export function errorToWire(error: RheaError): WireError {
-  const { currentRegions, leader, maybeApplied, regionId, retryAfterMs } = error.details;
+  const { currentRegions, issueAt, leader, maybeApplied, regionId, retryAfterMs } = error.details;
   return {
     code: error.code,
     message: error.message,
@@ -26,6 +27,7 @@ export function errorToWire(error: RheaError): WireError {
     leaderAddress: leader?.address ?? "",
     retryAfterMs: retryAfterMs ?? 0,
     maybeApplied: maybeApplied ?? false,
+    issueAt: issueAt ?? 0,
   };
 }
 
@@ -46,6 +48,7 @@ export function errorFromWire(error: WireError): RheaError {
         }),
     ...(error.retryAfterMs === 0 ? {} : { retryAfterMs: error.retryAfterMs }),
     ...(error.maybeApplied ? { maybeApplied: true } : {}),
+    ...(error.issueAt === 0 ? {} : { issueAt: error.issueAt }),
   };
   if (!isErrorCode(error.code)) return new RheaError("INTERNAL", `${error.code}: ${error.message}`, { details });
   return new RheaError(error.code, error.message, { details });

@@ -164,6 +164,8 @@ export interface ErrorDetails {
   readonly retryAfterMs?: number;
   /** Whether a write that ended with this error may have been applied. */
   readonly maybeApplied?: boolean;
+  /** For SESSION_EXPIRED: this attempt was refused for its time of issue alone, and this one would do. Unix ms. */
+  readonly issueAt?: number;
   /** File and byte offset, for CORRUPTION. */
   readonly file?: string;
   readonly offset?: number;

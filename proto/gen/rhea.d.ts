@@ -30,6 +30,7 @@ export declare const CommandKind: {
   readonly CMD_NOOP: 36;
   readonly CMD_VERIFY: 37;
   readonly CMD_QUARANTINE: 38;
+  readonly CMD_EXPIRE_SESSIONS: 39;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -476,6 +477,7 @@ export interface Error {
   leaderAddress: string;
   retryAfterMs: number;
   maybeApplied: boolean;
+  issueAt: number;
 }
 export interface ErrorInit {
   readonly code?: string | undefined;
@@ -486,6 +488,7 @@ export interface ErrorInit {
   readonly leaderAddress?: string | undefined;
   readonly retryAfterMs?: number | undefined;
   readonly maybeApplied?: boolean | undefined;
+  readonly issueAt?: number | undefined;
 }
 export declare const Error: MessageCodec<Error, ErrorInit>;
 export interface PdHeader {

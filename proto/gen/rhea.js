@@ -37,6 +37,7 @@ export const rhea = $root.rhea = (() => {
         values[valuesById[36] = "CMD_NOOP"] = 36;
         values[valuesById[37] = "CMD_VERIFY"] = 37;
         values[valuesById[38] = "CMD_QUARANTINE"] = 38;
+        values[valuesById[39] = "CMD_EXPIRE_SESSIONS"] = 39;
         return values;
     })();
 
@@ -3935,6 +3936,7 @@ export const rhea = $root.rhea = (() => {
         Error.prototype.leaderAddress = "";
         Error.prototype.retryAfterMs = 0;
         Error.prototype.maybeApplied = false;
+        Error.prototype.issueAt = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
 
         Error.create = function(properties) {
             return new Error(properties);
@@ -3964,6 +3966,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(56).uint32(message.retryAfterMs);
             if (message.maybeApplied != null && $Object.hasOwnProperty.call(message, "maybeApplied") && message.maybeApplied !== false)
                 writer.uint32(64).bool(message.maybeApplied);
+            if (message.issueAt != null && $Object.hasOwnProperty.call(message, "issueAt") && (typeof message.issueAt === "object" ? message.issueAt.low || message.issueAt.high : message.issueAt !== 0))
+                writer.uint32(72).uint64(message.issueAt);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -4063,6 +4067,15 @@ export const rhea = $root.rhea = (() => {
                             message.maybeApplied = value;
                         else
                             delete message.maybeApplied;
+                        continue;
+                    }
+                case 9: {
+                        if (wireType !== 0)
+                            break;
+                        if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                            message.issueAt = value;
+                        else
+                            delete message.issueAt;
                         continue;
                     }
                 }

@@ -5,6 +5,7 @@
 export { CliMethods, KvMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
 export type { Method } from "./methods.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
+export { LIMITS } from "./limits.js";
 export { plain } from "./plain.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export {

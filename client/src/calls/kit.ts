@@ -1,13 +1,18 @@
 /** What every call is made of: the sender, the router, defaults, and how commands are sealed and answers read. */
 import { RheaError, type Clock, errorFromWire } from "@rhea/common";
-import { Command, CommandResult, type CommandInit, type KvResult, type ReadResult } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  CommandResult,
+  LIMITS,
+  type CommandInit,
+  type KvResult,
+  type ReadResult,
+} from "@rhea/proto";
 import { timeoutOf, type CallOptions, type ClientOptions } from "../options.js";
 import type { Router } from "../routing/router.js";
 import type { Operation } from "../sending/operation.js";
 import type { Sender } from "../sending/sender.js";
-
-/** One atomic command: a value of 6 MiB with its key, or a list. Half of the message limit. */
-const MAX_COMMAND_BYTES = 8 * 1024 * 1024;
 
 /** Shared by the calls of one client. */
 export interface Kit {
@@ -27,10 +32,21 @@ export function submit(kit: Kit, operation: Operation, options: CallOptions | un
 
 /** Encodes a command with the operation's identity, giving it a fresh one if it has none. Throws BATCH_TOO_LARGE. */
 export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): void {
+  const keys = body.entries?.length ?? 0;
+  const maxKeys = body.kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys;
+  if (keys > maxKeys)
+    throw new RheaError(
+      "BATCH_TOO_LARGE",
+      `${operation.name}: ${keys} keys for one region, ${maxKeys} are allowed: send it in parts`,
+    );
   let { identity } = operation;
   if (identity === undefined) {
     const session = kit.sender.sessions.current();
-    identity = { session, seq: session.begin(), issuedAt: Math.floor(kit.clock.wallMs()) };
+    identity = {
+      session,
+      seq: session.begin(),
+      issuedAt: Math.floor(kit.clock.wallMs() + kit.sender.sessions.clockErrorMs),
+    };
     operation.identity = identity; // from here on whoever ends the operation ends the seq
   }
   const { session, seq, issuedAt } = identity;
@@ -48,10 +64,10 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     step: body.step,
   };
   const bytes = Command.encode(init).finish();
-  if (bytes.length > MAX_COMMAND_BYTES) {
+  if (bytes.length > LIMITS.commandBytes) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
-      `${operation.name}: ${bytes.length} bytes for one region, ${MAX_COMMAND_BYTES} (8 MiB) are allowed: send it in parts`,
+      `${operation.name}: ${bytes.length} bytes for one region, ${LIMITS.commandBytes} (8 MiB) are allowed: send it in parts`,
     );
   }
   operation.command = bytes;

@@ -1,5 +1,5 @@
 /** Calls on lists of keys and on ranges. */
-import { CommandKind, ReadKind, type KeyValueInit } from "@rhea/proto";
+import { CommandKind, LIMITS, ReadKind, type KeyValueInit } from "@rhea/proto";
 import { checkRange, detach, encodeBound, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions, ReadOptions } from "../options.js";
 import { covers } from "../routing/route.js";
@@ -8,9 +8,6 @@ import { commandResult, readResult, sealCommand, submit, type Kit } from "./kit.
 import { WriteRecord } from "./partial-write.js";
 import { describeFailure } from "../sending/trail.js";
 import { Operation } from "../sending/operation.js";
-
-/** Keys of one read request at most. */
-const MAX_KEYS_PER_READ = 1_024;
 
 /** A key with the value to write. */
 export interface PutEntry {
@@ -132,7 +129,7 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
         {
           name: "multiGet",
           isStale: stale,
-          maxPieces: MAX_KEYS_PER_READ,
+          maxPieces: LIMITS.readKeys,
           read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale }),
           onAnswer(part, result) {
             const found = new Map<string, Buffer>();

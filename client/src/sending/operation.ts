@@ -132,6 +132,14 @@ export class Operation {
     return this.seal !== undefined;
   }
 
+  /** Gives a write another time of issue. False where an attempt may have been applied: a store that has forgotten that one would apply it again. */
+  reissue(issuedAt: number): boolean {
+    if (this.maybeApplied || this.identity === undefined) return false;
+    this.identity = { ...this.identity, issuedAt };
+    this.command = undefined;
+    return true;
+  }
+
   /** Bytes of the request, roughly. */
   get bytes(): number {
     if (this.command !== undefined) return this.command.length + 16;

@@ -444,6 +444,14 @@ export class Sender {
   }
 
   #refused(operation: Operation, error: RheaError, connection: StoreConnection): void {
+    const { issueAt } = error.details;
+    if (issueAt !== undefined) {
+      this.sessions.clockErrorMs = issueAt - this.#env.clock.wallMs();
+      if (operation.reissue(issueAt)) {
+        this.#again(operation);
+        return;
+      }
+    }
     if (operation.isWrite && (error.details.maybeApplied === true || leavesDoubt(error.code)))
       operation.maybeApplied = true;
     this.#failed(operation, error, connection);

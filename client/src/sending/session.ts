@@ -1,8 +1,9 @@
 /** Exactly-once identities: which client id and sequence number a write carries. Pure. */
 import type { Rng } from "@rhea/common";
+import { LIMITS } from "@rhea/proto";
 
 /** Seqs between the lowest outstanding and the newest that a store remembers per client. */
-export const SESSION_WINDOW = 4096;
+export const SESSION_WINDOW: number = LIMITS.sessionWindow;
 
 /**
  * One client id with its sequence numbers. A seq stays outstanding until its write has an answer or was given up; stores forget the
@@ -56,6 +57,8 @@ export class Session {
  * that these have arrived. So no session is left behind: all take turns, and a new one is begun only when all are full.
  */
 export class Sessions {
+  /** What is added to the wall clock for the time of issue: stores say so when they cannot take the clock's own. */
+  clockErrorMs = 0;
   readonly #rng: Rng;
   #current: Session;
   /** All, in the order in which they were used last. */

@@ -24,6 +24,8 @@ export interface StoreLimits {
   readonly reserveBytes: number;
   /** How long the data of a peer that ended are kept at least, ms of the store's running time; default 600,000 (10 minutes). */
   readonly keepMs: number;
+  /** For how long after its last write a client is remembered, ms of region time; less while memory is short. Default 10 minutes. */
+  readonly sessionMs: number;
   /** Rows of a scan page at most; default 10,000. */
   readonly scanRows: number;
   /** Bytes of a scan page at most (one row is always given); default 1 MiB. */

@@ -9,7 +9,13 @@ import { LevelInForce, readFeatureLevel } from "./feature-level.js";
 async function open() {
   const kv = createFakeKv({});
   const { markers } = await openTurnMarkers(kv);
-  const overlay = new Overlay({ kv, markers, maxBytes: 1_000, onFailed: (error) => assert.ifError(error) });
+  const overlay = new Overlay({
+    pause: () => Promise.resolve(),
+    kv,
+    markers,
+    maxBytes: 1_000,
+    onFailed: (error) => assert.ifError(error),
+  });
   return { kv, overlay, level: new LevelInForce(readFeatureLevel(kv), overlay) };
 }
 

@@ -4,7 +4,7 @@ import { PeerRole } from "@rhea/proto";
 import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { StoredRegion } from "../region/region.js";
-import { SessionTable } from "../region/session-table.js";
+import { SessionTable } from "../sessions/session-table.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import type { InitialRegion } from "./api.js";
 

@@ -5,7 +5,7 @@ import { decodeApplyState, decodeRegionRecord } from "../format/region-record.js
 import { decodeSession } from "../format/session-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { StoredRegion } from "../region/region.js";
-import { SessionTable } from "../region/session-table.js";
+import { SessionTable } from "../sessions/session-table.js";
 
 /** Loads every region. Throws CORRUPTION where a record is damaged or has no apply state. */
 export async function loadRegions(kv: KvEngine): Promise<StoredRegion[]> {

@@ -8,6 +8,7 @@ import type { StoreEngineOptions, StoreLimits } from "./api.js";
 import { createCounters } from "./counters.js";
 import { LevelInForce, readFeatureLevel } from "./feature-level.js";
 import { loadRegions } from "./load-regions.js";
+import { nextTurn } from "./pacer.js";
 import { planRecovery } from "./recovery.js";
 import { StoreEngineCore } from "./store-engine.js";
 import { TurnQueue } from "./turn-queue.js";
@@ -16,6 +17,7 @@ const DEFAULT_LIMITS: StoreLimits = {
   overlayBytes: 64 << 20,
   reserveBytes: 256 << 20,
   keepMs: 600_000,
+  sessionMs: 600_000,
   scanRows: 10_000,
   scanBytes: 1 << 20,
   entryBytes: 1 << 20,
@@ -72,7 +74,13 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
     foundFrame = undefined;
   };
   const admission = book && { ...book, durableFrame, ...(noteTakingPart && { noteTakingPart: takePart }) };
-  const overlay = new Overlay({ kv, markers, maxBytes: limits.overlayBytes, onFailed: fatal });
+  const overlay = new Overlay({
+    kv,
+    markers,
+    maxBytes: limits.overlayBytes,
+    pause: () => nextTurn(env.scheduler),
+    onFailed: fatal,
+  });
   const replies = new TurnQueue(env.scheduler);
   const level = new LevelInForce(keptLevel, overlay);
   const counters = createCounters();

@@ -2,19 +2,24 @@
 import type { Clock, Scheduler } from "@rhea/common";
 
 /** Work may keep the loop this long. */
-const SLICE_MS = 4;
+export const SLICE_MS = 4;
 /** Work in the background rests so many times as long as others had to wait for the loop, and as long as it worked at least. */
 const REST_PER_DELAY = 10;
 const MAX_REST_MS = 100;
 /** An idle loop's timers are late by about as much. */
 const USUAL_DELAY_MS = 2;
 
+/** Resolves when others have had their turn. */
+export function nextTurn(scheduler: Scheduler): Promise<void> {
+  return new Promise((resolve) => scheduler.nextTurn(resolve));
+}
+
 /** Makes a function to await between two slices of work: it yields to the loop when the time is used up. */
 export function createPacer(clock: Clock, scheduler: Scheduler): () => Promise<void> {
   let began = clock.monotonicMs();
   return async () => {
     if (clock.monotonicMs() - began < SLICE_MS) return;
-    await new Promise<void>((resolve) => scheduler.nextTurn(resolve));
+    await nextTurn(scheduler);
     began = clock.monotonicMs();
   };
 }

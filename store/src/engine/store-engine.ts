@@ -1,6 +1,6 @@
 /** All regions of a store on one log, one raft host and one key-value engine: their lives from creation to destruction. */
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
-import { PeerRole } from "@rhea/proto";
+import { CommandKind, PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { regionKey } from "../format/keys.js";
@@ -13,6 +13,9 @@ import { createRegionMachine } from "../region/region-machine.js";
 import { Region, type StoredRegion } from "../region/region.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import { addKvService } from "../service/kv-service.js";
+import { planExpiry } from "../sessions/expiry.js";
+import { LargeResults } from "../sessions/large-results.js";
+import { SESSIONS_EXPIRE } from "../sessions/session-table.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
@@ -25,7 +28,7 @@ import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
 import { peerFault, type FaultyGroup, type Recovery } from "./recovery.js";
-import { createRegionHandle } from "./region-handle.js";
+import { createRegionHandle, execute } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { listHeldPeers, sumLoads, type HeldPeer, type LoadTotals } from "./summaries.js";
 import { TurnQueue } from "./turn-queue.js";
@@ -200,6 +203,14 @@ export class StoreEngineCore implements StoreEngine {
   /** Peers whose end is not on disk yet, with what is kept of them: those that were removed and keep their vote are among them. */
   get peerCount(): number {
     return this.#regions.size + this.#orphans.size;
+  }
+
+  /** Memory that remembered commands and their results take, about. */
+  get sessionBytes(): number {
+    return [...this.#regions.values()].reduce(
+      (sum, { sessions }) => sum + sessions.bytes,
+      this.#context.largeResults.bytes,
+    );
   }
 
   get overlayBatches(): number {
@@ -444,6 +455,7 @@ export class StoreEngineCore implements StoreEngine {
       turns: this.#turns,
       room: this.#room,
       fixedStates: this.#fixedStates,
+      largeResults: new LargeResults(options.env.clock),
       get host() {
         return engine.host;
       },
@@ -507,11 +519,21 @@ export class StoreEngineCore implements StoreEngine {
     this.#parts.options.env.logger.log("warn", "could not measure the store", { error: String(error) });
   };
 
+  #expireSessions(): void {
+    this.#context.largeResults.trim();
+    if (this.featureLevel < SESSIONS_EXPIRE) return;
+    const { idleMs, due } = planExpiry([...this.#regions.values()], this.#parts.limits.sessionMs);
+    // Where it fails the region is still due in a second, here or at its next leader.
+    for (const region of due)
+      execute(region, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs }).catch(() => undefined);
+  }
+
   #meterLater(): void {
     const { env } = this.#parts.options;
     env.scheduler.setTimer(METER_INTERVAL_MS, () => {
       if (this.#isClosing) return;
       Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
+      this.#expireSessions();
       this.#meterLater();
     });
   }

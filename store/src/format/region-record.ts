@@ -77,17 +77,17 @@ export function decodeApplyState(sealedBytes: Buffer): ApplyState {
 }
 
 /** Puts `version u8 | crc u32` before the bytes of a local record. */
-export function sealed(bytes: Buffer): Buffer {
+export function sealed(bytes: Buffer, version = VERSION): Buffer {
   const record = Buffer.allocUnsafe(5 + bytes.length);
-  record[0] = VERSION;
+  record[0] = version;
   record.writeUInt32LE(crc32(bytes), 1);
   record.set(bytes, 5);
   return record;
 }
 
 /** Checks and strips what {@link sealed} put. `what` names the record for the error. */
-export function unsealed(record: Buffer, what: string): Buffer {
-  if (record[0] !== VERSION)
+export function unsealed(record: Buffer, what: string, version = VERSION): Buffer {
+  if (record[0] !== version)
     throw new RheaError("VERSION_UNSUPPORTED", `${what}: format version ${record[0] ?? 0} is unknown here`);
   const bytes = record.subarray(5);
   if (crc32(bytes) !== record.readUInt32LE(1)) throw new RheaError("CORRUPTION", `${what}: checksum does not match`);

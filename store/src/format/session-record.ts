@@ -1,49 +1,70 @@
-/** One client's session as it is stored: `floor f64 | newest issuedAt f64 | (seq f64 | length u32 | result)*`, sealed. */
+/**
+ * One client's session as it is stored, sealed: `floor | newest issuedAt | [oldest issuedAt | usedAt | use] | (seq | length u32 | result)*`, all
+ * f64. Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
+ */
 import { sealed, unsealed } from "./region-record.js";
 
 /** What a region remembers of one client. */
 export interface SessionRecord {
   /** Every seq below was answered or given up by the client. */
-  readonly floor: number;
-  readonly newestIssuedAt: number;
-  /** Results by seq, all at or above `floor`; undefined where it was dropped to bound memory. */
-  readonly results: ReadonlyMap<number, Uint8Array | undefined>;
+  floor: number;
+  newestIssuedAt: number;
+  /** Commands issued before this may have been in an earlier record of the client, which is forgotten. */
+  oldestIssuedAt: number;
+  /** Region time of its last command. */
+  usedAt: number;
+  /** Orders the sessions of a table by their last command; 0: that was below feature level 3. */
+  use: number;
+  /**
+   * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small Buffer would hold on to
+   * the 8 KiB that it was cut from.
+   */
+  readonly results: Map<number, string | undefined>;
 }
 
 const DROPPED = 0xffff_ffff;
+const FIELDS = {
+  1: ["floor", "newestIssuedAt"],
+  2: ["floor", "newestIssuedAt", "oldestIssuedAt", "usedAt", "use"],
+} as const;
+/** Up to this length a loop copies faster than a call into Node. */
+const SHORT = 32;
+
+/** A record of nothing. */
+export function emptySession(): SessionRecord {
+  return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, use: 0, results: new Map() };
+}
 
 /** Encodes a session. */
 export function encodeSession(session: SessionRecord): Buffer {
-  let length = 16;
+  const version = session.use === 0 ? 1 : 2;
+  let length = 8 * FIELDS[version].length;
   for (const result of session.results.values()) length += 12 + (result?.length ?? 0);
   const bytes = Buffer.allocUnsafe(length);
-  bytes.writeDoubleLE(session.floor, 0);
-  bytes.writeDoubleLE(session.newestIssuedAt, 8);
-  let at = 16;
+  let at = 0;
+  for (const field of FIELDS[version]) at = bytes.writeDoubleLE(session[field], at);
   for (const [seq, result] of session.results) {
     at = bytes.writeDoubleLE(seq, at);
     at = bytes.writeUInt32LE(result?.length ?? DROPPED, at);
     if (result === undefined) continue;
-    bytes.set(result, at);
-    at += result.length;
+    if (result.length > SHORT) at += bytes.write(result, at, "latin1");
+    else for (let i = 0; i < result.length; i++) bytes[at++] = result.charCodeAt(i);
   }
-  return sealed(bytes);
+  return sealed(bytes, version);
 }
 
 /** Decodes a session. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeSession(record: Buffer): SessionRecord {
-  const bytes = unsealed(record, "session record");
-  const results = new Map<number, Uint8Array | undefined>();
-  for (let at = 16; at < bytes.length;) {
+  const version = record[0] === 2 ? 2 : 1;
+  const bytes = unsealed(record, "session record", version);
+  const session = emptySession();
+  for (const [i, field] of FIELDS[version].entries()) session[field] = bytes.readDoubleLE(8 * i);
+  for (let at = 8 * FIELDS[version].length; at < bytes.length;) {
     const seq = bytes.readDoubleLE(at);
     const length = bytes.readUInt32LE(at + 8);
     at += 12;
-    if (length === DROPPED) {
-      results.set(seq, undefined);
-      continue;
-    }
-    results.set(seq, Buffer.from(bytes.subarray(at, at + length)));
-    at += length;
+    session.results.set(seq, length === DROPPED ? undefined : bytes.toString("latin1", at, at + length));
+    if (length !== DROPPED) at += length;
   }
-  return { floor: bytes.readDoubleLE(0), newestIssuedAt: bytes.readDoubleLE(8), results };
+  return session;
 }

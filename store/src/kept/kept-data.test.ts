@@ -9,7 +9,7 @@ import { freezeEachStep, keptRows, over } from "../env-node/crash-states.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
-import { SessionTable } from "../region/session-table.js";
+import { SessionTable } from "../sessions/session-table.js";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
 import type { StoredRegion } from "../region/region.js";
@@ -32,8 +32,7 @@ const region: StoredRegion = {
 region.sessions.record(
   { clientId: Buffer.alloc(16, 7), seq: 1, lowestOutstanding: 1, issuedAt: 1 },
   Buffer.from("result"),
-  1,
-);
+  1, 0);
 
 const envelope = (key: string, value: string): string => encodeEnvelope(key, fromLatin1(value), 1).toString("latin1");
 /** The range's rows, and neighbours that belong to others. */
@@ -66,7 +65,7 @@ describe("kept data", () => {
   async function open(kv: FakeKv, env = createVirtualEnv(nodeDisk), directory = join(root, "kept")): Promise<Subject> {
     const { markers } = await openTurnMarkers(kv);
     const onFailed = (error: Error): void => assert.ifError(error);
-    const overlay = new Overlay({ kv, markers, maxBytes: 1 << 20, onFailed });
+    const overlay = new Overlay({ pause: () => Promise.resolve(), kv, markers, maxBytes: 1 << 20, onFailed });
     const keptIn = (range: KeyRange): KeyRange[] => subject.kept.inEngine(range);
     const clears = new PendingClears({ kv, overlay, owned: () => [], kept: keptIn, logger: env.logger, onFailed });
     const subject: Subject = {

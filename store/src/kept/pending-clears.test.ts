@@ -15,7 +15,7 @@ describe("pending clears", () => {
     const kv = createFakeKv({ da: "1", dz: "2" });
     const { markers } = await openTurnMarkers(kv);
     const fail = (error: Error): void => assert.ifError(error);
-    const overlay = new Overlay({ kv, markers, maxBytes: 1 << 20, onFailed: fail });
+    const overlay = new Overlay({ pause: () => Promise.resolve(), kv, markers, maxBytes: 1 << 20, onFailed: fail });
     const clears = new PendingClears({
       kv,
       overlay,
@@ -53,7 +53,7 @@ describe("pending clears", () => {
     const kv = createFakeKv({ da: "1", dm: "2", dz: "3", sm: "4", sz: "5" });
     const { markers } = await openTurnMarkers(kv);
     const fail = (error: Error): void => assert.ifError(error);
-    const overlay = new Overlay({ kv, markers, maxBytes: 1 << 20, onFailed: fail });
+    const overlay = new Overlay({ pause: () => Promise.resolve(), kv, markers, maxBytes: 1 << 20, onFailed: fail });
     const owned = () => [{ start: "b", end: "n" }];
     const clears = new PendingClears({ kv, overlay, owned, kept: () => [], logger: silentLogger, onFailed: fail });
     clears.start();

@@ -10,6 +10,7 @@ const ALL = { start: "d", end: "e" };
 function open(kv: FakeKv, maxBytes = 1 << 20): { overlay: Overlay; failures: RheaError[] } {
   const failures: RheaError[] = [];
   const overlay = new Overlay({
+    pause: () => Promise.resolve(),
     kv,
     markers: new TurnMarkers(kv),
     maxBytes,
@@ -251,7 +252,13 @@ describe("turn markers", () => {
   const participant = (regionId: number) => ({ regionId, collect: () => () => undefined });
   async function write(kv: FakeKv, regions: number[][], opened?: TurnMarkers): Promise<void> {
     const markers = opened ?? (await openTurnMarkers(kv)).markers;
-    const overlay = new Overlay({ kv, markers, maxBytes: 1_000, onFailed: (error) => assert.ifError(error) });
+    const overlay = new Overlay({
+      pause: () => Promise.resolve(),
+      kv,
+      markers,
+      maxBytes: 1_000,
+      onFailed: (error) => assert.ifError(error),
+    });
     for (const turn of regions) {
       for (const region of turn) overlay.markDirty(participant(region));
       await overlay.flush();

@@ -3,7 +3,7 @@
  * gathering every turn that came meanwhile. The engine's durable state is therefore always a whole prefix of turns.
  */
 import { RheaError } from "@rhea/common";
-import type { KvEngine, KvIterator, KvRange } from "../kv/engine.js";
+import type { KvBatch, KvEngine, KvIterator, KvRange } from "../kv/engine.js";
 import { Layer, joinLayers } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { TurnMarkers } from "./turn-markers.js";
@@ -24,12 +24,18 @@ export interface OverlayOptions {
   readonly markers: TurnMarkers;
   /** Over this many bytes {@link Overlay.isFull}; over twice as many apply has to wait. */
   readonly maxBytes: number;
+  /** Awaited between the slices in which a large batch is made. */
+  readonly pause: () => Promise<void>;
   /** Called once at the first failed batch: the process must stop. */
   readonly onFailed: (error: RheaError) => void;
 }
 
 /** Waiting layers are joined beyond this many, so that a lookup stays short while the disk is slow. */
 const MAX_WAITING_LAYERS = 8;
+
+/** Bytes that go into a batch in one turn; each key counts as so many more. */
+const SLICE_BYTES = 2 << 20;
+const KEY_BYTES = 1_024;
 
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
@@ -39,6 +45,7 @@ export class Overlay {
   readonly #kv: KvEngine;
   readonly #markers: TurnMarkers;
   readonly #maxBytes: number;
+  readonly #pause: () => Promise<void>;
   readonly #onFailed: (error: RheaError) => void;
   /** Being written to the engine; still here until that is durable. */
   #writing: Layer | undefined;
@@ -56,6 +63,7 @@ export class Overlay {
     this.#kv = options.kv;
     this.#markers = options.markers;
     this.#maxBytes = options.maxBytes;
+    this.#pause = options.pause;
     this.#onFailed = options.onFailed;
   }
 
@@ -188,25 +196,18 @@ export class Overlay {
     this.#waiting = [];
     this.#writing = layer;
     const batch = this.#kv.batch();
-    for (const [key, value] of layer.writes) {
-      if (value === undefined) batch.delete(key);
-      else batch.put(key, value);
-    }
+    const records = new Map<string, Buffer | undefined>();
     const regions: number[] = [];
     const durable: (() => void)[] = [];
     for (const participant of this.#dirty) {
       regions.push(participant.regionId);
-      const done = participant.collect((key, value) => {
-        if (value === undefined) batch.delete(key);
-        else batch.put(key, value);
-      });
-      durable.push(done);
+      durable.push(participant.collect((key, value) => records.set(key, value)));
     }
     this.#dirty = new Set();
     durable.push(this.#markers.mark(batch, regions, layer.bytes));
     const flushes = this.#flushWaiters;
     this.#flushWaiters = [];
-    this.#kv.write(batch).then(
+    this.#write(batch, [layer.writes, records]).then(
       () => {
         this.#batches++;
         this.#writing = undefined;
@@ -217,6 +218,22 @@ export class Overlay {
       },
       (error: unknown) => this.#fail(error, flushes),
     );
+  }
+
+  async #write(batch: KvBatch, parts: readonly ReadonlyMap<string, Buffer | undefined>[]): Promise<void> {
+    let bytes = 0;
+    for (const writes of parts) {
+      for (const [key, value] of writes) {
+        if (bytes > SLICE_BYTES) {
+          await this.#pause();
+          bytes = 0;
+        }
+        if (value === undefined) batch.delete(key);
+        else batch.put(key, value);
+        bytes += KEY_BYTES + (value?.length ?? 0);
+      }
+    }
+    await this.#kv.write(batch);
   }
 
   #settleFlushes(): void {

@@ -76,6 +76,12 @@ export const STORE_CONFIG = {
     min: 0,
     doc: "ms for which the data of a replica that left this store are kept at least; less while the disk is short of space",
   },
+  "sessions.idleMs": {
+    type: "integer",
+    default: 600_000,
+    min: 1_000,
+    doc: "ms for which a client's last writes are remembered, so that a retry gets its answer; less while they take much memory",
+  },
   "overlay.maxBytes": {
     type: "integer",
     default: 67_108_864,

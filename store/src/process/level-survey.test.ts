@@ -15,6 +15,7 @@ async function start(levels: Map<number, number>) {
   const env = createVirtualEnv();
   const kv = createFakeKv({});
   const overlay = new Overlay({
+    pause: () => Promise.resolve(),
     ...{ kv, markers: (await openTurnMarkers(kv)).markers, maxBytes: 1_000 },
     onFailed: (error) => assert.ifError(error),
   });

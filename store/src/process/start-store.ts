@@ -150,6 +150,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
         overlayBytes: config["overlay.maxBytes"],
         reserveBytes: config["disk.reserveBytes"],
         keepMs: config["kept.ms"],
+        sessionMs: config["sessions.idleMs"],
       },
       compareIntervalMs: config["verify.intervalMs"],
       raft: {

@@ -2,16 +2,19 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { Command, CommandKind, type CommandResultInit } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
+import { SLICE_MS, nextTurn } from "../engine/pacer.js";
 import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { DATA, namespaceRange } from "../format/keys.js";
-import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
-import { APPLIED, decide, requireDecidable, viewedKeys, type View } from "./decide.js";
+import { encodeEnvelope } from "../format/value-envelope.js";
+import { APPLIED, decide, requireDecidable } from "./decide.js";
 import { strayKey, touchedKeys } from "./command-range.js";
+import { EntryView } from "./entry-view.js";
 import { epochError, keyError } from "./epoch-errors.js";
-import { isCheckedFor, standsAlone } from "./proposals.js";
+import { ENTRY_KEYS, isCheckedFor, standsAlone } from "./proposals.js";
 import type { Region } from "./region.js";
+import { answerToRepeat } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import { applySplit } from "./split.js";
 import { applyQuarantine, applyVerify } from "../verify/apply-verify.js";
@@ -37,16 +40,17 @@ interface ReadEntry {
 }
 
 /**
- * Applies entries in order. A promise stands for an entry that works on the engine itself; later entries wait for it. Where applying ends
+ * Applies entries in order. A promise stands for an entry that takes long, or a pause for other work; later entries wait for it. Where applying ends
  * early, by an error or because the peer is gone, whoever proposed the rest here is told: other replicas may apply it.
  */
 export function applyEntries(region: Region, entries: readonly CommittedEntry[], from = 0): void | Promise<void> {
+  const { clock, scheduler } = region.context.env;
+  const untilMs = clock.monotonicMs() + SLICE_MS;
   for (let i = from; i < entries.length; i++) {
     const entry = entries[i];
     if (entry === undefined) break;
     if (region.state === "destroyed") {
-      const gone = `region ${region.regionId} left store ${region.context.storeId}`;
-      abandon(entries, i, new RheaError("REGION_NOT_FOUND", gone, { details: { regionId: region.regionId } }));
+      abandon(entries, i, gone(region));
       break;
     }
     const fail = (error: unknown): never => {
@@ -60,8 +64,15 @@ export function applyEntries(region: Region, entries: readonly CommittedEntry[],
     } catch (error) {
       fail(error);
     }
+    if (i + 1 < entries.length && clock.monotonicMs() > untilMs) done ??= nextTurn(scheduler);
     if (done !== undefined) return done.then(() => applyEntries(region, entries, i + 1), fail);
   }
+}
+
+function gone({ regionId, context }: Region): RheaError {
+  return new RheaError("REGION_NOT_FOUND", `region ${regionId} left store ${context.storeId}`, {
+    details: { regionId },
+  });
 }
 
 function abandon(entries: readonly CommittedEntry[], from: number, cause: RheaError): void {
@@ -78,20 +89,15 @@ function applyEntry(region: Region, entry: CommittedEntry): Promise<void> | unde
   const { context } = entry;
   const proposed = context instanceof ProposedEntry ? context : undefined;
   const { epoch, stamp, applications } = readEntry(region, entry, proposed);
-  region.time.advance(stamp);
+  region.time.advance(stamp, proposed !== undefined);
   const first = applications[0];
-  if (first !== undefined && standsAlone(first.command)) return applyAlone(region, entry, epoch, first);
+  if (first !== undefined && (standsAlone(first.command) || (applications.length === 1 && isLongList(first.command))))
+    return applyAlone(region, entry, epoch, first);
   if (epoch.version !== region.descriptor.epoch.version) {
     for (const { command, pending } of applications) {
       pending?.sink.error(pending.id, epochError(region, epoch, touchedKeys(command)));
     }
-  } else {
-    const values = readAhead(region, applications);
-    for (const application of applications) {
-      applyUserCommand(region, application, values);
-      if (proposed !== undefined) proposed.answered++;
-    }
-  }
+  } else applyUserCommands(region, applications, proposed);
   region.context.onApplied(applications.length);
   region.advance(entry.index, entry.term);
   return undefined;
@@ -115,60 +121,80 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
   return { stamp, epoch: { version, confVer }, applications };
 }
 
-/** Values as they were before the entry, by engine key; only of keys that the entry has not written yet. */
-type ReadAhead = Map<string, Buffer | undefined>;
-
-/**
- * Makes sure that every command of an entry can be applied before the first one is: whoever replays an entry that failed here (with a newer
- * version, or a disk that reads well again) must not find half of it done. Throws VERSION_UNSUPPORTED, CORRUPTION.
- */
-function readAhead(region: Region, applications: readonly Application[]): ReadAhead {
-  const values: ReadAhead = new Map();
-  for (const { command, stray } of applications) {
-    requireDecidable(command);
-    if (applications.length === 1) break;
-    if (stray !== undefined) continue;
-    for (const key of viewedKeys(command)) if (!values.has(key)) values.set(key, readApplied(region, key));
+/** Throws VERSION_UNSUPPORTED or CORRUPTION before the first command has changed anything, or not at all. */
+function applyUserCommands(
+  region: Region,
+  applications: readonly Application[],
+  proposed: ProposedEntry | undefined,
+): void {
+  for (const { command } of applications) requireDecidable(command);
+  const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
+  const view = new EntryView(region.context.overlay, applications[0]?.featureLevel ?? 1, commands);
+  let busy: RheaError | undefined;
+  let position = 0;
+  for (const application of applications) {
+    const { command, pending, stray } = application;
+    if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
+    else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
+    else if (!answeredFromSession(region, command, pending)) applyUserCommand(region, application, view);
+    position++;
+    if (proposed !== undefined) proposed.answered++;
   }
-  return values;
 }
 
-function readApplied(region: Region, key: string): Buffer | undefined {
-  const envelope = region.context.overlay.get(key);
-  return envelope === undefined ? undefined : decodeEnvelope(key, envelope);
+function tooMuchRead({ regionId }: Region): RheaError {
+  return new RheaError(
+    "SERVER_BUSY",
+    `region ${regionId}: too many large values are compared or returned at once; retry`,
+    { details: { regionId } },
+  );
 }
 
-function applyUserCommand(region: Region, application: Application, values: ReadAhead): void {
-  const { command, pending, stray } = application;
-  if (stray !== undefined) {
-    pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
-    return;
-  }
-  if (answeredFromSession(region, command, pending)) return;
-  const view: View = (key) => (values.has(key) ? values.get(key) : readApplied(region, key));
-  const { result, changes } = decide(view, command);
+function applyUserCommand(region: Region, application: Application, view: EntryView): void {
+  const { result, changes } = decide(view.get, application.command);
   if (changes.length > 0) region.revision++;
   for (const { key, value } of changes) {
-    values.delete(key);
-    if (value === undefined) {
-      region.context.overlay.put(key, undefined);
-      region.load.delete(key.length);
-    } else {
-      const envelope = encodeEnvelope(key, value, region.revision);
-      region.context.overlay.put(key, envelope);
-      region.load.put(key.length + envelope.length);
-    }
+    view.forget(key);
+    write(region, key, value && encodeEnvelope(key, value, region.revision));
   }
   finish(region, application, result);
 }
 
+function write(region: Region, key: string, envelope: Buffer | undefined): void {
+  region.context.overlay.put(key, envelope);
+  if (envelope === undefined) region.load.delete(key.length);
+  else region.load.put(key.length + envelope.length);
+}
+
+function isLongList({ kind, entries }: Command): boolean {
+  return entries.length > ENTRY_KEYS && (kind === CommandKind.CMD_PUT_LIST || kind === CommandKind.CMD_DELETE_LIST);
+}
+
+/** Makes the rows in slices, between which others have their turn; then all of them show at once. */
+async function applyLongList(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
+  const { kind, entries } = application.command;
+  const rows: (readonly [string, Buffer | undefined])[] = [];
+  for (const { key: userKey, value } of entries) {
+    if (rows.length % ENTRY_KEYS === 0) await nextTurn(region.context.env.scheduler);
+    const key = DATA + toLatin1(userKey);
+    rows.push([key, kind === CommandKind.CMD_PUT_LIST ? encodeEnvelope(key, value, region.revision + 1) : undefined]);
+  }
+  if (region.state === "destroyed") {
+    abandon([entry], 0, gone(region));
+    return;
+  }
+  region.revision++;
+  for (const [key, envelope] of rows) write(region, key, envelope);
+  finish(region, application, APPLIED);
+  region.advance(entry.index, entry.term);
+}
+
 /** Answers a retry with the first attempt's result. */
 function answeredFromSession(region: Region, command: Command, pending: PendingCommand | undefined): boolean {
-  if (command.clientId.length === 0) return false;
-  const known = region.sessions.lookup(command);
-  if (known.kind === "new") return false;
-  if (known.kind === "duplicate") pending?.sink.command(pending.id, known.result);
-  else pending?.sink.error(pending.id, sessionExpired(region, command));
+  const answer = answerToRepeat(region, command);
+  if (answer === undefined) return false;
+  if (answer instanceof RheaError) pending?.sink.error(pending.id, answer);
+  else pending?.sink.command(pending.id, answer);
   return true;
 }
 
@@ -176,16 +202,9 @@ function answeredFromSession(region: Region, command: Command, pending: PendingC
 function finish(region: Region, { featureLevel, command, pending }: Application, result: CommandResultInit): void {
   const { revision } = region;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
-  if (command.clientId.length > 0) region.sessions.record(command, bytes, featureLevel);
+  if (command.clientId.length > 0 && !region.sessions.record(command, bytes, featureLevel, region.time.stamp))
+    region.context.largeResults.put(command, bytes);
   pending?.sink.command(pending.id, bytes);
-}
-
-function sessionExpired(region: Region, command: Command): RheaError {
-  return new RheaError(
-    "SESSION_EXPIRED",
-    `region ${region.regionId}: command ${command.seq} is older than what is remembered of its client; its outcome is unknown`,
-    { details: { regionId: region.regionId, maybeApplied: true } },
-  );
 }
 
 async function applyAlone(
@@ -211,16 +230,15 @@ async function applyAlone(
   }
   if (command.kind === CommandKind.CMD_VERIFY) return applyVerify(region, entry, command, pending);
   if (command.kind === CommandKind.CMD_QUARANTINE) return applyQuarantine(region, entry, command, pending);
-  if (command.kind === CommandKind.CMD_SPLIT) {
-    await applySplit(region, entry, command, pending);
-    return;
-  }
-  await region.runExclusive(async () => {
+  if (command.kind === CommandKind.CMD_SPLIT) return applySplit(region, entry, command, pending);
+  if (isLongList(command)) return applyLongList(region, entry, application);
+  if (command.kind === CommandKind.CMD_EXPIRE_SESSIONS) region.sessions.expire(command.step, region.time.stamp);
+  else {
     const range = namespaceRange(DATA, toLatin1(command.key), toLatin1(command.endKey));
-    await region.context.overlay.clearRange(region.regionId, range);
-  });
-  region.revision++;
-  region.load.invalidate();
+    await region.runExclusive(() => region.context.overlay.clearRange(region.regionId, range));
+    region.revision++;
+    region.load.invalidate();
+  }
   finish(region, application, APPLIED);
   region.advance(entry.index, entry.term);
 }

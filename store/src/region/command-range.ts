@@ -26,6 +26,7 @@ export function strayKey(command: Command, range: OwnedRange): Uint8Array | unde
     case CommandKind.CMD_NOOP:
     case CommandKind.CMD_VERIFY:
     case CommandKind.CMD_QUARANTINE:
+    case CommandKind.CMD_EXPIRE_SESSIONS:
       return undefined;
     default:
       return owns(range, command.key) ? undefined : command.key;

@@ -8,6 +8,7 @@ import type { TurnQueue } from "../engine/turn-queue.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
+import type { LargeResults } from "../sessions/large-results.js";
 import type { FixedStates } from "../verify/fixed-states.js";
 import type { Region, StoredRegion } from "./region.js";
 
@@ -28,6 +29,7 @@ export interface RegionContext {
   readonly turns: TurnQueue;
   readonly room: DiskRoom;
   readonly host: RaftHost;
+  readonly largeResults: LargeResults;
   /** What was fixed for comparisons of replicas. */
   readonly fixedStates: FixedStates;
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */

@@ -1,26 +1,28 @@
 /** What a command may look like before it enters the log. Whoever passes here must never fail at apply for its form. */
 import { RheaError } from "@rhea/common";
-import { CommandKind, type Command } from "@rhea/proto";
-import { SESSION_WINDOW } from "./session-table.js";
-
-/** Bytes of a key at most; at least 1. */
-const MAX_KEY_BYTES = 4_096;
-/** Bytes of a value at most. */
-const MAX_VALUE_BYTES = 6 << 20;
-/** Bytes of one command at most: it must fit a message of 16 MiB with room for its envelope. */
-const MAX_COMMAND_BYTES = 15 << 20;
+import { CommandKind, LIMITS, type Command } from "@rhea/proto";
+import { SESSIONS_EXPIRE } from "../sessions/session-table.js";
 
 /** Throws KEY_TOO_LARGE unless the key has 1..4096 bytes. */
 export function checkKey(key: Uint8Array): void {
-  if (key.length < 1 || key.length > MAX_KEY_BYTES) {
-    throw new RheaError("KEY_TOO_LARGE", `a key has ${key.length} bytes; 1 to ${MAX_KEY_BYTES} are allowed`);
+  if (key.length < 1 || key.length > LIMITS.keyBytes) {
+    throw new RheaError("KEY_TOO_LARGE", `a key has ${key.length} bytes; 1 to ${LIMITS.keyBytes} are allowed`);
   }
+}
+
+/** Throws BATCH_TOO_LARGE for more keys than `most`. */
+export function checkKeyCount(count: number, most: number): void {
+  if (count > most)
+    throw new RheaError("BATCH_TOO_LARGE", `a request has ${count} keys; at most ${most} are allowed: split the list`);
 }
 
 function checkValue(value: Uint8Array | null, kind: string): void {
   if (value === null) throw new RheaError("INVALID_ARGUMENT", `${kind} without a value`);
-  if (value.length > MAX_VALUE_BYTES) {
-    throw new RheaError("VALUE_TOO_LARGE", `a value has ${value.length} bytes; at most ${MAX_VALUE_BYTES} are allowed`);
+  if (value.length > LIMITS.valueBytes) {
+    throw new RheaError(
+      "VALUE_TOO_LARGE",
+      `a value has ${value.length} bytes; at most ${LIMITS.valueBytes} are allowed`,
+    );
   }
 }
 
@@ -34,12 +36,16 @@ function checkEntries(command: Command, kind: string): void {
 
 /** Checks kind, sizes and session fields of a command of `bytes` encoded bytes. Throws the caller's error. */
 export function checkCommand(command: Command, bytes: number): void {
-  if (bytes > MAX_COMMAND_BYTES) {
+  if (bytes > LIMITS.commandBytes) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
-      `a command has ${bytes} bytes; at most ${MAX_COMMAND_BYTES} are allowed: split the list`,
+      `a command has ${bytes} bytes; at most ${LIMITS.commandBytes} are allowed: split the list`,
     );
   }
+  checkKeyCount(
+    command.entries.length,
+    command.kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys,
+  );
   if (command.clientId.length !== 0) checkSession(command);
   switch (command.kind) {
     case CommandKind.CMD_PUT:
@@ -79,6 +85,7 @@ export function checkCommand(command: Command, bytes: number): void {
     case CommandKind.CMD_NOOP:
     case CommandKind.CMD_VERIFY:
     case CommandKind.CMD_QUARANTINE:
+    case CommandKind.CMD_EXPIRE_SESSIONS:
       return;
     case CommandKind.CMD_NONE:
     case CommandKind.CMD_MERGE:
@@ -96,13 +103,14 @@ export function checkCommand(command: Command, bytes: number): void {
 
 /** The feature level that a command takes to be written. */
 export function levelOf({ kind }: Command): number {
+  if (kind === CommandKind.CMD_EXPIRE_SESSIONS) return SESSIONS_EXPIRE;
   return kind === CommandKind.CMD_VERIFY || kind === CommandKind.CMD_QUARANTINE ? 2 : 1;
 }
 
 /** Throws INVALID_ARGUMENT unless start < end; an empty end is the end of the keyspace. */
 export function checkRange(start: Uint8Array, end: Uint8Array): void {
-  if (start.length > MAX_KEY_BYTES || end.length > MAX_KEY_BYTES) {
-    throw new RheaError("KEY_TOO_LARGE", `a bound of a range is over ${MAX_KEY_BYTES} bytes`);
+  if (start.length > LIMITS.keyBytes || end.length > LIMITS.keyBytes) {
+    throw new RheaError("KEY_TOO_LARGE", `a bound of a range is over ${LIMITS.keyBytes} bytes`);
   }
   if (end.length > 0 && Buffer.compare(start, end) >= 0) {
     throw new RheaError("INVALID_ARGUMENT", "a range needs start < end; an absent end is the end of the keyspace");
@@ -113,10 +121,12 @@ function checkSession(command: Command): void {
   if (command.clientId.length !== 16) {
     throw new RheaError("INVALID_ARGUMENT", `a client id has ${command.clientId.length} bytes instead of 16`);
   }
-  if (command.seq < command.lowestOutstanding || command.seq - command.lowestOutstanding >= SESSION_WINDOW) {
+  if (!Number.isSafeInteger(command.seq))
+    throw new RheaError("INVALID_ARGUMENT", `no client can have come to command ${command.seq}`);
+  if (command.seq < command.lowestOutstanding || command.seq - command.lowestOutstanding >= LIMITS.sessionWindow) {
     throw new RheaError(
       "INVALID_ARGUMENT",
-      `command ${command.seq} is not within ${SESSION_WINDOW} of the client's lowest outstanding ${command.lowestOutstanding}`,
+      `command ${command.seq} is not within ${LIMITS.sessionWindow} of the client's lowest outstanding ${command.lowestOutstanding}`,
     );
   }
 }

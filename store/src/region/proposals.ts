@@ -8,11 +8,14 @@ import { strayKey, touchedKeys } from "./command-range.js";
 import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkCommand, levelOf } from "./limits.js";
 import type { Region } from "./region.js";
+import { refusalOfFuture } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
 const DISK_FULL_RETRY_MS = 250;
+/** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
+export const ENTRY_KEYS = 1_024;
 
 /**
  * Commands of one region that wait for the end of the turn. A split or a membership change may be applied before that end: what was checked
@@ -56,24 +59,7 @@ export class ProposalQueue implements TurnTask {
       }
       return;
     }
-    const { entryBytes } = this.#region.context.limits;
-    let group: PendingCommand[] = [];
-    let bytes = 0;
-    for (const pending of all) {
-      const isAlone = standsAlone(pending.command);
-      if (group.length > 0 && (isAlone || bytes + pending.bytes.length > entryBytes)) {
-        this.#propose(group);
-        group = [];
-        bytes = 0;
-      }
-      group.push(pending);
-      bytes += pending.bytes.length;
-      if (!isAlone) continue;
-      this.#propose(group);
-      group = [];
-      bytes = 0;
-    }
-    if (group.length > 0) this.#propose(group);
+    for (const group of intoEntries(all, this.#region.context.limits.entryBytes)) this.#propose(group);
   }
 
   /** Answers everything that waits. */
@@ -140,8 +126,26 @@ export class ProposalQueue implements TurnTask {
         },
       );
     }
-    return undefined;
+    return refusalOfFuture(region, command);
   }
+}
+
+/** Divides commands, in order, into those that share an entry. */
+function intoEntries(all: readonly PendingCommand[], entryBytes: number): PendingCommand[][] {
+  const entries: PendingCommand[][] = [];
+  let keys = Infinity;
+  let bytes = 0;
+  for (const pending of all) {
+    const ownKeys = standsAlone(pending.command) ? Infinity : Math.max(1, pending.command.entries.length);
+    if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes) {
+      entries.push([]);
+      keys = bytes = 0;
+    }
+    entries.at(-1)?.push(pending);
+    keys += ownKeys;
+    bytes += pending.bytes.length;
+  }
+  return entries;
 }
 
 /** Whether a command makes the store larger: a full one goes on deleting and changing members. */
@@ -155,6 +159,7 @@ function needsSpace(command: Command): boolean {
     case CommandKind.CMD_SPLIT:
     case CommandKind.CMD_VERIFY:
     case CommandKind.CMD_QUARANTINE:
+    case CommandKind.CMD_EXPIRE_SESSIONS:
       return false;
     default:
       return true;
@@ -174,6 +179,7 @@ const ALONE: ReadonlySet<CommandKind> = new Set([
   CommandKind.CMD_SPLIT,
   CommandKind.CMD_VERIFY,
   CommandKind.CMD_QUARANTINE,
+  CommandKind.CMD_EXPIRE_SESSIONS,
 ]);
 
 /** Whether a command has an entry of its own. */

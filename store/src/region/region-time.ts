@@ -8,12 +8,13 @@ import type { Clock } from "@rhea/common";
 export class RegionTime {
   readonly #clock: Clock;
   #stamp: number;
-  #seenAtMs: number;
+  /** What is added to the monotonic clock to get region time. */
+  #offsetMs: number;
 
   constructor(clock: Clock, stamp: number) {
     this.#clock = clock;
     this.#stamp = stamp;
-    this.#seenAtMs = clock.monotonicMs();
+    this.#offsetMs = stamp - clock.monotonicMs();
   }
 
   /** The newest applied stamp; replicated. Never goes back. */
@@ -24,13 +25,14 @@ export class RegionTime {
   /** The stamp for an entry proposed now. */
   now(): number {
     if (this.#stamp === 0) return Math.floor(this.#clock.wallMs());
-    return Math.floor(this.#stamp + this.#clock.monotonicMs() - this.#seenAtMs);
+    return Math.floor(this.#offsetMs + this.#clock.monotonicMs());
   }
 
-  /** Takes the stamp of an applied entry. */
-  advance(stamp: number): void {
+  /** Takes the stamp of an applied entry. `isOwn`: it was made here, so the time that the entry took on its way is counted already. */
+  advance(stamp: number, isOwn: boolean): void {
     if (stamp <= this.#stamp) return;
+    const offsetMs = stamp - this.#clock.monotonicMs();
+    this.#offsetMs = isOwn ? Math.max(this.#offsetMs, offsetMs) : offsetMs;
     this.#stamp = stamp;
-    this.#seenAtMs = this.#clock.monotonicMs();
   }
 }

@@ -12,7 +12,7 @@ import { RegionLoad } from "./load.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
-import type { SessionTable } from "./session-table.js";
+import type { SessionTable } from "../sessions/session-table.js";
 
 /** What a region starts from: its stored records. */
 export interface StoredRegion {

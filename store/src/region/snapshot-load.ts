@@ -9,7 +9,7 @@ import { decodeSession } from "../format/session-record.js";
 import { JOURNAL_HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
 import { subtractRanges } from "../kept/pending-clears.js";
 import type { Region } from "./region.js";
-import { SessionTable } from "./session-table.js";
+import { SessionTable } from "../sessions/session-table.js";
 import {
   SESSION_PREFIX,
   SNAPSHOT_FILES,

@@ -32,6 +32,7 @@ const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
   CommandKind.CMD_SPLIT,
   CommandKind.CMD_VERIFY,
   CommandKind.CMD_QUARANTINE,
+  CommandKind.CMD_EXPIRE_SESSIONS,
 ]);
 
 /** Registers the Kv service. */

@@ -90,6 +90,7 @@ export function createStoreMetrics(
     return engine.comparisons.disputes().length;
   });
   gauge("overlay_bytes", "Bytes applied and not yet durable in the key-value engine", () => engine.overlayBytes);
+  gauge("session_bytes", "Bytes of what is remembered for writes that are repeated", () => engine.sessionBytes);
   gauge("pending_clears", "Ranges of former regions that are still to be cleared", () => engine.pendingClears);
   gauge("kept_ranges", "Former replicas whose data are kept for a while", () => engine.kept.list().length);
   gauge("kept_bytes", "Bytes of the data of former replicas that are kept, roughly", () => engine.kept.bytes);

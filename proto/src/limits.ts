@@ -1,0 +1,15 @@
+/** How large a request may be. Clients and stores take their numbers from here, so that both refuse the same. */
+
+/** See the file's header. All are the most that is allowed. */
+export const LIMITS = {
+  keyBytes: 4_096,
+  valueBytes: 6 << 20,
+  /** One encoded command: a value with its key, or one region's part of a list. */
+  commandBytes: 8 << 20,
+  /** Keys that one command writes or deletes. */
+  writtenKeys: 16_384,
+  /** Keys that one command compares, or one read asks for. Clients divide a longer `multiGet` by themselves. */
+  readKeys: 1_024,
+  /** Commands that a session has open, counted from its lowest outstanding one. */
+  sessionWindow: 4_096,
+} as const;

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
+import { CommandKind, FEATURE_LEVEL, LIMITS } from "@rhea/proto";
+import { REGION, bytes, execute, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
+import { RegionTime } from "./region-time.js";
+
+async function openAt(level: number): Promise<Subject> {
+  const subject = await open();
+  await settled(subject.env, subject.engine.raiseFeatureLevel(level));
+  return subject;
+}
+
+const exchange = ({ env }: Subject, client: number, value = "new") => ({
+  ...{ kind: CommandKind.CMD_GET_AND_PUT, key: bytes("k"), value: bytes(value) },
+  ...{ clientId: Buffer.alloc(16, client), seq: 1, lowestOutstanding: 1, issuedAt: env.clock.wallMs() },
+});
+
+describe("what a region remembers of its clients", () => {
+  it("goes after a quarter of an hour without a write, and a late repetition is refused, also after a restart", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    const { env, engine, kv, raft } = subject;
+    const command = exchange(subject, 1);
+    await execute(subject, command);
+    await put(subject, "k", "later");
+    await env.advance(600_000);
+    assert.equal((await execute(subject, command)).value, null);
+    await env.advance(302_000);
+    assert.equal(engine.sessionBytes, 0);
+    await settled(env, engine.close());
+    const restarted = await open(kv, env, raft);
+    assert.equal(restarted.engine.sessionBytes, 0);
+    await refused(execute(restarted, command), "SESSION_EXPIRED");
+    assert.equal(await get(restarted, "k"), "later");
+  });
+
+  it("stays while stores of the level before may hold the region", async () => {
+    const subject = await openAt(2);
+    await execute(subject, exchange(subject, 1));
+    await subject.env.advance(1_000_000);
+    assert.equal(subject.engine.internal(REGION)?.sessions.size, 1);
+  });
+
+  it("has large results for 20 s and up to 32 MiB; without its result a repetition is still not applied", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    for (let client = 1; client < 12; client++) await execute(subject, exchange(subject, client, "x".repeat(5 << 20)));
+    const last = exchange(subject, 12);
+    for (let i = 0; i < 2; i++) assert.equal((await execute(subject, last)).value?.length, 5 << 20);
+    assert.ok(subject.engine.sessionBytes < 32 << 20);
+    await subject.env.advance(21_000);
+    assert.ok(subject.engine.sessionBytes < 10_000);
+    assert.match((await refused(execute(subject, last), "SESSION_EXPIRED")).message, /was applied/);
+  });
+
+  it("takes no command from the far future, and says which time would do", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    const { details } = await refused(
+      execute(subject, { ...exchange(subject, 1), issuedAt: 2 ** 50 }),
+      "SESSION_EXPIRED",
+    );
+    assert.equal((await execute(subject, { ...exchange(subject, 1), issuedAt: details.issueAt })).value, null);
+  });
+
+  it("ages while its leader is busy: the time that entries take on their way counts", () => {
+    let nowMs = 0;
+    const time = new RegionTime({ monotonicMs: () => nowMs, wallMs: () => 0 }, 1_000);
+    while (nowMs < 500) {
+      const stamp = time.now();
+      nowMs += 5;
+      time.advance(stamp, true);
+    }
+    assert.equal(time.now(), 1_500);
+  });
+});
+
+describe("one entry", () => {
+  for (const [level, outcome] of [
+    [2, "ok ok ok ok"],
+    [3, "ok SERVER_BUSY SERVER_BUSY ok"],
+  ] as const) {
+    it(`of level ${level} with three looks at a large value and a put ends as ${outcome}`, async () => {
+      const subject = await openAt(level);
+      await put(subject, "k", "x".repeat(3 << 20));
+      const { CMD_PUT_IF_ABSENT: look, CMD_PUT } = CommandKind;
+      const calls = [look, look, look, CMD_PUT].map((kind) =>
+        subject.region.execute({ kind, key: bytes("k"), value: bytes("") }).then(
+          () => "ok",
+          (error: unknown) => RheaError.from(error).code,
+        ),
+      );
+      assert.equal((await settled(subject.env, Promise.all(calls))).join(" "), outcome);
+    });
+  }
+
+  it("with the longest list takes many turns, and none of them sees a part of it", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    const { env, region } = subject;
+    const entries = Array.from({ length: LIMITS.writtenKeys + 1 }, (_, i) => ({
+      key: bytes(`k${i}`),
+      value: bytes("v"),
+    }));
+    await refused(execute(subject, { kind: CommandKind.CMD_PUT_LIST, entries }), "BATCH_TOO_LARGE");
+    const seen: number[] = [];
+    const look = (): void => {
+      seen.push(["k1", `k${LIMITS.writtenKeys}`].filter((key) => region.getLocal(bytes(key))).length);
+      if (seen.at(-1) === 0 && seen.length < 100) env.scheduler.nextTurn(look);
+    };
+    look();
+    await execute(subject, { kind: CommandKind.CMD_PUT_LIST, entries: entries.slice(1) });
+    assert.ok(seen.length > 16);
+    assert.equal(seen.at(-1), 2);
+  });
+});

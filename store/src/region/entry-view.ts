@@ -1,0 +1,61 @@
+/** The values that the commands of one entry look at, and how much of them an entry may look at. The same on every replica. */
+import type { Command } from "@rhea/proto";
+import { decodeEnvelope } from "../format/value-envelope.js";
+import type { Overlay } from "../overlay/overlay.js";
+import { viewedKeys, type View } from "./decide.js";
+
+/** From this feature level on an entry looks at no further value after so many bytes: a thousand small commands could each ask for 6 MiB. */
+const BOUNDS_READS = 3;
+const MAX_BYTES = 2 << 20;
+
+/** See the file's header. */
+export class EntryView {
+  readonly #overlay: Overlay;
+  readonly #maxBytes: number;
+  /** Values as they were before the entry, by engine key; only of keys that the entry has not written yet. */
+  readonly #before = new Map<string, Buffer | undefined>();
+  /** Commands before this position have all their values here. The first one needs none: nothing is applied before it. */
+  #readUpTo = 1;
+  #seenBytes = 0;
+
+  /**
+   * Reads ahead for all commands, undefined for one that is refused anyway: whoever replays an entry that failed here, with a disk that reads
+   * well again, must not find half of it done. Throws CORRUPTION.
+   */
+  constructor(overlay: Overlay, featureLevel: number, commands: readonly (Command | undefined)[]) {
+    this.#overlay = overlay;
+    this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
+    for (let bytes = 0; this.#readUpTo < commands.length; this.#readUpTo++) {
+      const command = commands[this.#readUpTo];
+      if (command === undefined) continue;
+      for (const key of viewedKeys(command)) {
+        if (this.#before.has(key)) continue;
+        if (bytes > this.#maxBytes) return;
+        const value = this.#read(key);
+        this.#before.set(key, value);
+        bytes += value?.length ?? 0;
+      }
+    }
+  }
+
+  /** Whether the command at this position of the entry is decided; else it is refused for now. */
+  admits(command: Command, position: number): boolean {
+    return (position < this.#readUpTo && this.#seenBytes <= this.#maxBytes) || viewedKeys(command).length === 0;
+  }
+
+  readonly get: View = (key) => {
+    const value = this.#before.has(key) ? this.#before.get(key) : this.#read(key);
+    this.#seenBytes += value?.length ?? 0;
+    return value;
+  };
+
+  /** Says that a command has written the key. */
+  forget(key: string): void {
+    this.#before.delete(key);
+  }
+
+  #read(key: string): Buffer | undefined {
+    const envelope = this.#overlay.get(key);
+    return envelope === undefined ? undefined : decodeEnvelope(key, envelope);
+  }
+}

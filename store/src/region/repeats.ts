@@ -1,0 +1,56 @@
+/** What a region answers to a command that it has applied before, or of which it could not tell later. */
+import { RheaError } from "@rhea/common";
+import type { Command } from "@rhea/proto";
+import type { Region } from "./region.js";
+
+/** How far a client's clock may be ahead: half of a session's usual time, so that the watermark stays behind the clocks that are right. */
+const MAX_AHEAD_MS = 300_000;
+
+/** The first result of a repeated command, or why there is none; undefined for a command that is to be applied. */
+export function answerToRepeat(region: Region, command: Command): Uint8Array | RheaError | undefined {
+  if (command.clientId.length === 0) return undefined;
+  const known = region.sessions.lookup(command);
+  switch (known.kind) {
+    case "new":
+      return undefined;
+    case "duplicate":
+      return known.result;
+    case "applied":
+      return (
+        region.context.largeResults.get(command) ??
+        expired(region, command, "was applied, but its result was too large to keep")
+      );
+    case "acknowledged":
+      return expired(region, command, "was given up by its client; its outcome is unknown");
+    case "expired":
+      return expired(
+        region,
+        command,
+        "is older than what is remembered; its outcome is unknown",
+        timeToIssueAt(region),
+      );
+  }
+}
+
+/** Before the log: once a command from the future is forgotten, all that were issued before it count as too old. */
+export function refusalOfFuture(region: Region, command: Command): RheaError | undefined {
+  if (command.issuedAt <= region.time.stamp + MAX_AHEAD_MS) return undefined;
+  const issueAt = timeToIssueAt(region);
+  const aheadMs = command.issuedAt - Math.max(issueAt, region.time.now());
+  if (aheadMs <= MAX_AHEAD_MS) return undefined;
+  return expired(
+    region,
+    command,
+    `was issued ${Math.round(aheadMs / 1_000)} s from now: check the clocks of client and store`,
+    issueAt,
+  );
+}
+
+function timeToIssueAt({ sessions, context }: Region): number {
+  return Math.max(sessions.watermark, Math.floor(context.env.clock.wallMs()));
+}
+
+function expired({ regionId }: Region, { seq }: Command, why: string, issueAt?: number): RheaError {
+  const details = { regionId, maybeApplied: true, ...(issueAt === undefined ? {} : { issueAt }) };
+  return new RheaError("SESSION_EXPIRED", `region ${regionId}: command ${seq} ${why}`, { details });
+}

@@ -1,0 +1,53 @@
+/**
+ * Results that were too large for a session table, for the retries of the next seconds. Every replica works them out at apply, so a new leader
+ * has them too; a restart loses them. Without its result a repeated command is still not applied again.
+ */
+import { toLatin1, type Clock } from "@rhea/common";
+import type { CommandIdentity } from "./session-table.js";
+
+const MAX_BYTES = 32 << 20;
+/** Twice a call's default time. */
+const KEEP_MS = 20_000;
+/** Shorter ones are cut from Node's pool, and hold on to all of it. */
+const POOL_BYTES = 8 << 10;
+
+const keyOf = ({ clientId, seq }: CommandIdentity): string => toLatin1(clientId) + String(seq);
+const weigh = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
+
+/** Those of one process. */
+export class LargeResults {
+  readonly #clock: Clock;
+  /** Oldest first. */
+  readonly #results = new Map<string, { readonly result: Uint8Array; readonly untilMs: number }>();
+  #bytes = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get(command: CommandIdentity): Uint8Array | undefined {
+    return this.#results.get(keyOf(command))?.result;
+  }
+
+  put(command: CommandIdentity, result: Uint8Array): void {
+    const key = keyOf(command);
+    if (this.#results.has(key)) return;
+    this.#results.set(key, { result, untilMs: this.#clock.monotonicMs() + KEEP_MS });
+    this.#bytes += weigh(result);
+    if (this.#bytes > MAX_BYTES) this.trim();
+  }
+
+  /** Drops what is too old or too much. */
+  trim(): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [key, { result, untilMs }] of this.#results) {
+      if (this.#bytes <= MAX_BYTES && nowMs < untilMs) return;
+      this.#results.delete(key);
+      this.#bytes -= weigh(result);
+    }
+  }
+}

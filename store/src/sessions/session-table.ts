@@ -1,0 +1,235 @@
+/**
+ * Which commands of which clients a region has applied, and their results while the client may ask again. Replicated state: it
+ * changes only by applied commands, equally on every replica. So none of the numbers here may change without a new feature level.
+ *
+ * Invariant: an applied command is in its client's session, or below that one's floor, or was issued before the watermark. Only these comparisons
+ * decide, so no clock can have a command applied twice.
+ */
+import { fromLatin1, toLatin1 } from "@rhea/common";
+import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
+
+/** The feature level from which sessions are bounded and expire. */
+export const SESSIONS_EXPIRE = 3;
+/** Bytes of results that a client has in the table. Those without a value are kept beyond it. */
+const CLIENT_BYTES = 256 << 10;
+const PLAIN_RESULT_BYTES = 32;
+/** Bytes of a table; beyond them the sessions that were used longest ago go, until a 64th is free. */
+const TABLE_BYTES = 16 << 20;
+/** What a session and a result take of memory, about, beside the result's own bytes. */
+const SESSION_BYTES = 512;
+const RESULT_BYTES = 64;
+/** Sessions that go in one step. */
+const DROPS_AT_ONCE = 2_000;
+/** No leader takes a command that was issued later. Earlier versions did, and such a watermark would refuse everybody. */
+const END_OF_TIME = 2 ** 52;
+/** Below level 3 a client's oldest results go beyond this many bytes; from level 2 on only those that are not small. */
+const OLD_CLIENT_BYTES = 16 << 20;
+const OLD_SMALL_RESULT_BYTES = 1_024;
+/** The client id under which the table's own record is stored: so it travels with the sessions, in splits, snapshots and digests. */
+const HEAD = "";
+
+/** What the table knows of a command. */
+export type SessionLookup =
+  | { readonly kind: "new" }
+  /** Applied before; answer with the result of then. */
+  | { readonly kind: "duplicate"; readonly result: Uint8Array }
+  /** Applied before, but its result was too large for the table. */
+  | { readonly kind: "applied" }
+  /** Below the floor: its client has said that it needs no answer. */
+  | { readonly kind: "acknowledged" }
+  /** Issued before the watermark: whether it was applied cannot be told. */
+  | { readonly kind: "expired" };
+
+interface Session extends SessionRecord {
+  resultBytes: number;
+}
+
+/** The part of a command that identifies it. */
+export interface CommandIdentity {
+  readonly clientId: Uint8Array;
+  readonly seq: number;
+  readonly lowestOutstanding: number;
+  readonly issuedAt: number;
+}
+
+const NEW: SessionLookup = { kind: "new" };
+
+/** Sessions of one key range. */
+export class SessionTable {
+  /** By their last use, oldest first, unless some were loaded since. */
+  #sessions = new Map<string, Session>();
+  #isInOrder = true;
+  /** There from the first entry of level 3 on. `oldestIssuedAt`: the watermark. `usedAt`: that entry's stamp, which counts for older sessions. */
+  #head: SessionRecord | undefined;
+  /** Invariant: the highest `use` of all sessions, 0 without any. */
+  #lastUse = 0;
+  #bytes = 0;
+  /** Clients whose record changed or went since {@link SessionTable.takeDirty}. */
+  #dirty = new Set<string>();
+
+  get size(): number {
+    return this.#sessions.size;
+  }
+
+  /** What the table takes of memory, about. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Above `issuedAt` of every command that is forgotten. */
+  get watermark(): number {
+    return this.#head?.oldestIssuedAt ?? 0;
+  }
+
+  /** Region time since which the oldest session has not been used; Infinity without any. */
+  get idleSince(): number {
+    if (this.size === 0) return Infinity;
+    const [oldest] = this.#inOrder().values();
+    return Math.max(oldest?.usedAt ?? 0, this.#head?.usedAt ?? 0);
+  }
+
+  /** Judges a command before it is applied. */
+  lookup(command: CommandIdentity): SessionLookup {
+    const session = this.#sessions.get(toLatin1(command.clientId));
+    if (command.issuedAt < (session?.oldestIssuedAt ?? this.watermark)) return { kind: "expired" };
+    if (session === undefined) return NEW;
+    if (command.seq < session.floor) return { kind: "acknowledged" };
+    if (!session.results.has(command.seq)) return NEW;
+    const result = session.results.get(command.seq);
+    return result === undefined ? { kind: "applied" } : { kind: "duplicate", result: fromLatin1(result) };
+  }
+
+  /**
+   * Remembers an applied command and forgets what its client has acknowledged with it. Returns whether the result is kept too.
+   * `featureLevel`: of the command's entry. `stamp`: region time there.
+   */
+  record(command: CommandIdentity, result: Uint8Array, featureLevel: number, stamp: number): boolean {
+    const head = featureLevel < SESSIONS_EXPIRE ? this.#head : this.#begin(stamp);
+    const clientId = toLatin1(command.clientId);
+    const session =
+      this.#sessions.get(clientId) ?? this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark });
+    this.#bytes -= weigh(session);
+    raiseFloor(session, command.lowestOutstanding);
+    session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
+    const isKept =
+      head === undefined || result.length <= Math.max(PLAIN_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
+    session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
+    if (isKept) session.resultBytes += result.length;
+    if (session.resultBytes > OLD_CLIENT_BYTES)
+      dropOldestResults(session, featureLevel < 2 ? 0 : OLD_SMALL_RESULT_BYTES);
+    this.#bytes += weigh(session);
+    this.#dirty.add(clientId);
+    if (head === undefined) return isKept;
+    this.#use(clientId, session, stamp);
+    if (this.#bytes > TABLE_BYTES) this.#dropWhile(head, () => this.#bytes > (TABLE_BYTES * 63) / 64);
+    return isKept;
+  }
+
+  /** Forgets clients that have written nothing for `idleMs` at region time `stamp`; of very many only the oldest. */
+  expire(idleMs: number, stamp: number): void {
+    const head = this.#begin(stamp);
+    this.#dropWhile(head, ({ usedAt }) => Math.max(usedAt, head.usedAt) <= stamp - idleMs);
+  }
+
+  /** Takes the records that changed, encoded, keyed by client id; undefined for one that went. */
+  takeDirty(): Map<string, Buffer | undefined> {
+    const records = new Map<string, Buffer | undefined>();
+    for (const clientId of this.#dirty) {
+      const record = clientId === HEAD ? this.#head : this.#sessions.get(clientId);
+      records.set(clientId, record && encodeSession(record));
+    }
+    this.#dirty = new Set();
+    return records;
+  }
+
+  /** Puts a stored record in place. */
+  load(clientId: string, record: SessionRecord): void {
+    if (clientId === HEAD) this.#head = { ...record };
+    else this.#add(clientId, { ...record, results: new Map(record.results) });
+    this.#isInOrder = false;
+  }
+
+  /** A copy for a child region; every record of it still has to be stored. */
+  copy(): SessionTable {
+    const table = new SessionTable();
+    const head = this.#head === undefined ? [] : [[HEAD, this.#head] as const];
+    for (const [clientId, record] of [...head, ...this.#sessions]) {
+      table.load(clientId, record);
+      table.#dirty.add(clientId);
+    }
+    return table;
+  }
+
+  #begin(stamp: number): SessionRecord {
+    if (this.#head !== undefined) return this.#head;
+    this.#dirty.add(HEAD);
+    this.#isInOrder = false;
+    return (this.#head = { ...emptySession(), usedAt: stamp, use: 1 });
+  }
+
+  #add(clientId: string, record: SessionRecord): Session {
+    const session = { ...record, resultBytes: 0 };
+    for (const result of record.results.values()) session.resultBytes += result?.length ?? 0;
+    this.#sessions.set(clientId, session);
+    this.#bytes += weigh(session);
+    this.#lastUse = Math.max(this.#lastUse, session.use);
+    return session;
+  }
+
+  #use(clientId: string, session: Session, stamp: number): void {
+    session.usedAt = stamp;
+    if (session.use !== 0 && session.use === this.#lastUse) return;
+    session.use = ++this.#lastUse;
+    this.#sessions.delete(clientId);
+    this.#sessions.set(clientId, session);
+  }
+
+  /** The order must not depend on whether a replica has loaded its sessions or seen them come. */
+  #inOrder(): Map<string, Session> {
+    if (this.#isInOrder) return this.#sessions;
+    this.#isInOrder = true;
+    const sorted = [...this.#sessions].sort((a, b) => a[1].use - b[1].use || (a[0] < b[0] ? -1 : 1));
+    return (this.#sessions = new Map(sorted));
+  }
+
+  #dropWhile(head: SessionRecord, isDue: (oldest: Session) => boolean): void {
+    let left = DROPS_AT_ONCE;
+    for (const [clientId, session] of this.#inOrder()) {
+      if (left-- === 0 || !isDue(session)) return;
+      this.#sessions.delete(clientId);
+      this.#bytes -= weigh(session);
+      if (session.newestIssuedAt < END_OF_TIME)
+        head.oldestIssuedAt = Math.max(head.oldestIssuedAt, session.newestIssuedAt + 1);
+      this.#dirty.add(clientId).add(HEAD);
+    }
+    this.#lastUse = 0;
+  }
+}
+
+const weigh = (session: Session): number => SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;
+
+function raiseFloor(session: Session, floor: number): void {
+  if (floor <= session.floor) return;
+  const gap = floor - session.floor;
+  if (gap <= session.results.size) {
+    // Not by counting the seq itself up: from 2^53 on it would stay what it is, for ever.
+    for (let i = 0; i < gap; i++) forget(session, session.floor + i);
+  } else {
+    for (const seq of session.results.keys()) if (seq < floor) forget(session, seq);
+  }
+  session.floor = floor;
+}
+
+function forget(session: Session, seq: number): void {
+  session.resultBytes -= session.results.get(seq)?.length ?? 0;
+  session.results.delete(seq);
+}
+
+function dropOldestResults(session: Session, leastBytes: number): void {
+  for (const [seq, result] of session.results) {
+    if (session.resultBytes <= OLD_CLIENT_BYTES) return;
+    if (result === undefined || result.length < leastBytes) continue;
+    session.resultBytes -= result.length;
+    session.results.set(seq, undefined);
+  }
+}

@@ -36,4 +36,4 @@ COPY --from=build /out/bin/ /usr/local/bin/
 COPY --from=build --chown=65532:65532 /out/data/ /var/lib/
 USER 65532:65532
 WORKDIR /
-ENV PATH=/usr/local/bin NODE_ENV=production UV_THREADPOOL_SIZE=16
+ENV PATH=/usr/local/bin NODE_ENV=production UV_THREADPOOL_SIZE=16 GLIBC_TUNABLES=glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608

@@ -56,7 +56,12 @@ function buildImage(root, { version, revision, created, name, out, format }) {
   const label = "org.opencontainers.image";
   const config = {
     User: `${USER}:${USER}`,
-    Env: ["PATH=/usr/local/bin", "NODE_ENV=production", "UV_THREADPOOL_SIZE=16"],
+    Env: [
+      "PATH=/usr/local/bin",
+      "NODE_ENV=production",
+      "UV_THREADPOOL_SIZE=16",
+      "GLIBC_TUNABLES=glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
+    ],
     WorkingDir: "/",
     Labels: {
       [`${label}.title`]: "rhea",

@@ -28,7 +28,11 @@ export async function launch(main, { threads } = {}) {
   }
   const child = spawn(process.execPath, [path, ...process.argv.slice(2)], {
     stdio: "inherit",
-    env: { ...process.env, UV_THREADPOOL_SIZE: String(threads) },
+    env: {
+      GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
+      ...process.env,
+      UV_THREADPOOL_SIZE: String(threads),
+    },
   });
   for (const signal of /** @type {const} */ (["SIGTERM", "SIGHUP"])) process.on(signal, () => child.kill(signal));
   process.on("SIGINT", () => {}); // a terminal sends it to the child as well; the child decides

@@ -22,7 +22,11 @@ describe("who a certificate names", () => {
       uri.toUpperCase(),
       ...malformed.map((rest) => `rhea://${rest}`),
     ])
-      assert.match(refusalOf({ path: "/Open" }, callerOf(`URI:${names}`), caller)?.message ?? "", /one URI/, names);
+      assert.match(
+        refusalOf({ path: "/Open" }, callerOf(`URI:${names}`) ?? caller, caller)?.message ?? "",
+        /one URI/,
+        names,
+      );
   });
 
   it("is held to its role also by a server whose own certificate has none yet", () => {

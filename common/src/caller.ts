@@ -19,6 +19,10 @@ export function callerUri({ clusterId, role, name }: Caller): string {
   return `rhea://${clusterId}/${role}/${name}`;
 }
 
+/** Without TLS there is no URI, and the cluster is not named. */
+const describe = (caller: Caller): string =>
+  caller.clusterId === 0 ? `${caller.role} (${caller.name})` : callerUri(caller);
+
 /** Whom a certificate names that was meant to have a role and cannot be read: a typing error must not give more rights than the role would. */
 const NOBODY: Caller = { clusterId: 0, role: "", name: "" };
 
@@ -31,23 +35,19 @@ export function callerOf(subjectAltName: string | undefined): Caller | undefined
   return { clusterId: Number(clusterId), role, name };
 }
 
-/**
- * Why `caller` may not call a method that `own` serves; undefined if it may. A caller that names no role is not refused: certificates
- * without roles are those of earlier versions, and of servers of the raft library. A server without a role takes stores and members of PD as its equals.
- */
+/** Why `caller` may not call a method that `own` serves; undefined if it may. A server without a role takes stores and members of PD as its equals. */
 export function refusalOf(
   { path, callers }: Pick<RpcMethod<never, never, never, never>, "path" | "callers">,
-  caller: Caller | undefined,
+  caller: Caller,
   own: Caller | undefined,
 ): RheaError | undefined {
-  if (caller === undefined) return undefined;
   if (caller === NOBODY || own === NOBODY) {
     const whose = caller === NOBODY ? "caller's" : "server's";
     const form = "exactly one URI rhea://<cluster id>/<role>/<name>, in lower case";
     return new RheaError("PERMISSION_DENIED", `${path}: the ${whose} certificate needs ${form}`);
   }
   const refuse = (why: string) =>
-    new RheaError("PERMISSION_DENIED", `${path}: ${callerUri(caller)} may not call it: ${why}`);
+    new RheaError("PERMISSION_DENIED", `${path}: ${describe(caller)} may not call it: ${why}`);
   if (own !== undefined && caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
   const allowed = callers?.flatMap((role) => (role === SAME_ROLE ? (own?.role ?? ["store", "pd"]) : role));
   if (allowed === undefined || allowed.includes(caller.role)) return undefined;

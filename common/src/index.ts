@@ -20,7 +20,20 @@ export type { Caller } from "./caller.js";
 export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
 export { readWholeFile, replaceFile } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Rng, Scheduler, TimerHandle } from "./env.js";
-export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream, StreamListener, TlsFiles } from "./net.js";
+export type {
+  Net,
+  RpcChannel,
+  RpcContext,
+  RpcMethod,
+  RpcServer,
+  RpcStream,
+  ServerRules,
+  StreamListener,
+  TlsFiles,
+} from "./net.js";
+export { MEMBER_ENVIRONMENT } from "./member-environment.js";
+export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
+export type { MemberPorts, MemberServices, PortsConfig } from "./member-ports.js";
 export { tlsFiles } from "./tls-files.js";
 export { silentLogger } from "./logger.js";
 export { seldomLogger } from "./seldom-logger.js";

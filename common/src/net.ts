@@ -12,6 +12,10 @@ export interface RpcMethod<ReqInit, Req, ResInit, Res> {
   readonly kind: "unary" | "stream";
   /** Roles whose certificates may call it; absent: all. */
   readonly callers?: readonly string[];
+  /** Whether it belongs to raft or membership, which stores and PD serve on a port of their own. */
+  readonly isForPeers?: boolean;
+  /** Longer messages are refused unread; default 16 MiB. */
+  readonly maxRequestBytes?: number;
   encodeRequest(message: ReqInit): Uint8Array;
   decodeRequest(bytes: Uint8Array): Req;
   encodeResponse(message: ResInit): Uint8Array;
@@ -39,6 +43,8 @@ export interface RpcStream<In, Out> {
   send(message: Out): boolean;
   /** Bytes queued and not yet handed to the connection. */
   readonly queuedBytes: number;
+  /** At the server's end: takes no more from the network while held. What has arrived is still delivered. */
+  hold?(isHeld: boolean): void;
   /** Ends the stream after what is queued; with `error` at once. */
   close(error?: Error): void;
 }
@@ -59,7 +65,7 @@ export interface RpcChannel {
 /** What a handler may know about its caller. */
 export interface RpcContext {
   readonly remote: string;
-  /** Who it is by its certificate; absent: plain text, or a certificate that names no role. */
+  /** Who it is by its certificate or the cluster's key; absent where no roles are in force. */
   readonly caller?: Caller | undefined;
 }
 
@@ -79,11 +85,17 @@ export interface RpcServer {
   close(graceMs: number): Promise<void>;
 }
 
+/** Whom a server lets in. */
+export interface ServerRules {
+  /** Whether callers need a role by now, if the server has one itself. Default: no. */
+  readonly requiresRoles?: () => boolean;
+}
+
 /** Makes channels and servers. */
 export interface Net {
   /** Opens a channel of its own connection to `host:port`. */
   connect(address: string): RpcChannel;
-  createServer(): RpcServer;
+  createServer(rules?: ServerRules): RpcServer;
 }
 
 /** Files in PEM that secure a side's connections. They are read again when they change. */

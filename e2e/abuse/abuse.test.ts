@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
 import { connect } from "node:net";
 import type { RheaClient } from "@rhea/client";
 import { KvMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
@@ -12,7 +11,7 @@ import { METHODS, chooser, damagedRequest, validRequest, type AnyMethod, type Ch
 const INPUTS = Number(process.env["RHEA_ABUSE_INPUTS"] ?? 2_000);
 const ROUND = 1_000;
 const AT_ONCE = 8;
-const MAX_GROWTH_BYTES = 100 << 20;
+const MAX_GROWTH_MIB = 100;
 const KEPT = Array.from({ length: 50 }, (_, i) => `kept/${i}`).sort();
 
 /** Written out here, not taken from the table that is under test. */
@@ -37,9 +36,11 @@ describe("a cluster that is abused", function () {
   const send = (caller: RawCaller, method: AnyMethod, make: typeof validRequest) => {
     const to = choose(stores);
     const subject = { region: choose(regions), to, from: choose(stores.filter((store) => store !== to)) };
-    const address = method.path.startsWith("/rhea.Pd/") ? cluster.address(PD) : to.address;
+    const address = method.path.startsWith("/rhea.Pd/") ? cluster.address(PD) : to.raftAddress; // which has all methods
     return caller.send(address, method, make(method, subject, choose));
   };
+  const page = async (member: string, path: string) =>
+    (await fetch(`http://${cluster.address(member, "status")}${path}`)).text();
   const checkWhole = async () => {
     for (const [name, running] of cluster.processes)
       assert.ok(isAlive(running.pid), `${name} ended: ${running.said().slice(-1_500)}`);
@@ -53,10 +54,6 @@ describe("a cluster that is abused", function () {
     const known = await root.admin.regions();
     regions = known.routes.flatMap(({ region }) => region ?? []);
     stores = known.stores;
-  };
-  const residentBytes = async (member: string) => {
-    const status = await readFile(`/proc/${cluster.processes.get(member)?.pid}/status`, "utf8");
-    return 1_024 * Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1]);
   };
 
   before(async () => {
@@ -78,12 +75,13 @@ describe("a cluster that is abused", function () {
   });
   after(() => cluster.close());
 
-  it("lets a client call six methods, and another cluster or an unreadable certificate none", async () => {
+  it("lets a client call six methods, and another cluster or a certificate without a readable role none", async () => {
     for (const [caller, allowed] of [
       [await callerAs("client", "mallory"), FOR_CLIENTS],
       [await callerAs("admin", "root", CLUSTER_ID + 1), []],
       [await callerAs("client", "Mallory"), []],
       [await callerAs("root", "root"), []],
+      [await callerAs("", "old"), []],
     ] as const) {
       const passed: string[] = [];
       for (const method of METHODS)
@@ -91,6 +89,9 @@ describe("a cluster that is abused", function () {
           passed.push(method.path.slice("/rhea.".length));
       assert.deepEqual(passed, allowed);
     }
+    assert.match(await page(PD, "/metrics"), /^rhea_pd_refused_calls_total\{method="\/rhea.Pd\/RemoveStore"\} [1-9]/m);
+    const metrics = await Promise.all(STORES.map((store) => page(store, "/metrics")));
+    assert.match(metrics.join(), /^rhea_store_refused_calls_total\{method="\/rhea.Raft\/Messages"\} [1-9]/m);
     await checkWhole();
   });
 
@@ -99,6 +100,48 @@ describe("a cluster that is abused", function () {
     for (const method of [RaftMethods.Admission, RaftMethods.Messages, RaftMethods.Snapshot])
       assert.equal(await send(rogue, method, validRequest), "PERMISSION_DENIED", method.path);
     await checkWhole();
+  });
+
+  it("serves raft on a port of its own alone, and to a member of PD only in its own name", async () => {
+    for (const [role, member] of [
+      ["store", "store-0"],
+      ["pd", PD],
+    ] as const) {
+      const peer = await callerAs(role, "another");
+      const greet = (port: "calls" | "raft") =>
+        peer.send(cluster.address(member, port), RaftMethods.Messages, Buffer.alloc(0));
+      assert.deepEqual([await greet("calls"), await greet("raft")], ["PERMISSION_DENIED", "INVALID_ARGUMENT"]);
+    }
+    const handshake = { protocolVersion: 1, clusterId: CLUSTER_ID, storeId: 1, toStoreId: 1 };
+    const rogue = await callerAs("pd", "pd-9");
+    assert.equal(
+      await rogue.send(
+        cluster.address(PD, "raft"),
+        RaftMethods.Messages,
+        RaftMethods.Messages.encodeRequest({ handshake }),
+      ),
+      "PERMISSION_DENIED",
+    );
+  });
+
+  it("shows no key on a page or in a log, not even one at which a region begins", async () => {
+    const splitKey = "open/secret";
+    await until("the split", async () => {
+      await checkWhole();
+      const region = regions.findLast(({ startKey }) => Buffer.compare(startKey, Buffer.from(splitKey)) <= 0);
+      if (Buffer.from(region?.startKey ?? "").toString() === splitKey) return true;
+      return root.admin.addOperation({ kind: "split", regionId: region?.regionId ?? 0, splitKey }).then(
+        () => undefined,
+        () => undefined,
+      );
+    });
+    const forms = (["utf8", "hex", "base64url"] as const).map((form) => Buffer.from(splitKey).toString(form));
+    for (const [member, running] of cluster.processes) {
+      const paths = (await page(member, "/")).trim().split(" ").slice(1);
+      assert.ok(paths.length > 3);
+      for (const text of [running.said(), ...(await Promise.all(paths.map((path) => page(member, `${path}?verbose`))))])
+        assert.doesNotMatch(text, new RegExp(forms.join("|")));
+    }
   });
 
   it(`keeps its processes, data and memory over ${INPUTS} damaged messages, and starts again after them`, async () => {
@@ -111,7 +154,7 @@ describe("a cluster that is abused", function () {
       [await callerAs("store", "store-9"), METHODS],
       [await callerAs("pd", "pd-9"), METHODS],
     ];
-    const before = await Promise.all(STORES.map(residentBytes));
+    const before = STORES.map((store) => cluster.residentMib(store));
     for (let sent = 0; sent < INPUTS; sent += ROUND) {
       const lanes = Array.from({ length: AT_ONCE }, async () => {
         for (let i = 0; i < ROUND / AT_ONCE; i++) {
@@ -123,8 +166,8 @@ describe("a cluster that is abused", function () {
       await checkWhole();
     }
     for (const [i, store] of STORES.entries()) {
-      const isBack = async () => (await residentBytes(store)) < (before[i] ?? 0) + MAX_GROWTH_BYTES || undefined;
-      await until(`the memory of ${store} is back at ${before[i]} bytes`, isBack, 60_000);
+      const isBack = async () => cluster.residentMib(store) < (before[i] ?? 0) + MAX_GROWTH_MIB || undefined;
+      await until(`the memory of ${store} is back at ${before[i]} MiB`, isBack, 60_000);
     }
     await killAll();
     await cluster.start([PD, ...STORES]);
@@ -139,7 +182,11 @@ describe("a cluster that is abused", function () {
       "GET /metrics HT",
       "\x16\x03\x01\x7f",
     ];
-    const addresses = [PD, ...STORES].flatMap((member) => [cluster.address(member), cluster.address(member, "status")]);
+    const addresses = [PD, ...STORES].flatMap((member) => [
+      cluster.address(member),
+      cluster.address(member, "raft"),
+      cluster.address(member, "status"),
+    ]);
     const opening = addresses.flatMap((address) =>
       nonsense.map(async (text) => {
         const socket = connect(Number(address.split(":")[1]), "127.0.0.1");

@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { PeerRole, StoreState } from "@rhea/proto";
 import { launch, PROGRAMS, until, type Running } from "./process.js";
 
@@ -17,6 +18,7 @@ export async function freeAddresses(count: number): Promise<string[]> {
   const found = new Set<string>();
   while (found.size < count) {
     const port = randomInt(FIRST_PORT, END_PORT);
+    if (Math.floor(port / RAFT_PORT_OFFSET) % 2 === 1) continue; // left to raft
     const isFree = await new Promise<boolean>((resolve) => {
       const server = createServer();
       server.once("error", () => resolve(false));

@@ -2,6 +2,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { MEMBER_ENVIRONMENT } from "@rhea/common";
 
 const at = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 
@@ -34,12 +35,12 @@ export interface Running {
 
 const alive = new Set<ChildProcess>();
 
-/** Starts a program. Nothing of the caller's settings reaches it. */
+/** Starts a program. Nothing of the caller's settings reaches it; a store or PD may serve without TLS and key. */
 export function launch(program: string, args: readonly string[], input?: string | Buffer): Running {
   const env = Object.entries(process.env).filter(([name]) => !name.startsWith("RHEA_") && name !== "NODE_OPTIONS");
   const child = spawn(process.execPath, [program, ...args], {
     stdio: ["pipe", "pipe", "pipe"],
-    env: { ...Object.fromEntries(env), UV_THREADPOOL_SIZE: "16" },
+    env: { ...Object.fromEntries(env), ...MEMBER_ENVIRONMENT, RHEA_INSECURE: "true" },
   });
   alive.add(child);
   let [out, err] = ["", ""];

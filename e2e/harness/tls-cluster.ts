@@ -1,10 +1,10 @@
 /** PD and three stores under mutual TLS, with an authority that issues whatever a test asks for. Tests only. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { callerUri, type TlsFiles } from "@rhea/common";
+import { RAFT_PORT_OFFSET, callerUri, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
 import { freeAddresses } from "./hand-cluster.js";
@@ -34,21 +34,29 @@ export class TlsCluster {
     return kv;
   }
 
-  address(member: string, port: "calls" | "status" = "calls"): string {
+  address(member: string, port: "calls" | "status" | "raft" = "calls"): string {
+    if (port === "raft")
+      return this.address(member).replace(/\d+$/, (calls) => String(Number(calls) + RAFT_PORT_OFFSET));
     return this.#addresses[2 * [PD, ...STORES].indexOf(member) + (port === "status" ? 1 : 0)] ?? "";
+  }
+
+  residentMib(member: string): number {
+    const status = readFileSync(`/proc/${this.processes.get(member)?.pid}/status`, "utf8");
+    return Math.round(Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1]) / 1_024);
   }
 
   dataDir(member: string): string {
     return join(this.#folder, member);
   }
 
+  /** An empty role: a certificate from before roles. */
   async certificate(role: string, name: string, clusterId = CLUSTER_ID): Promise<TlsFiles> {
     const ca = await this.#ca;
     const names = {
       commonName: name,
       dnsNames: [],
       ipAddresses: ["127.0.0.1"],
-      uri: callerUri({ clusterId, role, name }),
+      uri: role === "" ? "https://example.com/" : callerUri({ clusterId, role, name }),
     };
     const { certPem, keyPem } = await issue({ ca, usages: "both", ...names, ...validity() });
     const directory = mkdtempSync(join(this.#folder, "tls-"));
@@ -79,7 +87,7 @@ export class TlsCluster {
       const { caFile, certFile, keyFile } = await this.certificate(role, name);
       const running = launch(PROGRAMS[role], [
         ...["--name", name, "--data-dir", this.dataDir(name), "--cluster-id", String(CLUSTER_ID)],
-        ...["--address", this.address(name), "--status-address", this.address(name, "status"), "--log-level", "warn"],
+        ...["--address", this.address(name), "--status-address", this.address(name, "status")],
         ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
         ...(role === "store" ? ["--pd", this.address(PD)] : []),
       ]);

@@ -509,6 +509,7 @@ export interface PdMember {
   version: string;
   featureLevel: number;
   incarnation: number;
+  raftAddress: string;
 }
 export interface PdMemberInit {
   readonly memberId?: number | undefined;
@@ -521,6 +522,7 @@ export interface PdMemberInit {
   readonly version?: string | undefined;
   readonly featureLevel?: number | undefined;
   readonly incarnation?: number | undefined;
+  readonly raftAddress?: string | undefined;
 }
 export declare const PdMember: MessageCodec<PdMember, PdMemberInit>;
 export interface ClusterInfoRequest {
@@ -734,6 +736,7 @@ export interface AnnounceMemberRequest {
   incarnation: number;
   version: string;
   featureLevel: number;
+  raftAddress: string;
 }
 export interface AnnounceMemberRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -744,6 +747,7 @@ export interface AnnounceMemberRequestInit {
   readonly incarnation?: number | undefined;
   readonly version?: string | undefined;
   readonly featureLevel?: number | undefined;
+  readonly raftAddress?: string | undefined;
 }
 export declare const AnnounceMemberRequest: MessageCodec<AnnounceMemberRequest, AnnounceMemberRequestInit>;
 export interface AnnounceMemberResponse {

@@ -4203,6 +4203,7 @@ export const rhea = $root.rhea = (() => {
         PdMember.prototype.version = "";
         PdMember.prototype.featureLevel = 0;
         PdMember.prototype.incarnation = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+        PdMember.prototype.raftAddress = "";
 
         PdMember.create = function(properties) {
             return new PdMember(properties);
@@ -4235,6 +4236,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(72).uint32(message.featureLevel);
             if (message.incarnation != null && $Object.hasOwnProperty.call(message, "incarnation") && (typeof message.incarnation === "object" ? message.incarnation.low || message.incarnation.high : message.incarnation !== 0))
                 writer.uint32(80).uint64(message.incarnation);
+            if (message.raftAddress != null && $Object.hasOwnProperty.call(message, "raftAddress") && message.raftAddress !== "")
+                writer.uint32(90).string(message.raftAddress);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -4356,6 +4359,15 @@ export const rhea = $root.rhea = (() => {
                             message.incarnation = value;
                         else
                             delete message.incarnation;
+                        continue;
+                    }
+                case 11: {
+                        if (wireType !== 2)
+                            break;
+                        if ((value = reader.stringVerify()).length)
+                            message.raftAddress = value;
+                        else
+                            delete message.raftAddress;
                         continue;
                     }
                 }
@@ -6329,6 +6341,7 @@ export const rhea = $root.rhea = (() => {
         AnnounceMemberRequest.prototype.incarnation = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
         AnnounceMemberRequest.prototype.version = "";
         AnnounceMemberRequest.prototype.featureLevel = 0;
+        AnnounceMemberRequest.prototype.raftAddress = "";
 
         AnnounceMemberRequest.create = function(properties) {
             return new AnnounceMemberRequest(properties);
@@ -6357,6 +6370,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(58).string(message.version);
             if (message.featureLevel != null && $Object.hasOwnProperty.call(message, "featureLevel") && message.featureLevel !== 0)
                 writer.uint32(64).uint32(message.featureLevel);
+            if (message.raftAddress != null && $Object.hasOwnProperty.call(message, "raftAddress") && message.raftAddress !== "")
+                writer.uint32(74).string(message.raftAddress);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -6457,6 +6472,15 @@ export const rhea = $root.rhea = (() => {
                             message.featureLevel = value;
                         else
                             delete message.featureLevel;
+                        continue;
+                    }
+                case 9: {
+                        if (wireType !== 2)
+                            break;
+                        if ((value = reader.stringVerify()).length)
+                            message.raftAddress = value;
+                        else
+                            delete message.raftAddress;
                         continue;
                     }
                 }

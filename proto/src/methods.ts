@@ -37,6 +37,10 @@ function method<Req, ReqInit, Res, ResInit>(
     path,
     kind,
     callers,
+    // Raft and membership have a port of their own.
+    isForPeers: callers === EQUALS || path.startsWith("/rhea.Cli/"),
+    // Decoding takes time, and what users may ask outside of their stream has two keys at most.
+    maxRequestBytes: kind === "unary" && callers.includes("client") ? 16 << 10 : 16 << 20,
     encodeRequest: (message: ReqInit) => request.encode(message).finish(),
     decodeRequest: (bytes: Uint8Array) => request.decode(bytes),
     encodeResponse: (message: ResInit) => response.encode(message).finish(),

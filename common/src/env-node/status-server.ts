@@ -34,6 +34,7 @@ export async function startStatusServer(options: {
     const isForbidden = path.startsWith(FOR_THIS_MACHINE) && !isFromHere(request.socket.remoteAddress);
     if (isForbidden) send({ status: 403, body: "only from this machine: kubectl port-forward, or curl there\n" });
     else if (request.method !== "GET" && request.method !== "HEAD") send({ status: 405, body: "only GET\n" });
+    else if (!/^\/(?!\/)/.test(path)) send({ status: 400, body: "a path begins with one /\n" });
     else if (route === undefined) send({ status: 404, body: `known: ${Object.keys(options.routes).join(" ")}\n` });
     else
       Promise.resolve()

@@ -1,4 +1,5 @@
 /** What a cluster and its parts are called, and how their objects are marked. The names are a contract with users: see operator/README.md. */
+import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { createHash } from "node:crypto";
 import type { KubeObject, ObjectMeta } from "../kube/index.js";
 
@@ -18,7 +19,14 @@ export interface ClusterIdentity {
 export type Component = "store" | "pd";
 
 /** Ports in pods and of services. */
-export const PORTS = { pd: 7400, pdStatus: 7401, store: 7410, storeStatus: 7411 } as const;
+export const PORTS = {
+  pd: 7400,
+  pdStatus: 7401,
+  store: 7410,
+  storeStatus: 7411,
+  pdRaft: 7400 + RAFT_PORT_OFFSET,
+  storeRaft: 7410 + RAFT_PORT_OFFSET,
+} as const;
 
 /** The field manager and the value of `app.kubernetes.io/managed-by`. */
 export const MANAGER = "rhea-operator";
@@ -43,7 +51,7 @@ export const CLUSTER_ID_ANNOTATION = "rheakv.io/cluster-id";
 /** Annotation of the services: the lowest ordinal that was never given out. */
 export const NEXT_ORDINAL_ANNOTATION = "rheakv.io/next-ordinal";
 /** Annotation of volume claims: `namespace/name` of the cluster that has them. Claims never move: one that names another place is a copy. */
-const PLACE_ANNOTATION = "rheakv.io/cluster-place";
+export const PLACE_ANNOTATION = "rheakv.io/cluster-place";
 /** Annotation of volume claims, and of a RheaCluster whose volumes were copied by hand: ids of the clusters that they are copies of, with commas between. */
 const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
 /** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */

@@ -13,6 +13,7 @@ export {
   MANAGED_BY,
   MANAGER,
   NEXT_ORDINAL_ANNOTATION,
+  PLACE_ANNOTATION,
   PORTS,
   caSecretName,
   claimAnnotations,

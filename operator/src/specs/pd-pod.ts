@@ -53,6 +53,6 @@ export function buildPdPod(input: PdPodInput): Pod {
       `--schedule.operation-limit=${desired.operationLimit}`,
       ...(desired.tls.isEnabled ? TLS_ARGS : []),
     ],
-    ports: { grpc: PORTS.pd, status: PORTS.pdStatus },
+    ports: { grpc: PORTS.pd, raft: PORTS.pdRaft, status: PORTS.pdStatus },
   });
 }

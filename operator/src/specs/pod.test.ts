@@ -112,9 +112,14 @@ describe("pod of a store", () => {
             env: [
               { name: "NODE_NAME", valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "spec.nodeName" } } },
               { name: "UV_THREADPOOL_SIZE", value: "16" },
+              {
+                name: "GLIBC_TUNABLES",
+                value: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
+              },
             ],
             ports: [
               { name: "grpc", containerPort: 7410, protocol: "TCP" },
+              { name: "raft", containerPort: 8410, protocol: "TCP" },
               { name: "status", containerPort: 7411, protocol: "TCP" },
             ],
             resources: { requests: { cpu: "100m", memory: "256Mi" } },

@@ -1,4 +1,5 @@
 /** What the pods of stores and of PD members have in common: restricted profile, probes, volumes, spreading. */
+import { MEMBER_ENVIRONMENT } from "@rhea/common";
 import type { DesiredCluster, PodDemand } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import {
@@ -49,7 +50,7 @@ export interface PodRecipe {
   /** Program of the image with its flags. */
   readonly command: string;
   readonly args: readonly string[];
-  readonly ports: { readonly grpc: number; readonly status: number };
+  readonly ports: { readonly grpc: number; readonly raft: number; readonly status: number };
   readonly hasLogVolume: boolean;
 }
 
@@ -102,10 +103,13 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
     args: [...args],
     env: [
       { name: "NODE_NAME", valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "spec.nodeName" } } },
-      { name: "UV_THREADPOOL_SIZE", value: "16" },
+      ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
+      // Not as a flag: an earlier version would refuse that.
+      ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),
     ],
     ports: [
       { name: "grpc", containerPort: ports.grpc, protocol: "TCP" },
+      { name: "raft", containerPort: ports.raft, protocol: "TCP" },
       { name: "status", containerPort: ports.status, protocol: "TCP" },
     ],
     resources: { requests: { ...resources.requests }, ...(hasLimits ? { limits: { ...resources.limits } } : {}) },

@@ -40,6 +40,6 @@ export function buildStorePod({ cluster, desired, name, image, intent, ...more }
       `--raft.heartbeat-ticks=${desired.raft.heartbeatTicks}`,
       ...(desired.tls.isEnabled ? TLS_ARGS : []),
     ],
-    ports: { grpc: PORTS.store, status: PORTS.storeStatus },
+    ports: { grpc: PORTS.store, raft: PORTS.storeRaft, status: PORTS.storeStatus },
   });
 }

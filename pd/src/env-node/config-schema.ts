@@ -1,5 +1,5 @@
 /** The settings of `rhea-pd`. */
-import type { ConfigSchema } from "@rhea/common";
+import { MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
 
 /** Every key of `rhea-pd`, for `loadConfig`. */
 export const PD_CONFIG = {
@@ -51,12 +51,7 @@ export const PD_CONFIG = {
     values: ["error", "warn", "info", "debug"],
     doc: "least level that is logged",
   },
-  "tls.caFile": {
-    type: "string",
-    doc: "PEM file of the CAs that others' certificates may be signed by; all three or none",
-  },
-  "tls.certFile": { type: "string", doc: "PEM file of the own certificate; read again when it changes" },
-  "tls.keyFile": { type: "string", doc: "PEM file of the own private key" },
+  ...MEMBER_CONFIG,
   repair: {
     type: "string",
     default: "pd",

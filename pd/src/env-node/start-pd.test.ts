@@ -49,7 +49,10 @@ describe("startPd", () => {
       "--address",
       "127.0.0.1:0",
     ];
-    return loadConfig(PD_CONFIG, { argv: [...given, "--status-address", "127.0.0.1:0", ...argv], env: {} });
+    return loadConfig(PD_CONFIG, {
+      argv: [...given, "--status-address", "127.0.0.1:0", ...argv],
+      env: { RHEA_INSECURE: "true" },
+    });
   }
 
   async function start(...argv: string[]): Promise<RpcChannel> {

@@ -1,6 +1,6 @@
 /** Puts a PD member together from Node's environment. */
-import { type ConfigOf, type Logger, RheaError, tlsFiles } from "@rhea/common";
-import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler, startStatusServer } from "@rhea/common/env-node";
+import { type ConfigOf, type Logger, RheaError } from "@rhea/common";
+import { memberNet, nodeClock, nodeDisk, nodeRng, nodeScheduler, startStatusServer } from "@rhea/common/env-node";
 import { ClusterConfig, FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import {
@@ -28,17 +28,12 @@ export async function startPd(
   onLogLevel: (level: string) => void = () => undefined,
 ): Promise<RunningPd> {
   const settings = settingsOf(config, logger);
-  const tls = tlsFiles({
-    caFile: config["tls.caFile"],
-    certFile: config["tls.certFile"],
-    keyFile: config["tls.keyFile"],
-  });
-  const net = grpcNet({ tls, logger });
+  const { net, refusals } = memberNet(config, "pd", logger);
   return startMember(
     {
-      ...{ clusterId: config.clusterId, name: config.name, dataDir: config.dataDir, join: config.join, settings },
+      ...config,
+      settings,
       copyOf: config.copyOf.map(Number),
-      ...{ address: config.address, advertiseAddress: config.advertiseAddress },
       isExpected: config.initialState === "existing",
       beginsWithoutRecords: config.initialState === "lost",
       ...{ version: VERSION, featureLevel: FEATURE_LEVEL },
@@ -46,7 +41,8 @@ export async function startPd(
     {
       env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
       openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
-      openStatus: (member) => startStatusServer({ address: config.statusAddress, routes: statusPages(member) }),
+      openStatus: (member) =>
+        startStatusServer({ address: config.statusAddress, routes: statusPages(member, refusals) }),
       ...{ onFatal, onLogLevel },
     },
   );

@@ -5,7 +5,10 @@ import type { Coordinator, Pd, Readiness } from "../service/index.js";
 import { formatMetrics, type Metric } from "./metrics-text.js";
 
 /** Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. */
-export function statusPages(member: () => Pd | undefined): Record<string, () => StatusPage> {
+export function statusPages(
+  member: () => Pd | undefined,
+  refusals: ReadonlyMap<string, number>,
+): Record<string, () => StatusPage> {
   return {
     "/livez": () => ({ status: 200, body: "ok\n" }),
     "/readyz": () => {
@@ -15,13 +18,23 @@ export function statusPages(member: () => Pd | undefined): Record<string, () => 
     "/metrics": () => ({
       status: 200,
       contentType: "text/plain; version=0.0.4; charset=utf-8",
-      body: formatMetrics(pdMetrics(member())),
+      body: formatMetrics([...pdMetrics(member()), refusedCalls(refusals)]),
     }),
     "/debug/cluster": () => ({
       status: member()?.leading === undefined ? 503 : 200,
       contentType: "application/json",
-      body: `${JSON.stringify(describeCluster(member()?.leading), undefined, 2)}\n`,
+      body: `${JSON.stringify(describeCluster(member()?.leading), withoutKeys, 2)}\n`,
     }),
+  };
+}
+
+/** Bounds of regions are keys of users. */
+const withoutKeys = (name: string, value: unknown): unknown => (name.endsWith("Key") ? undefined : value);
+
+function refusedCalls(refusals: ReadonlyMap<string, number>): Metric {
+  return {
+    ...{ name: "rhea_pd_refused_calls_total", type: "counter", help: "Calls that were refused for who called." },
+    samples: [...refusals].map(([method, value]) => ({ labels: { method }, value })),
   };
 }
 

@@ -55,6 +55,13 @@ export class MemberBook {
     return member === undefined || member.state === "removed" || member.address === "" ? undefined : member.address;
   }
 
+  /** Where a member's raft is. */
+  resolveRaft(memberId: number): string | undefined {
+    const address = this.resolve(memberId);
+    const { raftAddress = "" } = this.#members.get(memberId) ?? {};
+    return address === undefined || raftAddress === "" ? address : raftAddress;
+  }
+
   /** Takes in what records or other members say, and keeps it in the background. */
   learn(members: readonly MemberView[]): void {
     let hasChanged = false;
@@ -93,6 +100,9 @@ function merge(known: MemberView | undefined, told: MemberView): MemberView {
   }
   const { memberId, name, incarnation, version, featureLevel, state } = told;
   const address = told.address === "" ? (known?.address ?? "") : told.address;
-  const merged: MemberView = { memberId, name, address, incarnation, version, featureLevel, state };
+  // A member of an earlier version passes the word on without it.
+  const isOmitted = (told.raftAddress ?? "") === "" && told.incarnation === known?.incarnation;
+  const { raftAddress = "" } = isOmitted ? known : told;
+  const merged: MemberView = { memberId, name, address, raftAddress, incarnation, version, featureLevel, state };
   return JSON.stringify(merged) === JSON.stringify(known) ? (known ?? merged) : merged;
 }

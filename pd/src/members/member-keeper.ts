@@ -273,6 +273,7 @@ function requirePresent({ state, memberId, name }: MemberRecord): void {
 function hasNews(known: MemberRecord, told: ProvenMember): boolean {
   return (
     known.address !== told.address ||
+    (known.raftAddress ?? "") !== (told.raftAddress ?? "") ||
     known.version !== told.version ||
     known.featureLevel !== told.featureLevel ||
     known.uuid !== told.uuid

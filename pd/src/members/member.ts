@@ -14,6 +14,8 @@ export interface MemberIdentity {
   readonly name: string;
   /** Empty while it is not known yet. */
   readonly address: string;
+  /** Empty or absent while it is not known, and for an earlier version: that has raft at `address`. */
+  readonly raftAddress?: string | undefined;
   /** Of the start that announced address, version and level. */
   readonly incarnation: number;
   readonly version: string;
@@ -35,15 +37,15 @@ const STATES: readonly string[] = ["joining", "member", "removing", "removed"] s
 
 /** Reads a member from the wire. An unknown state reads as `member`. */
 export function memberFromProto(member: PdMember): MemberView {
-  const { memberId, name, address, incarnation, version, featureLevel, state } = member;
+  const { memberId, name, address, raftAddress, incarnation, version, featureLevel, state } = member;
   const known = STATES.includes(state) ? (state as MemberState) : "member";
-  return { memberId, name, address, incarnation, version, featureLevel, state: known };
+  return { memberId, name, address, raftAddress, incarnation, version, featureLevel, state: known };
 }
 
 /** Writes a member for the wire. */
 export function memberToProto(member: MemberView): PdMemberInit {
-  const { memberId, name, address, incarnation, version, featureLevel, state } = member;
-  return { memberId, name, address, incarnation, version, featureLevel, state };
+  const { memberId, name, address, raftAddress, incarnation, version, featureLevel, state } = member;
+  return { memberId, name, address, raftAddress, incarnation, version, featureLevel, state };
 }
 
 /** Reads a durable record. */

@@ -38,6 +38,10 @@ export interface EngineMetadataOptions {
   readonly raft?: NonNullable<StoreEngineOptions["raft"]>;
   /** `host:port` of another member. */
   readonly resolve: (memberId: number) => string | undefined;
+  /** That of its raft; default: the same. */
+  readonly resolveRaft?: (memberId: number) => string | undefined;
+  /** The name that its certificate must have. */
+  readonly storeName?: (memberId: number) => string | undefined;
   /** Told when the leader, the configuration or this member's part in it may have changed. */
   readonly onChanged: () => void;
   /** The disk failed, an invariant broke, or this member was removed (STALE_IDENTITY): the process must stop. */
@@ -46,6 +50,8 @@ export interface EngineMetadataOptions {
 
 /** The metadata store on an engine, with what the process needs beside. */
 export interface EngineMetadataStore extends MetadataStore {
+  /** The one in force, as this member knows it. */
+  readonly featureLevel: number;
   /** Registers raft on the server that the owner listens with. */
   addServices(server: RpcServer): void;
 }
@@ -69,7 +75,8 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
     storeId: memberId,
     admission: "members",
     initialRegions: expect === "first" ? [wholeKeyspace(memberId)] : [],
-    resolveStore: options.resolve,
+    resolveStore: options.resolveRaft ?? options.resolve,
+    clientAddress: options.resolve,
     onRegionLeadership: (regionId, isLeader) => {
       if (regionId === PD_GROUP) leadership.set(isLeader);
     },
@@ -198,6 +205,10 @@ class EngineMetadata implements EngineMetadataStore {
       ...(expect === undefined ? {} : { expect: asBuffer(expect) }),
     });
     return applied;
+  }
+
+  get featureLevel(): number {
+    return this.#engine.featureLevel;
   }
 
   raiseFeatureLevel(level: number): Promise<void> {

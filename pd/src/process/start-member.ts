@@ -2,7 +2,17 @@
  * A PD member from its directory to serving: identity, the way into the group, engine, services. Runs on any environment; Node's main calls
  * it. Closes in reverse order.
  */
-import { RheaError, writeError, type Disk, type Logger, type Net, type Scheduler } from "@rhea/common";
+import {
+  RheaError,
+  openMemberPorts,
+  writeError,
+  type Disk,
+  type Logger,
+  type MemberPorts,
+  type Net,
+  type PortsConfig,
+  type Scheduler,
+} from "@rhea/common";
 import { watchIdentity } from "@rhea/raft";
 import type { KvEngine, StoreEnvironment } from "@rhea/store";
 import type { ClusterSettings } from "../cluster/index.js";
@@ -21,7 +31,7 @@ import {
 import { createPd, type Pd } from "../service/index.js";
 
 /** What a member is told. */
-export interface MemberConfig {
+export interface MemberConfig extends PortsConfig {
   /** Undefined: that of the directory, of the members that it joins, or a new one. */
   readonly clusterId: number | undefined;
   /** Clusters of which the directory may be a copy: it goes over to `clusterId`. Default none. */
@@ -97,7 +107,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
       isExpected: config.isExpected,
       beginsAnew: config.beginsWithoutRecords === true,
     });
-    const made: { metadata?: EngineMetadataStore; pd?: Pd } = {};
+    const made: { metadata?: EngineMetadataStore; pd?: Pd; ports?: MemberPorts } = {};
     const status = await dependencies.openStatus(() => made.pd);
     closers.push(() => status.close());
     const book = new MemberBook(logger, { disk, directory: dataDir });
@@ -109,9 +119,9 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
     const watch = watchIdentity(() => verifyMemberIdentity(disk, dataDir, identity), scheduler, onFatal);
     closers.push(async () => watch.close());
 
-    let advertised = config.advertiseAddress ?? "";
+    const advertised = () => made.ports?.advertised ?? { address: config.advertiseAddress ?? "" };
     const { version, featureLevel } = config;
-    const self = () => ({ memberId, name, address: advertised, incarnation, uuid, version, featureLevel });
+    const self = () => ({ memberId, name, ...advertised(), incarnation, uuid, version, featureLevel });
     let isMarked = identity.isReady;
     const noteChange = (): void => {
       made.pd?.noteChange();
@@ -127,6 +137,8 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
       ...{ logDirectory: `${dataDir}/log`, snapshotDirectory: `${dataDir}/snapshots` },
       expect: identity.isReady ? "known" : memberId === FIRST_MEMBER ? "first" : "joining",
       resolve: (id) => book.resolve(id),
+      resolveRaft: (id) => book.resolveRaft(id),
+      storeName: (id) => book.get(id)?.name,
       ...(config.raft === undefined ? {} : { raft: config.raft }),
       onChanged: noteChange,
       onFatal: (error) => watch.fail(error),
@@ -143,8 +155,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
         void book.flush().then(() => onFatal(error));
       },
     });
-    const server = env.net.createServer();
-    closers.push(() => server.close(CLOSE_GRACE_MS));
+    closers.push(() => made.ports?.close(CLOSE_GRACE_MS));
     const member = createPd({
       ...{ clusterId, copyOf, self, book, settings, metadata, clock, scheduler, logger, onLogLevel },
       announce: () => announcer.announce(),
@@ -152,17 +163,21 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
       beginsWithoutRecords: config.beginsWithoutRecords === true,
     });
     closers.push(() => member.close());
-    member.serve(server);
-    metadata.addServices(server);
-    const address = await server.listen(config.address);
-    advertised = config.advertiseAddress ?? address;
+    made.ports = await openMemberPorts(config, {
+      ...env,
+      featureLevel: () => metadata.featureLevel,
+      addTo: (server) => {
+        member.serve(server);
+        metadata.addServices(server);
+      },
+    });
     made.pd = member;
     announcer.announce();
     const ready = member.untilReady();
     ready.catch(() => undefined); // who asks hears of it
     return {
       clusterId,
-      address,
+      address: made.ports.bound,
       statusAddress: status.address,
       ready,
       close: async () => {

@@ -412,7 +412,11 @@ export class Coordinator {
       check: (region) => this.planner.check(region, this.nowMs()),
       sendStep: (storeId, step) => this.sessions.sendStep(storeId, step),
       sendDestroy: (storeId, region, peerId) => {
-        if (!this.loss.holdsScheduling) this.sessions.sendDestroy(storeId, { region: regionToProto(region), peerId });
+        if (this.loss.holdsScheduling) return;
+        const { regionId, confVer, version, peers } = region;
+        const proof = { confVer, version, members: peers.map((peer) => peer.peerId).join() };
+        this.logger.log("info", "a store is told that its peer is no member", { storeId, regionId, peerId, ...proof });
+        this.sessions.sendDestroy(storeId, { region: regionToProto(region), peerId });
       },
       takeClaims: (region) => this.#claims.take(region.regionId, this.nowMs()),
     });

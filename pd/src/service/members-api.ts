@@ -40,7 +40,7 @@ export async function announceMember(
   { book, leading, onElder }: AnnouncementPlace,
   request: AnnounceMemberRequest,
 ): Promise<AnnounceMemberResponseInit> {
-  const { memberId, name, address, incarnation, version, featureLevel } = request;
+  const { memberId, name, address, raftAddress, incarnation, version, featureLevel } = request;
   const known = book.get(memberId);
   if (known?.state === "removed") {
     throw new RheaError(
@@ -48,7 +48,7 @@ export async function announceMember(
       `PD member ${memberId} (${name}) was removed from the cluster for good: delete its data directory`,
     );
   }
-  const told = { memberId, name, address, incarnation, version, featureLevel };
+  const told = { memberId, name, address, raftAddress, incarnation, version, featureLevel };
   if (leading !== undefined) {
     const proven = { ...told, uuid: toHex(request.uuid) };
     requireJudge(leading, proven, onElder);

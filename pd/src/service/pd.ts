@@ -334,7 +334,10 @@ class PdMember implements Pd {
     book.learn(members);
     const own = self();
     const recorded = members.find(({ memberId }) => memberId === own.memberId);
-    const isCurrent = recorded?.address === own.address && recorded.version === own.version;
+    const isCurrent =
+      recorded?.address === own.address &&
+      recorded.raftAddress === (own.raftAddress ?? "") &&
+      recorded.version === own.version;
     if (!isCurrent && this.#leading === undefined) announce?.();
     if ((logLevel ?? "") === this.#logLevel) return;
     this.#logLevel = logLevel ?? "";

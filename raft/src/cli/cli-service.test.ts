@@ -93,6 +93,22 @@ describe("CliService client", () => {
     equal(ids(await run(cli.resetLearners(GROUP, [peer(4)], []))), "13 14");
   });
 
+  it("waits for a target of the leadership that has not applied its membership yet, but not for one that is gone", async () => {
+    const fourth = await world.addStore();
+    await run(cli.addLearners(GROUP, THREE, [peer(4)]));
+    await world.write("two");
+    const applying = new Promise<void>((resolve) => world.time.setTimer(3_000, resolve));
+    fourth.machine().beforeApply = () => applying;
+    await world.write("three", others(fourth));
+    await run(cli.learnerToFollower(GROUP, THREE, peer(4)));
+    await run(cli.transferLeader(GROUP, THREE, peer(4)));
+    equal(world.leader(), fourth);
+    world.store(1).kill();
+    const startMs = world.time.monotonicMs();
+    equal((await failure(cli.transferLeader(GROUP, THREE, peer(1)))).code, "TRANSFER_FAILED");
+    ok(world.time.monotonicMs() - startMs < 3_000);
+  });
+
   it("takes up a change at the next leader where the first one is replaced by it", async () => {
     const [fourth, fifth] = [await world.addStore(), await world.addStore()];
     const leader = await world.elected();

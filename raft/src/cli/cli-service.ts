@@ -239,7 +239,24 @@ class Client implements CliService {
     options?: CliCallOptions,
   ): Promise<void> {
     const request = peer === "any" ? { any: true } : { peer: peerToWire(peer) };
-    await this.#callLeader(CliMethods.TransferLeader, groupId, configuration, request, options);
+    const { clock, scheduler, retryMs, timeoutMs } = this.#options;
+    const deadlineMs = clock.monotonicMs() + (options?.timeoutMs ?? timeoutMs);
+    const left = () => ({ timeoutMs: deadlineMs - clock.monotonicMs() });
+    for (;;) {
+      const beganMs = clock.monotonicMs();
+      try {
+        await this.#callLeader(CliMethods.TransferLeader, groupId, configuration, request, left());
+        break;
+      } catch (error) {
+        // The group takes no writes during an attempt, so it gets as much time between two. A new voter stands for election only once it has applied that it is one.
+        const restMs = Math.max(retryMs, clock.monotonicMs() - beganMs);
+        if (peer === "any" || RheaError.from(error).code !== "TRANSFER_FAILED" || left().timeoutMs < 3 * restMs)
+          throw error;
+        const alive = await this.getAlivePeers(groupId, configuration, left());
+        if (!alive.some(({ storeId }) => storeId === peer.storeId)) throw error;
+        await new Promise<void>((resolve) => scheduler.setTimer(restMs, resolve));
+      }
+    }
     this.#calls.forget(groupId);
   }
 

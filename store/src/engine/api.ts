@@ -82,6 +82,10 @@ export interface StoreEngineOptions {
   readonly raft?: Partial<HostLimits>;
   /** `host:port` of a store's raft port. Asked at every (re)connect. */
   resolveStore(storeId: number): string | undefined;
+  /** Where clients reach a store. Default: at its raft port. */
+  clientAddress?(storeId: number): string | undefined;
+  /** The name that a store's certificate must have; undefined: not known. */
+  storeName?(storeId: number): string | undefined;
   /**
    * All stores of the cluster as far as known: for clients that ask this store for routes, and to be asked what became of regions. Default: there are
    * none, and a removed peer ends at once.

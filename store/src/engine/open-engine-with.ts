@@ -102,7 +102,7 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
     logger: env.logger,
     ...(options.raft === undefined ? {} : { limits: options.raft }),
     resolveStore: (storeId) => options.resolveStore(storeId),
-    storeName: (storeId) => options.storeBook?.().find((store) => store.storeId === storeId)?.name,
+    storeName: (storeId) => options.storeName?.(storeId),
     onTurnApplied: () => {
       replies.run();
       overlay.endTurn();

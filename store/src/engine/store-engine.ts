@@ -12,7 +12,7 @@ import type { ChildPlan, RegionContext } from "../region/context.js";
 import { createRegionMachine } from "../region/region-machine.js";
 import { Region, type StoredRegion } from "../region/region.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
-import { addKvService } from "../service/kv-service.js";
+import { createKvService } from "../service/kv-service.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { LargeResults } from "../sessions/large-results.js";
 import { SESSIONS_EXPIRE } from "../sessions/session-table.js";
@@ -68,6 +68,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly meter = new SizeMeter();
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
+  readonly #addKvService: (server: RpcServer) => void;
   readonly #context: RegionContext;
   /** The first frame that this incarnation writes: its disk was that new when it started. */
   readonly logEnd: number;
@@ -106,6 +107,7 @@ export class StoreEngineCore implements StoreEngine {
       onChanged: (space) => this.host.setDiskSpace(space),
     });
     this.#fixedStates = new FixedStates(options.env);
+    this.#addKvService = createKvService(this, options, parts.replies);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({
       ...{ env: options.env, clusterId: options.clusterId, storeId: options.storeId, states: this.#fixedStates },
@@ -254,7 +256,7 @@ export class StoreEngineCore implements StoreEngine {
 
   addServices(server: RpcServer): void {
     this.host.addServices(server, { membersBy: "the placement driver (rheactl add-peer, remove-peer)" });
-    addKvService(server, this, this.#parts.options, this.#parts.replies);
+    this.#addKvService(server);
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
   }
@@ -467,7 +469,7 @@ export class StoreEngineCore implements StoreEngine {
         // It fails only if the key-value engine does, which stops the process.
         engine.raiseFeatureLevel(level).catch(() => undefined);
       },
-      resolveStore: (storeId) => options.resolveStore(storeId),
+      clientAddress: (storeId) => options.clientAddress?.(storeId) ?? options.resolveStore(storeId),
       mayCreateChild: (plan) => this.#mayCreateChild(plan),
       startChild: (child, campaign) => {
         this.#regions.set(child.regionId, child);

@@ -1,9 +1,9 @@
 /** The store process on Node: configuration, status pages, signals. */
 import { readFileSync } from "node:fs";
-import { RheaError, loadConfig, tlsFiles, type LogLevel, type Logger } from "@rhea/common";
+import { RheaError, loadConfig, type LogLevel, type Logger } from "@rhea/common";
 import {
   createLogger,
-  grpcNet,
+  memberNet,
   nodeClock,
   nodeDisk,
   nodeRng,
@@ -19,6 +19,7 @@ import { startStore, type RunningStore } from "../process/start-store.js";
 import { createPages } from "../status/pages.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
+import { collectWhenIdle } from "./idle-collector.js";
 import { openLevelKv } from "./leveldb-engine.js";
 
 /** A store that was told that its disk is an older image. */
@@ -33,12 +34,7 @@ interface Refused {
 export async function storeMain(context: MainContext): Promise<void> {
   const config = readConfig(context);
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
-  const tls = tlsFiles({
-    caFile: config["tls.caFile"],
-    certFile: config["tls.certFile"],
-    keyFile: config["tls.keyFile"],
-  });
-  const net = grpcNet({ tls, logger });
+  const { net, refusals } = memberNet(config, "store", logger);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
   const served: { store?: RunningStore } = {};
@@ -49,8 +45,10 @@ export async function storeMain(context: MainContext): Promise<void> {
       () => served.store,
       env,
       () => phase,
+      refusals,
     ),
   });
+  collectWhenIdle();
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);

@@ -57,7 +57,7 @@ function spawnStore(flags: Readonly<Record<string, string>>): ChildProcess {
   const node = ["--conditions=rhea-source", "--import=tsx", MAIN, ...args];
   return spawn(process.execPath, node, {
     stdio: ["ignore", "pipe", "pipe"],
-    env: { ...process.env, NODE_OPTIONS: "" },
+    env: { ...process.env, NODE_OPTIONS: "", RHEA_INSECURE: "true" },
   });
 }
 

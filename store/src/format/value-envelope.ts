@@ -29,26 +29,21 @@ export function encodeEnvelope(key: string, value: Uint8Array, revision: number)
 export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
   if (envelope.length < HEADER_BYTES) throw damaged(key, envelope, `only ${envelope.length} bytes long`);
   if (envelope[0] !== VERSION) {
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      `value of key ${hex(key)}: format version ${envelope[0] ?? 0} is unknown here`,
-    );
+    throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: format version ${envelope[0] ?? 0} is unknown here`);
   }
   const stored = envelope.readUInt32LE(CRC_AT);
   const computed = crc32(envelope.subarray(FLAGS_AT), crc32(fromLatin1(key)));
   if (stored !== computed) throw damaged(key, envelope, `checksum ${computed}, stored ${stored}`);
   const flags = envelope[FLAGS_AT] ?? 0;
   if ((flags & ~KNOWN_FLAGS) !== 0) {
-    throw new RheaError("VERSION_UNSUPPORTED", `value of key ${hex(key)}: flags ${flags} are unknown here`);
+    throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: flags ${flags} are unknown here`);
   }
   return envelope.subarray((flags & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + 8);
 }
 
-const hex = (key: string): string => fromLatin1(key.slice(0, 64)).toString("hex");
+/** These errors go to logs and status pages, where no key may show. */
+const valueOf = (key: string): string => `the value of a key of length ${key.length - 1}`;
 
 function damaged(key: string, envelope: Buffer, what: string): RheaError {
-  return new RheaError(
-    "CORRUPTION",
-    `value of key ${hex(key)} (${envelope.length} bytes): ${what}; this peer must be replaced`,
-  );
+  return new RheaError("CORRUPTION", `${valueOf(key)} (${envelope.length} bytes): ${what}; this peer must be replaced`);
 }

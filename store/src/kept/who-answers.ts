@@ -1,7 +1,7 @@
 /** Which store is at the other end of a channel: the address of a dead one may have been taken over. */
 import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
-import { PROTOCOL_VERSION } from "../service/kv-service.js";
+import { PROTOCOL_VERSION } from "../service/admit.js";
 
 /** Greets it as clients do, which every version answers with its id. Rejects with what ended the stream, or DEADLINE_EXCEEDED. */
 export function whoAnswers(

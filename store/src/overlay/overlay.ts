@@ -224,13 +224,13 @@ export class Overlay {
     let bytes = 0;
     for (const writes of parts) {
       for (const [key, value] of writes) {
-        if (bytes > SLICE_BYTES) {
+        const own = KEY_BYTES + (value?.length ?? 0);
+        if ((bytes += own) > SLICE_BYTES) {
           await this.#pause();
-          bytes = 0;
+          bytes = own;
         }
         if (value === undefined) batch.delete(key);
         else batch.put(key, value);
-        bytes += KEY_BYTES + (value?.length ?? 0);
       }
     }
     await this.#kv.write(batch);

@@ -36,6 +36,10 @@ export class AddressBook {
     return this.#find(storeId)?.address;
   }
 
+  nameOf(storeId: number): string | undefined {
+    return this.#stores.get(storeId)?.name;
+  }
+
   all(): StoreInit[] {
     return [...this.#stores.values()];
   }

@@ -1,5 +1,5 @@
 /** Every configuration key of `rhea-store`. One name in YAML, flag and environment. */
-import type { ConfigOf } from "@rhea/common";
+import { MEMBER_CONFIG, type ConfigOf } from "@rhea/common";
 
 /** The schema for `loadConfig`. */
 export const STORE_CONFIG = {
@@ -24,7 +24,7 @@ export const STORE_CONFIG = {
     type: "string",
     default: "127.0.0.1:7410",
     format: "address",
-    doc: "host:port to listen on for clients and raft; port 0 picks a free one",
+    doc: "host:port to listen on for clients; port 0 picks a free one",
   },
   advertiseAddress: {
     type: "string",
@@ -49,12 +49,7 @@ export const STORE_CONFIG = {
     values: ["error", "warn", "info", "debug"],
     doc: "least level that is logged",
   },
-  "tls.caFile": {
-    type: "string",
-    doc: "PEM file of the CAs that others' certificates may be signed by; all three or none",
-  },
-  "tls.certFile": { type: "string", doc: "PEM file of the own certificate; read again when it changes" },
-  "tls.keyFile": { type: "string", doc: "PEM file of the own private key" },
+  ...MEMBER_CONFIG,
   "raft.tickMs": { type: "integer", default: 75, min: 1, max: 10_000, doc: "ms per raft tick" },
   "raft.electionTicks": {
     type: "integer",
@@ -94,10 +89,10 @@ export const STORE_CONFIG = {
     min: 0,
     doc: "ms in which the replicas of every region are compared once, spread evenly; 0: only by rheactl verify",
   },
-  "leveldb.cacheBytes": { type: "integer", default: 67_108_864, min: 0, doc: "bytes of LevelDB's block cache" },
+  "leveldb.cacheBytes": { type: "integer", default: 33_554_432, min: 0, doc: "bytes of LevelDB's block cache" },
   "leveldb.writeBufferBytes": {
     type: "integer",
-    default: 67_108_864,
+    default: 33_554_432,
     min: 65_536,
     doc: "bytes of LevelDB's write buffer",
   },

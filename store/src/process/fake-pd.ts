@@ -5,7 +5,13 @@ import type { InitialRegion } from "../engine/api.js";
 /** What the file says. Keys are UTF-8 text. */
 export interface FakePd {
   readonly clusterId: number;
-  readonly stores: readonly { readonly storeId: number; readonly name: string; readonly address: string }[];
+  /** A store without `raftAddress` has raft on its clients' port. */
+  readonly stores: readonly {
+    readonly storeId: number;
+    readonly name: string;
+    readonly address: string;
+    readonly raftAddress?: string;
+  }[];
   readonly regions: readonly InitialRegion[];
   /** `new`: a store without identity makes it and writes the first state. `existing`: such a store lost its disk. */
   readonly initialState: "new" | "existing";
@@ -43,11 +49,12 @@ export function parseFakePd(file: string, text: string): FakePd {
   known(top, "the file", ["clusterId", "stores", "regions", "initialState"]);
   const stores = list(top["stores"], "stores").map((value, i) => {
     const store = object(value, `stores[${i}]`);
-    known(store, `stores[${i}]`, ["storeId", "name", "address"]);
+    known(store, `stores[${i}]`, ["storeId", "name", "address", "raftAddress"]);
     return {
       storeId: id(store["storeId"], `stores[${i}].storeId`),
       name: string(store["name"], `stores[${i}].name`),
       address: string(store["address"], `stores[${i}].address`),
+      ...("raftAddress" in store && { raftAddress: string(store["raftAddress"], `stores[${i}].raftAddress`) }),
     };
   });
   const regions = list(top["regions"], "regions").map((value, i): InitialRegion => {

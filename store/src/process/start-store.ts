@@ -2,7 +2,7 @@
  * A store from its directories to serving: identity, engine, services, PD. Runs on any environment; the Node main and the simulator call
  * it. Closes in reverse order.
  */
-import { RheaError, seldomLogger, type Disk, type RpcServer } from "@rhea/common";
+import { RheaError, openMemberPorts, seldomLogger, type Disk } from "@rhea/common";
 import { FEATURE_LEVEL, StoreState, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
@@ -160,6 +160,8 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
         heartbeatTicks: config["raft.heartbeatTicks"],
       },
       resolveStore: (storeId) => addresses.resolve(storeId),
+      clientAddress: (storeId) => addresses.clientAddress(storeId),
+      storeName: (storeId) => addresses.nameOf(storeId),
       storeBook: () => addresses.all(),
       reachOf: (user) => users.reachOf(user),
       onRegionChanged: (regionId) => pdClient?.regionChanged(regionId),
@@ -168,13 +170,19 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     });
     closers.push(() => engine.close());
 
-    const server: RpcServer = net.createServer();
-    engine.addServices(server);
-    const address = await server.listen(config.address);
+    const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
+    const ports = await openMemberPorts(
+      { ...config, raftAddress: config.raftAddress ?? listed },
+      {
+        ...{ net, logger, hasOnePort: fakePd !== undefined && listed === undefined },
+        featureLevel: () => engine.featureLevel,
+        addTo: (server) => engine.addServices(server),
+      },
+    );
     const store: StoreInit = {
       storeId: identity.storeId,
       name: identity.name,
-      address: config.advertiseAddress ?? address,
+      ...ports.advertised,
       statusAddress: dependencies.statusAddress,
       uuid: Buffer.from(identity.uuid, "hex"),
       incarnation: identity.incarnation,
@@ -209,7 +217,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       storeId: identity.storeId,
       identity,
       registered: store,
-      address,
+      address: ports.bound,
       engine,
       dataDirectory,
       places,
@@ -219,12 +227,12 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
         client?.drainLeaders();
         await engine.host.transferAllLeaders(config["shutdown.transferMs"]);
         client?.close();
-        await server.close(SERVER_GRACE_MS);
+        await ports.close(SERVER_GRACE_MS);
         await closeAll();
       },
       abandon: async () => {
         client?.close();
-        await server.close(0);
+        await ports.close(0);
         await closeAll();
       },
     };

@@ -39,7 +39,7 @@ export interface RegionContext {
   /** An applied entry was made for this level: its proposer knew it to be in force. */
   onFeatureLevel(level: number): void;
   /** Address of a store for leader hints. */
-  resolveStore(storeId: number): string | undefined;
+  clientAddress(storeId: number): string | undefined;
   /** Whether this store may get the child of a split: no tombstone, condemnation or peer of that region is in the way. */
   mayCreateChild(plan: ChildPlan): boolean;
   /** Registers and starts a child whose records are durable. */

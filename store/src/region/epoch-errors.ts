@@ -26,7 +26,7 @@ export function keyError(region: Region, key: string): RheaError {
 export function notLeaderError(region: Region): RheaError {
   // A peer in error may still think that it leads: it is no hint for its clients.
   const leader = region.leader?.peerId === region.peerId ? undefined : region.leader;
-  const address = leader === undefined ? undefined : region.context.resolveStore(leader.storeId);
+  const address = leader === undefined ? undefined : region.context.clientAddress(leader.storeId);
   return new RheaError(
     "NOT_LEADER",
     `region ${region.regionId}: the peer on store ${region.context.storeId} does not lead`,

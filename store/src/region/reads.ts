@@ -1,6 +1,6 @@
 /** Reads of one region: one ReadIndex for all that came in a turn, then range and version are checked again and the state is read. */
-import { RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
-import { ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer } from "../engine/pacer.js";
 import type { TurnTask } from "../engine/turn-queue.js";
 import type { Epoch } from "../format/descriptor.js";
@@ -8,7 +8,7 @@ import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { decodeSequence } from "./decide.js";
 import { epochError, keyError, notLeaderError, peerError } from "./epoch-errors.js";
-import { checkKey, checkRange } from "./limits.js";
+import { checkKey, checkKeyCount, checkRange } from "./limits.js";
 import type { Region } from "./region.js";
 import type { ReplySink } from "./reply-sink.js";
 
@@ -21,8 +21,8 @@ interface PendingRead {
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
-/** Bytes that a multi-get may answer with. */
-const MAX_MULTI_GET_BYTES = 12 << 20;
+/** A multi-get reads no further key after so many bytes: clients then ask for half of the keys at a time. */
+const MAX_MULTI_GET_BYTES = 1 << 20;
 
 /** Reads that wait for the end of the turn. */
 export class ReadQueue implements TurnTask {
@@ -71,6 +71,13 @@ export class ReadQueue implements TurnTask {
 }
 
 function serve(region: Region, pending: PendingRead): void {
+  const { sink, read } = pending;
+  const isScan = read.kind === ReadKind.READ_SCAN || read.kind === ReadKind.READ_REVERSE_SCAN;
+  if (sink.whenReady === undefined) void serveNow(region, pending);
+  else sink.whenReady({ isScan, serve: () => serveNow(region, pending) });
+}
+
+function serveNow(region: Region, pending: PendingRead): Promise<void> | undefined {
   const { id, sink } = pending;
   const fail = (error: unknown): void => {
     const answer = RheaError.from(error);
@@ -79,15 +86,16 @@ function serve(region: Region, pending: PendingRead): void {
   };
   if (region.exclusive !== undefined) {
     region.exclusive.then(() => serve(region, pending), fail);
-    return;
+    return undefined;
   }
   try {
     const result = executeRead(region, pending.read, pending.epoch);
-    if (result instanceof Promise) result.then((page) => sink.read(id, page), fail);
-    else sink.read(id, result);
+    if (result instanceof Promise) return result.then((page) => sink.read(id, page), fail);
+    sink.read(id, result);
   } catch (error) {
     fail(error);
   }
+  return undefined;
 }
 
 function executeRead(region: Region, read: Read, epoch: Epoch | undefined): ReadResultInit | Promise<ReadResultInit> {
@@ -144,18 +152,19 @@ export function readValue(region: Region, namespace: string, key: Uint8Array): B
 }
 
 function multiGet(region: Region, read: Read): ReadResultInit {
+  checkKeyCount(read.keys.length, LIMITS.readKeys);
   const entries: KeyValueInit[] = [];
   let bytes = 0;
   for (const key of read.keys) {
-    const value = readValue(region, DATA, key);
-    if (value === undefined) continue;
-    bytes += value.length + key.length;
     if (bytes > MAX_MULTI_GET_BYTES) {
       throw new RheaError(
         "BATCH_TOO_LARGE",
         `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
       );
     }
+    const value = readValue(region, DATA, key);
+    if (value === undefined) continue;
+    bytes += value.length + key.length;
     entries.push({ key, value: read.keysOnly ? new Uint8Array(0) : value });
   }
   region.load.read(read.keys.length, bytes);
@@ -206,7 +215,7 @@ export async function scanPage(
         if (rows.length >= request.maxRows || (bytes >= request.maxBytes && rows.length > 0))
           return { rows, more: true };
         const user = decodeEnvelope(key, value);
-        rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? user.subarray(0, 0) : user });
+        rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? EMPTY_BYTES : user });
         bytes += key.length + (request.keysOnly ? 0 : user.length);
       }
       await pace();

@@ -9,6 +9,15 @@ export interface ReplySink {
   command(id: number, result: Uint8Array): void;
   read(id: number, result: ReadResultInit): void;
   error(id: number, error: RheaError): void;
+  /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
+  whenReady?(read: ReadyRead): void;
+}
+
+/** A read that has waited for all it had to. It is checked when it is served, however late that is. */
+export interface ReadyRead {
+  readonly isScan: boolean;
+  /** Answers it; a scan has, when the promise resolves. */
+  serve(): Promise<void> | undefined;
 }
 
 /** A command on its way through the log. */

@@ -8,6 +8,7 @@ export function createStoreMetrics(
   engine: StoreEngineCore,
   clock: Clock,
   startedMs: number,
+  refusals: ReadonlyMap<string, number>,
   dataSpace: () => Promise<{ freeBytes: number }>,
 ): Registry {
   const registry = new Registry();
@@ -50,17 +51,17 @@ export function createStoreMetrics(
     },
   });
   regions.reset();
-  const errors = new Counter({
-    name: "rhea_store_errors_total",
-    help: "Operations answered with an error, by code",
-    labelNames: ["code"],
-    registers,
-    collect() {
-      this.reset();
-      for (const [code, count] of engine.counters.errors) this.inc({ code }, count);
-    },
-  });
-  errors.reset();
+  const counters = (name: string, help: string, label: string, counts: ReadonlyMap<string, number>): void => {
+    new Counter({
+      ...{ name: `rhea_store_${name}`, help, labelNames: [label], registers },
+      collect() {
+        this.reset();
+        for (const [value, count] of counts) this.inc({ [label]: value }, count);
+      },
+    });
+  };
+  counters("errors_total", "Operations answered with an error, by code", "code", engine.counters.errors);
+  counters("refused_calls_total", "Calls that were refused for who called, by method", "method", refusals);
   gauge("uptime_seconds", "Time since the start", () => (clock.monotonicMs() - startedMs) / 1_000);
   gauge("feature_level", "Feature level in force, as this store knows it", () => engine.featureLevel);
   gauge("leaders", "Regions led by this store", () => engine.host.stats().leaders);

@@ -19,6 +19,7 @@ export function createPages(
   store: () => RunningStore | undefined,
   env: { readonly clock: Clock; readonly disk: Disk },
   phase: () => string,
+  refusals: ReadonlyMap<string, number> = new Map(),
 ): Pages {
   const json = (value: unknown): Page => ({
     status: 200,
@@ -43,7 +44,7 @@ export function createPages(
       const running = store();
       if (running === undefined) return starting;
       if (measured?.store !== running) {
-        const metrics = createStoreMetrics(running.engine, env.clock, startedMs, () =>
+        const metrics = createStoreMetrics(running.engine, env.clock, startedMs, refusals, () =>
           env.disk.space(running.dataDirectory),
         );
         measured = { store: running, metrics };
@@ -97,8 +98,6 @@ function describeRegions({ engine }: RunningStore): unknown[] {
       peerId: region.peerId,
       state: region.fault === undefined ? region.state : "error",
       error: region.fault?.message,
-      startKey: Buffer.from(descriptor.start, "latin1").toString("hex"),
-      endKey: Buffer.from(descriptor.end, "latin1").toString("hex"),
       epoch: descriptor.epoch,
       peers: descriptor.peers.map(({ peerId, storeId, role }) => ({
         peerId,

@@ -51,7 +51,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       await leader.execute({ kind: CommandKind.CMD_GET_SEQUENCE, key: bytes("s"), step: 5, ...session });
       await leader.execute({ kind: CommandKind.CMD_DELETE_RANGE, key: bytes("k1"), endKey: bytes("k2") });
       const { verdict, replicas, rows } = await compare();
-      assert.deepEqual([verdict, replicas.map(({ state }) => state), rows], ["equal", ["equal", "equal", "equal"], 21]);
+      assert.deepEqual([verdict, replicas.map(({ state }) => state), rows], ["equal", ["equal", "equal", "equal"], 22]);
     });
 
     for (const [whom, isLeader] of [
@@ -104,7 +104,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.deepEqual(cluster.engine(odd).faults(), []);
       // Leadership may have moved to the odd one, and back.
       const disputes = [leader, odd].flatMap((storeId) => cluster.engine(storeId).comparisons.disputes());
-      assert.match(disputes[0]?.message ?? "", /value of key 6461/);
+      assert.match(disputes[0]?.message ?? "", /value of a key .* checksum/);
       await cluster.start(away);
       await cluster.until("a comparison of all", async () =>
         (await compare()).verdict === "replaced" ? true : undefined,

@@ -3,6 +3,7 @@ import { resolveCluster, type DesiredCluster, type RheaCluster } from "../../api
 import type { KubeObject, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import {
   CLUSTER_LABEL,
+  PLACE_ANNOTATION,
   COMPONENT_LABEL,
   intentOf,
   type ClusterIdentity,
@@ -40,6 +41,12 @@ export function isForeign({ metadata }: KubeObject, clusterName: string): boolea
   const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true);
   if (controller === undefined) return metadata?.labels?.[CLUSTER_LABEL] !== clusterName;
   return controller.kind !== "RheaCluster" || controller.name !== clusterName;
+}
+
+/** Whether a volume is somebody else's. One of ours may have lost its labels, but still says whose data it holds. */
+export function isForeignClaim(claim: KubeObject, clusterName: string): boolean {
+  const { annotations, namespace = "" } = claim.metadata ?? {};
+  return isForeign(claim, clusterName) && annotations?.[PLACE_ANNOTATION] !== `${namespace}/${clusterName}`;
 }
 
 /** Gathers the objects of a cluster by their labels. */

@@ -1,7 +1,7 @@
 import { RESOURCES } from "../../kube/index.js";
 import type { Observed } from "../../plan/index.js";
 import { claimName, labelsOf, type Component } from "../../specs/index.js";
-import type { ClusterObjects } from "./cluster-objects.js";
+import { isForeignClaim, type ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import { volumesOf } from "./member-volumes.js";
 import { isSubset } from "./subset.js";
@@ -30,7 +30,7 @@ export async function findHiddenClaims(
       for (const { volume } of absent) {
         const key = { namespace: identity.namespace, name: claimName(name, volume) };
         const live = await kube.find(RESOURCES.persistentVolumeClaims, key);
-        if (live === undefined) continue;
+        if (live === undefined || isForeignClaim(live, identity.name)) continue;
         const labels = labelsOf(identity, component, name);
         if (!isSubset(labels, live.metadata?.labels))
           await writer.patch(RESOURCES.persistentVolumeClaims, live, { metadata: { labels } });

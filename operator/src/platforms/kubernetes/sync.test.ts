@@ -430,7 +430,7 @@ describe("objects of members", () => {
   it("are not lost because somebody took the labels off a volume", async () => {
     for (const directory of ["missing", "terminating"] as const) {
       const fixture = makeFixture();
-      const key = { name: "data-demo-store-0", namespace: "ns" };
+      const key = { name: "data-demo-store-0", namespace: "ns", annotations: { "rheakv.io/cluster-place": "ns/demo" } };
       fixture.put(RESOURCES.persistentVolumeClaims, { metadata: key, spec: {} });
       const objects = { ...fixture.objects(), claims: { pd: new Map(), store: new Map() } };
       const seen = observed({ stores: [store(0, { initialised: true, directory })] });

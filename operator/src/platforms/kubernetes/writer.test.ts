@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeClient, type Secret } from "../../kube/index.js";
-import { buildSecret, labelsOf, ownedBy } from "../../specs/index.js";
+import { buildSecret, buildVolumeClaim, labelsOf, ownedBy } from "../../specs/index.js";
 import { makeFixture } from "./platform-fixture.js";
 import { createWriter } from "./writer.js";
 
@@ -68,6 +68,32 @@ describe("an object that has a name which the operator wants", () => {
       ])
         await (isOurs ? write() : assert.rejects(write, /Secret ns\/demo-client is there and does not belong/));
       assert.equal(fixture.writes.length, isOurs ? 2 : 0);
+    });
+  }
+});
+
+describe("a volume claim of a wanted name, without labels and owner", () => {
+  for (const isOurs of [true, false]) {
+    it(isOurs ? "gets its labels back if it says that it holds our data" : "is left alone if it does not", async () => {
+      const fixture = makeFixture();
+      const claim = buildVolumeClaim(
+        fixture.objects().identity,
+        "store",
+        "demo-store-0",
+        "data",
+        { size: "1Gi" },
+        false,
+      );
+      fixture.put(RESOURCES.persistentVolumeClaims, {
+        ...claim,
+        metadata: { ...claim.metadata, labels: {}, ...(!isOurs && { annotations: {} }) },
+      });
+      const making = fixture.writer.create(RESOURCES.persistentVolumeClaims, claim);
+      await (isOurs ? making : assert.rejects(making, /PersistentVolumeClaim .* does not belong/));
+      assert.equal(
+        fixture.writes.some((write) => write.startsWith("patch")),
+        isOurs,
+      );
     });
   }
 });

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { KubeObject, ObjectKey, Resource } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
-import { isForeign } from "./cluster-objects.js";
+import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 
 /**
@@ -62,7 +62,12 @@ export function createWriter(
     const hasLabels = Object.entries(labels).every(([name, value]) => live.metadata?.labels?.[name] === value);
     const owner = object.metadata?.ownerReferences?.[0]?.uid;
     const owners = live.metadata?.ownerReferences ?? [];
-    const isOurs = owner === undefined || (owners.length === 0 ? hasLabels : owners.some(({ uid }) => uid === owner));
+    const isOurs =
+      owner === undefined
+        ? !isForeignClaim(live, clusterName)
+        : owners.length === 0
+          ? hasLabels
+          : owners.some(({ uid }) => uid === owner);
     if (live.metadata?.deletionTimestamp !== undefined || (hasLabels && isOurs)) return;
     if (!isOurs) throw notOurs(resource, object);
     wrote(resource, await kube.mergePatch(resource, keyOf(object), { metadata: { labels } }, options()));

@@ -1,5 +1,7 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { MEMBER_ENVIRONMENT } from "@rhea/common";
 import type { PlatformOptions } from "./platform-options.js";
 import { pickPort } from "./ports.js";
 import type { OperatorState, ProcessEntry } from "./state-file.js";
@@ -37,6 +39,7 @@ export function createLauncher(
     async run(name, script, config) {
       const configFile = layout.configFile(name);
       mkdirSync(dirname(configFile), { recursive: true });
+      makeKey(layout.keyFile);
       writeFileSync(configFile, config);
       const identity = await supervisor.start(name, {
         script,
@@ -49,8 +52,16 @@ export function createLauncher(
   };
 }
 
+const KEY_BYTES = 32;
+
+/** Also where a crash has cut it short: running processes read it again. */
+function makeKey(file: string): void {
+  if ((statSync(file, { throwIfNoEntry: false })?.size ?? 0) < KEY_BYTES)
+    writeFileSync(file, randomBytes(KEY_BYTES), { mode: 0o600 });
+}
+
 /** The environment of this process, without settings of Rhea's own: a process gets those from its file alone. */
 function childEnvironment(): Record<string, string | undefined> {
   const inherited = Object.entries(process.env).filter(([key]) => !key.startsWith("RHEA_"));
-  return { ...Object.fromEntries(inherited), UV_THREADPOOL_SIZE: "16" };
+  return { ...Object.fromEntries(inherited), ...MEMBER_ENVIRONMENT };
 }

@@ -6,6 +6,8 @@ export interface Layout {
   /** Who runs this data directory now. */
   readonly lockFile: string;
   readonly stateFile: string;
+  /** By which stores and members of PD know each other. */
+  readonly keyFile: string;
   /** For `rheactl`: cluster id and PD's addresses. */
   readonly clusterFile: string;
   readonly operatorDir: string;
@@ -27,6 +29,7 @@ export function layoutOf(dataDir: string): Layout {
     operatorDir,
     lockFile: join(operatorDir, "lock"),
     stateFile: join(operatorDir, "state.json"),
+    keyFile: join(operatorDir, "cluster.key"),
     clusterFile: join(root, "cluster.json"),
     configFile: (name) => join(operatorDir, "config", `${name}.yaml`),
     storeDir: (name) => join(root, "stores", name),

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
-import { RheaError } from "@rhea/common";
+import { RAFT_PORT_OFFSET, RheaError } from "@rhea/common";
 
 /** Below the range from which Linux and macOS take the ports of outgoing connections: nobody takes one while its owner restarts. */
 const FREE_FIRST = 20_000;
@@ -31,6 +31,7 @@ export async function pickPort(preferred: readonly number[], taken: ReadonlySet<
   }
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const port = randomInt(FREE_FIRST, FREE_END);
+    if (Math.floor(port / RAFT_PORT_OFFSET) % 2 === 1) continue; // left to raft
     if (!taken.has(port) && (await isFree(port))) return port;
   }
   throw new RheaError("UNAVAILABLE", `no free port among ${ATTEMPTS} tried in ${FREE_FIRST}..${FREE_END}`);

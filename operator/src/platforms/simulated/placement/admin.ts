@@ -99,7 +99,7 @@ export function createSimulatedAdmin(setting: AdminSetting): PdCalls {
         featureLevel: 1,
         members: memberInfos(placement).map(({ isLeader, isVoter, isHealthy, ...rest }) => ({
           ...rest,
-          ...{ leader: isLeader, voter: isVoter, healthy: isHealthy, incarnation: 1 },
+          ...{ leader: isLeader, voter: isVoter, healthy: isHealthy, incarnation: 1, raftAddress: "" },
         })),
         config: configOf(placement),
         version: "0.1.0",

@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { Duplex } from "node:stream";
+import { CallFlows } from "./call-flow.js";
+
+const MIB = 1 << 20;
+
+async function settle(): Promise<void> {
+  for (let i = 0; i < 3; i++) await new Promise((resolve) => setImmediate(resolve));
+}
+
+describe("the calls of a server", () => {
+  let flows: CallFlows;
+  beforeEach(() => {
+    flows = new CallFlows();
+    flows.close(); // the tests do the looking
+  });
+  const look = (times: number) => {
+    for (let i = 0; i < times; i++) flows.look();
+    return settle();
+  };
+
+  /** A call that has sent `sent` bytes of a message of `size`, and takes no answers. */
+  function call(owner: string, size: number, sent = size) {
+    const stream = new Duplex({ read: () => undefined, write: () => undefined });
+    const seen = { bytes: -5, cut: "" };
+    stream.on("data", (chunk: Buffer) => (seen.bytes += chunk.length));
+    const flow = flows.open(stream, {
+      path: "/A",
+      owner,
+      isUnary: false,
+      maxRequestBytes: 16 * MIB,
+      onCut: ({ code }) => (seen.cut = code),
+    });
+    const header = Buffer.alloc(5);
+    header.writeUIntBE(size, 0, 5);
+    stream.push(header);
+    stream.push(Buffer.alloc(sent));
+    return { stream, flow, seen };
+  }
+
+  it("read one of an owner's 100 unfinished large messages, and meanwhile its small ones and all of others", async () => {
+    const unfinished = Array.from({ length: 100 }, () => call("mallory", 16 * MIB, 1_000));
+    const [small, other] = [call("mallory", 100), call("alice", MIB)];
+    await settle();
+    assert.equal(unfinished.filter(({ seen }) => seen.bytes > 0).length, 1);
+    assert.deepEqual([small.seen.bytes, other.seen.bytes], [100, MIB]);
+    await look(50);
+    assert.ok(unfinished.every(({ stream }) => stream.destroyed));
+    assert.deepEqual([small.seen.cut, other.seen.cut], ["", ""]);
+  });
+
+  it("read 64 MiB of large messages at a time, whoever sends them", async () => {
+    const all = Array.from({ length: 10 }, (_, i) => call(`user ${i}`, 16 * MIB, 1_000));
+    await settle();
+    assert.equal(all.filter(({ seen }) => seen.bytes > 0).length, 4);
+  });
+
+  it("wait for a slow sender, and cut it two seconds after it has stopped in another's way", async () => {
+    const [slow, next] = [call("a", 16 * MIB, 0), call("a", MIB)];
+    for (let i = 0; i < 10; i++) {
+      slow.stream.push(Buffer.alloc(64 << 10));
+      await look(1);
+    }
+    assert.deepEqual([slow.seen.cut, next.seen.bytes], ["", 0]);
+    await look(4);
+    assert.deepEqual([slow.seen.cut, next.seen.bytes], ["UNAVAILABLE", MIB]);
+  });
+
+  it("count a message for as long as the service holds it", async () => {
+    const first = call("a", 16 * MIB);
+    await settle();
+    first.flow.hold(true);
+    const next = call("a", MIB);
+    await settle();
+    assert.equal(next.seen.bytes, 0);
+    first.flow.hold(false);
+    await settle();
+    assert.equal(next.seen.bytes, MIB);
+  });
+
+  it("end one whose answers are not taken, and one that is compressed", async () => {
+    const [deaf, packed] = [call("a", 1), call("a", 2 ** 32 + 1, 1)];
+    deaf.stream.write("answer");
+    await look(19);
+    assert.deepEqual([deaf.stream.destroyed, packed.seen.cut], [false, "INVALID_ARGUMENT"]);
+    await look(2);
+    assert.ok(deaf.stream.destroyed);
+  });
+});

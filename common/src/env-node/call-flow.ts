@@ -1,0 +1,235 @@
+/**
+ * Bounds what open calls hold of a server's memory. A message says its length first: a large one is read only when there is room for all of it, and
+ * until then HTTP/2's flow control keeps it at its sender. Calls that stand still half-way, in either direction, are cut.
+ */
+import type { Duplex } from "node:stream";
+import { RheaError } from "../errors.js";
+
+const HEADER_BYTES = 5;
+/** Messages up to this size never wait, and so many bytes of a larger one count as progress. */
+const SMALL_BYTES = 64 << 10;
+/** Bytes of large messages on their way in, by method: of one owner, and of all. */
+const OWNER_BYTES = 16 << 20;
+const ALL_BYTES = 64 << 20;
+/** Open calls of one owner, by method. */
+const OWNER_CALLS = 2_048;
+/** Time is counted in looks, so that a process which stood still blames nobody. */
+const LOOK_MS = 500;
+const LOOKS = { stalled: 20, stalledWhileOthersWait: 3, waiting: 40, ended: 4 } as const;
+/** An answer gets one look more for so many bytes. */
+const BYTES_PER_LOOK = 256 << 10;
+
+/** Whose call it is, and of what. */
+interface CallFacts {
+  readonly path: string;
+  readonly owner: string;
+  readonly isUnary: boolean;
+  readonly maxRequestBytes: number;
+  /** Tells the caller why its call ends. */
+  onCut(error: RheaError): void;
+}
+
+interface Account {
+  bytes: number;
+  calls: number;
+}
+
+/** What the calls of one method share. */
+interface Room {
+  bytes: number;
+  readonly accounts: Map<string, Account>;
+  /** In order of arrival. */
+  readonly waiting: Set<CallFlow>;
+}
+
+/** The open calls of one server. */
+export class CallFlows {
+  readonly #rooms = new Map<string, Room>();
+  readonly #flows = new Set<CallFlow>();
+  readonly #timer = setInterval(() => this.look(), LOOK_MS).unref();
+
+  /** Watches a call's HTTP/2 stream until it closes. One call too many is cut at once. */
+  open(stream: Duplex, facts: CallFacts): CallFlow {
+    const room: Room = this.#rooms.get(facts.path) ?? { bytes: 0, accounts: new Map(), waiting: new Set() };
+    const account = room.accounts.get(facts.owner) ?? { bytes: 0, calls: 0 };
+    this.#rooms.set(facts.path, room);
+    room.accounts.set(facts.owner, account);
+    const flow = new CallFlow(stream, facts, room, account);
+    this.#flows.add(flow);
+    stream.once("close", () => {
+      this.#flows.delete(flow);
+      if (--account.calls === 0) room.accounts.delete(facts.owner);
+    });
+    if (++account.calls > OWNER_CALLS)
+      flow.cut(new RheaError("SERVER_BUSY", `${facts.path}: ${facts.owner} has ${OWNER_CALLS} calls open: close some`));
+    return flow;
+  }
+
+  /** Cuts what has stood still for too long. Called twice a second. */
+  look(): void {
+    for (const flow of this.#flows) flow.look();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+}
+
+/** One call. */
+export class CallFlow {
+  readonly #stream: Duplex;
+  readonly #facts: CallFacts;
+  readonly #room: Room;
+  readonly #account: Account;
+  /** Of the message on its way in: its header as far as it is here, its size, what is missing of it, and in how many pieces the rest came. */
+  #headerBytes = 0;
+  #size = 0;
+  #missing = 0;
+  #pieces = 0;
+  /** Size of the last whole message; undefined before the first. */
+  #lastSize: number | undefined;
+  /** Counted in the room: for the message on its way in, and for one that the service holds. */
+  #incomingBytes = 0;
+  #heldBytes: number | undefined;
+  #missingAtProgress = 0;
+  #looksIn = 0;
+  #looksOut = 0;
+  #isOver = false;
+
+  constructor(stream: Duplex, facts: CallFacts, room: Room, account: Account) {
+    this.#stream = stream;
+    this.#facts = facts;
+    this.#room = room;
+    this.#account = account;
+    stream.prependListener("data", (chunk: Buffer) => this.#take(chunk));
+    // gRPC resumes the stream after every message.
+    stream.on("resume", () => {
+      if (this.#heldBytes !== undefined || room.waiting.has(this)) stream.pause();
+    });
+    stream.once("close", () => this.#leave());
+  }
+
+  /** Reads no more while the service is busy with the last message, which counts as being on its way for so long. */
+  hold(isHeld: boolean): void {
+    if (this.#isOver || isHeld === (this.#heldBytes !== undefined)) return;
+    const before = this.#heldBytes ?? 0;
+    this.#heldBytes = isHeld ? (this.#lastSize ?? 0) : undefined;
+    this.#count((this.#heldBytes ?? 0) - before);
+    if (isHeld) this.#stream.pause();
+    else this.#stream.resume();
+  }
+
+  /** An answer has left. */
+  wrote(): void {
+    this.#looksOut = 0;
+  }
+
+  /** Ends the call; whatever else comes on it is thrown away. */
+  cut(error: RheaError): void {
+    if (this.#isOver) return;
+    this.#leave();
+    this.#looksOut = 0;
+    this.#facts.onCut(error);
+    this.#stream.removeAllListeners("data").resume();
+  }
+
+  /** See {@link CallFlows.look}. */
+  look(): void {
+    const { writableLength, writableEnded } = this.#stream;
+    const patience = this.#isOver ? LOOKS.ended : LOOKS.stalled + writableLength / BYTES_PER_LOOK;
+    if ((this.#isOver || writableEnded || writableLength > 0) && ++this.#looksOut > patience) this.#stream.destroy();
+    const isOwed = this.#headerBytes > 0 || (this.#facts.isUnary && this.#lastSize === undefined);
+    if (this.#isOver || !isOwed || this.#heldBytes !== undefined) return;
+    if (this.#missingAtProgress - this.#missing >= SMALL_BYTES) this.#progress();
+    const { waiting } = this.#room;
+    const isInTheWay = this.#incomingBytes > 0 && waiting.size > 0;
+    this.#looksIn++;
+    if (waiting.has(this)) {
+      if (this.#looksIn > LOOKS.waiting)
+        this.#refuse("SERVER_BUSY", "found no room: too many large ones are on their way");
+    } else if (this.#looksIn > (isInTheWay ? LOOKS.stalledWhileOthersWait : LOOKS.stalled))
+      this.#refuse("UNAVAILABLE", `stands still with ${this.#missing} to come`);
+  }
+
+  #take(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length && !this.#isOver;) {
+      if (this.#headerBytes < HEADER_BYTES) this.#takeHeader(chunk.readUInt8(at++));
+      else {
+        const taken = Math.min(this.#missing, chunk.length - at);
+        at += taken;
+        this.#missing -= taken;
+        // Each piece is an object until the message is whole.
+        if (++this.#pieces > 64 + this.#size / 256) this.#refuse("UNAVAILABLE", `comes in over ${this.#pieces} pieces`);
+      }
+      if (this.#headerBytes === HEADER_BYTES && this.#missing === 0) this.#complete();
+    }
+  }
+
+  #takeHeader(byte: number): void {
+    const { maxRequestBytes, isUnary } = this.#facts;
+    // The first byte says whether the message is compressed. No client of ours does that, and nobody could tell its size.
+    this.#size = this.#size * 256 + byte;
+    if (++this.#headerBytes < HEADER_BYTES) return;
+    this.#missing = this.#size;
+    this.#progress();
+    if (this.#size >= 2 ** 32)
+      this.cut(new RheaError("INVALID_ARGUMENT", `${this.#facts.path}: send messages without compression`));
+    else if (this.#size > maxRequestBytes) this.#refuse("BATCH_TOO_LARGE", `is over the limit of ${maxRequestBytes}`);
+    else if (isUnary && this.#lastSize !== undefined) this.#refuse("INVALID_ARGUMENT", "follows the call's only one");
+    else if (this.#size > SMALL_BYTES) {
+      this.#room.waiting.add(this);
+      this.#stream.pause();
+      this.#admitWaiting();
+    }
+  }
+
+  #complete(): void {
+    this.#lastSize = this.#size;
+    if (this.#size > SMALL_BYTES) this.#release();
+    this.#headerBytes = this.#size = this.#pieces = this.#looksIn = 0;
+  }
+
+  #leave(): void {
+    this.hold(false);
+    this.#isOver = true;
+    this.#release();
+  }
+
+  #release(): void {
+    const bytes = this.#incomingBytes;
+    this.#incomingBytes = 0;
+    this.#room.waiting.delete(this);
+    this.#count(-bytes);
+  }
+
+  #count(bytes: number): void {
+    this.#room.bytes += bytes;
+    this.#account.bytes += bytes;
+    // Not at once: the service may be about to hold the message that has just come.
+    if (bytes <= 0 && this.#room.waiting.size > 0) setImmediate(() => this.#admitWaiting());
+  }
+
+  /** Whoever finds room left gets all that it needs, so that the largest message is not passed over for ever. */
+  #admitWaiting(): void {
+    for (const flow of this.#room.waiting) {
+      if (this.#room.bytes >= ALL_BYTES) return;
+      if (flow.#account.bytes >= OWNER_BYTES) continue;
+      this.#room.waiting.delete(flow);
+      flow.#incomingBytes = flow.#size;
+      flow.#count(flow.#size);
+      flow.#progress();
+      flow.#stream.resume();
+    }
+  }
+
+  #progress(): void {
+    this.#missingAtProgress = this.#missing;
+    this.#looksIn = 0;
+  }
+
+  #refuse(code: RheaError["code"], what: string): void {
+    this.cut(
+      new RheaError(code, `${this.#facts.path}: a message of ${this.#size} bytes from ${this.#facts.owner} ${what}`),
+    );
+  }
+}

@@ -1,0 +1,174 @@
+/** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
+import type { ServerHttp2Stream } from "node:http2";
+import * as grpc from "@grpc/grpc-js";
+import { asBuffer } from "../bytes.js";
+import { callerOf, type Caller } from "../caller.js";
+import { Doorkeeper } from "../doorkeeper.js";
+import { RheaError } from "../errors.js";
+import type { Logger } from "../logger.js";
+import type { RpcContext, RpcMethod, RpcServer, RpcStream, ServerRules } from "../net.js";
+import { CallFlows, type CallFlow } from "./call-flow.js";
+import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
+import { ServerSecurity } from "./grpc-security.js";
+import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
+import { nodeClock } from "./time.js";
+import type { TlsSource } from "./tls-source.js";
+
+type Call = grpc.ServerDuplexStream<Buffer, Buffer>;
+type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "callers" | "maxRequestBytes">;
+
+/** Calls of one connection at a time; further ones wait at the caller. */
+const CALLS_PER_CONNECTION = 256;
+
+interface Options extends ServerRules {
+  readonly source: TlsSource | undefined;
+  readonly key: ClusterKey | undefined;
+  readonly logger: Logger;
+  readonly onRefused: ((path: string) => void) | undefined;
+}
+
+/** gRPC (1.14) tells nothing of a message before it has all of it, so this reaches below its API. Every test of a server fails if that moves. */
+function streamOf(call: Call): ServerHttp2Stream {
+  return (call as unknown as { call: { stream: ServerHttp2Stream } }).call.stream;
+}
+
+function fail(call: Call, error: unknown): void {
+  if (!call.writableEnded) call.emit("error", toStatus(error));
+}
+
+/** See the file's header. */
+export class GrpcServer implements RpcServer {
+  readonly #server = new grpc.Server({
+    "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
+    "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
+    "grpc.max_concurrent_streams": CALLS_PER_CONNECTION,
+    "grpc.keepalive_time_ms": 10_000,
+    "grpc.keepalive_timeout_ms": 5_000,
+  });
+  readonly #options: Options;
+  readonly #security: ServerSecurity | undefined;
+  readonly #doorkeeper: Doorkeeper;
+  readonly #flows = new CallFlows();
+  #openCalls = 0;
+  #onIdle: (() => void) | undefined;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#security = options.source === undefined ? undefined : new ServerSecurity(options.source);
+    this.#doorkeeper = new Doorkeeper(nodeClock, options);
+  }
+
+  unary<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    handler: (request: Req, context: RpcContext) => Promise<ResInit>,
+  ): void {
+    const decode = (bytes: Buffer): Req => {
+      try {
+        return method.decodeRequest(bytes);
+      } catch (cause) {
+        throw new RheaError("INVALID_ARGUMENT", `${method.path}: malformed request`, { cause });
+      }
+    };
+    const answer = async (call: Call, bytes: Buffer, context: RpcContext): Promise<void> => {
+      this.#openCalls++;
+      try {
+        const response = asBuffer(method.encodeResponse(await handler(decode(bytes), context)));
+        if (call.writable) call.write(response, () => call.end());
+      } catch (error) {
+        fail(call, error);
+      }
+      if (--this.#openCalls === 0) this.#onIdle?.();
+    };
+    this.#register(method, (call, context) => {
+      call.once("data", (bytes: Buffer) => {
+        if (call.writable) void answer(call, bytes, context);
+      });
+    });
+  }
+
+  stream<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    handler: (stream: RpcStream<Req, ResInit>) => void,
+  ): void {
+    this.#register(method, (call, context, flow) => {
+      const stream = new GrpcStream<Req, ResInit>(
+        { ...context, flow },
+        call,
+        (message) => method.encodeResponse(message),
+        (bytes) => method.decodeRequest(bytes),
+        (error) => fail(call, error),
+      );
+      call.on("cancelled", () => {
+        stream.close(new RheaError("CANCELLED", `${context.remote}: the stream broke`));
+      });
+      handler(stream);
+    });
+  }
+
+  /** All as streams, which is the same on the wire: of a unary call gRPC would tell only when it has read the request. */
+  #register(method: Row, serve: (call: Call, context: RpcContext, flow: CallFlow) => void): void {
+    const { path, kind, maxRequestBytes = MAX_MESSAGE_BYTES } = method;
+    const enter = (call: Call): void => {
+      const remote = call.getPeer();
+      const verdict = this.#judge(call, method);
+      const caller = verdict instanceof RheaError ? undefined : verdict;
+      const flow = this.#flows.open(streamOf(call), {
+        ...{ path, maxRequestBytes, isUnary: kind === "unary" },
+        owner: caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`,
+        onCut: (error) => {
+          this.#options.logger.log("warn", "refused a call", { remote, why: error.message });
+          fail(call, error);
+        },
+      });
+      if (verdict instanceof RheaError) {
+        this.#options.onRefused?.(path);
+        flow.cut(verdict);
+      } else if (call.writable) serve(call, { remote, caller }, flow);
+    };
+    this.#server.register(path, enter, identity, identity, "bidi");
+  }
+
+  #judge(call: Call, method: Row): Caller | RheaError | undefined {
+    const { source, key } = this.#options;
+    if (source !== undefined) {
+      const named = callerOf(call.getAuthContext().sslPeerCertificate?.subjectaltname);
+      const verdict = this.#doorkeeper.judge(method, named, source.material.owner);
+      // It may have a certificate with a role by now, which only a new connection shows.
+      if (named === undefined && verdict instanceof RheaError) streamOf(call).session?.close();
+      return verdict;
+    }
+    if (key === undefined) return undefined;
+    const proven = key.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString());
+    return proven instanceof RheaError ? proven : this.#doorkeeper.judge(method, proven, key.owner, key.stranger);
+  }
+
+  listen(address: string): Promise<string> {
+    return new Promise((resolve, reject) => {
+      this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
+        if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);
+        else reject(new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${error.message}`, { cause: error }));
+      });
+    });
+  }
+
+  async close(graceMs: number): Promise<void> {
+    const closed = new Promise<void>((resolve) => {
+      this.#server.tryShutdown(() => {
+        resolve();
+      });
+    });
+    if (this.#openCalls > 0) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, graceMs);
+        this.#onIdle = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    this.#server.forceShutdown();
+    await closed;
+    this.#flows.close();
+    this.#security?.release();
+  }
+}

@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SAME_ROLE } from "../caller.js";
+import { RheaError } from "../errors.js";
+import { silentLogger } from "../logger.js";
+import { openMemberPorts, type MemberPorts, type PortsConfig } from "../member-ports.js";
+import type { Net, RpcMethod } from "../net.js";
+import { grpcNet } from "./grpc-net.js";
+import { memberNet } from "./member-net.js";
+
+const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Array) => Buffer.from(bytes).toString()];
+const Vote: RpcMethod<string, string, string, string> = {
+  ...{ path: "/test.T/Vote", kind: "unary", callers: [SAME_ROLE], isForPeers: true, maxRequestBytes: 100 },
+  ...{ encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode },
+};
+const CONFIG = { name: "a", address: "127.0.0.1:0", advertiseAddress: undefined };
+
+describe("a member without TLS", () => {
+  let folder: string;
+  let ports: MemberPorts | undefined;
+  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-key-"))));
+  afterEach(() => ports?.close(0));
+  after(() => rmSync(folder, { recursive: true }));
+
+  const netOf = (config: Partial<PortsConfig>, role: "store" | "pd" = "store") =>
+    memberNet({ ...CONFIG, ...config }, role, silentLogger).net;
+  const key = (text: string) => {
+    const keyFile = join(folder, text);
+    writeFileSync(keyFile, text.repeat(8));
+    return { keyFile };
+  };
+  const serve = async (level: number) => {
+    ports = await openMemberPorts(CONFIG, {
+      ...{ net: netOf(key("ours")), logger: silentLogger, featureLevel: () => level },
+      addTo: (server) => server.unary(Vote, (_, { caller }) => Promise.resolve(caller?.role ?? "anybody")),
+    });
+    return ports.advertised;
+  };
+  const vote = (net: Net, address: string, request = "") => {
+    const channel = net.connect(address);
+    return channel
+      .unary(Vote, request, { timeoutMs: 10_000 })
+      .catch((error: unknown) => RheaError.from(error).code)
+      .finally(() => channel.close());
+  };
+
+  it("starts on loopback with a key, and otherwise only when told that it is insecure", () => {
+    for (const config of [
+      {},
+      { ...key("ours"), address: "0.0.0.0:1" },
+      { ...key("ours"), raftAddress: "127.0.0.1.example.com:1" },
+    ]) {
+      assert.throws(() => netOf(config), /--insecure/);
+      netOf({ ...config, insecure: true });
+    }
+    assert.throws(() => netOf(key("x")), /8 bytes/);
+  });
+
+  it("takes raft on its own port from stores with the cluster's key, and from nobody else", async () => {
+    const { address, raftAddress } = await serve(3);
+    const nets = [netOf(key("ours")), netOf(key("ours"), "pd"), netOf(key("theirs")), grpcNet()];
+    assert.deepEqual(await Promise.all(nets.map((net) => vote(net, raftAddress))), [
+      "store",
+      "PERMISSION_DENIED",
+      "CLUSTER_MISMATCH",
+      "PERMISSION_DENIED",
+    ]);
+    assert.equal(await vote(netOf(key("ours")), address), "PERMISSION_DENIED");
+  });
+
+  it("takes raft on the clients' port and without a key while stores of the level before may run", async () => {
+    assert.equal(await vote(grpcNet(), (await serve(2)).address), "anybody");
+  });
+
+  it("refuses a message that is too long for its method", async () => {
+    assert.equal(await vote(grpcNet(), (await serve(2)).address, "x".repeat(101)), "BATCH_TOO_LARGE");
+  });
+});

@@ -1,0 +1,44 @@
+/** The network of a store or a member of PD, secured as its configuration says: by TLS, by a key on loopback, or on purpose not at all. */
+import { RheaError } from "../errors.js";
+import type { Logger } from "../logger.js";
+import type { PortsConfig } from "../member-ports.js";
+import type { Net } from "../net.js";
+import { tlsFiles } from "../tls-files.js";
+import { ClusterKey } from "./cluster-key.js";
+import { grpcNet } from "./grpc-net.js";
+
+const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
+
+/** Makes it. `refusals`: calls that were refused for who called, by path. Throws INVALID_CONFIG. */
+export function memberNet(
+  config: PortsConfig & { readonly name: string },
+  role: "store" | "pd",
+  logger: Logger,
+): { readonly net: Net; readonly refusals: ReadonlyMap<string, number> } {
+  const tls = tlsFiles({
+    caFile: config["tls.caFile"],
+    certFile: config["tls.certFile"],
+    keyFile: config["tls.keyFile"],
+  });
+  const isPlain = tls === undefined;
+  if (isPlain && config.insecure !== true) requireGuarded(config);
+  const key = isPlain && config.keyFile !== undefined ? new ClusterKey(config.keyFile, role, config.name) : undefined;
+  const refusals = new Map<string, number>();
+  const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
+  return { net: grpcNet({ tls, key, logger, onRefused }), refusals };
+}
+
+function requireGuarded({ address, raftAddress = address, keyFile }: PortsConfig): void {
+  const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or say --insecure";
+  const open = [address, raftAddress].find((one) => !LOOPBACK.test(one));
+  if (open !== undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `without TLS anybody who reaches ${open} could read and delete all data: give ${ways}`,
+    );
+  if (keyFile === undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `without TLS any user of this machine could pose as a store: give all processes the same --key-file (16 or more random bytes), or ${ways}`,
+    );
+}

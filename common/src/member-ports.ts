@@ -1,0 +1,135 @@
+/** The two ports of a store or a member of PD: one for everybody, and one for raft and membership, from which a firewall can keep clients. */
+import type { ConfigOf } from "./config.js";
+import { RheaError } from "./errors.js";
+import type { Logger } from "./logger.js";
+import type { Net, RpcServer } from "./net.js";
+
+/** Raft's port lies so far above the clients'. Not right beside it: that is where people put the next store. */
+export const RAFT_PORT_OFFSET = 1_000;
+/** From this feature level on all processes of a cluster prove their role, and know of raft's port. */
+const GUARDED_LEVEL = 3;
+
+/** The keys of configuration that stores and PD have alike. */
+export const MEMBER_CONFIG = {
+  raftAddress: {
+    type: "string",
+    format: "address",
+    doc: "host:port to listen on for raft and membership; default: the address with 1000 added to its port, or a free port",
+  },
+  advertiseRaftAddress: {
+    type: "string",
+    format: "address",
+    doc: "host:port at which peers reach raft; default: the advertised host with raft's port",
+  },
+  "tls.caFile": {
+    type: "string",
+    doc: "PEM file of the CAs that others' certificates may be signed by; all three or none",
+  },
+  "tls.certFile": { type: "string", doc: "PEM file of the own certificate; read again when it changes" },
+  "tls.keyFile": { type: "string", doc: "PEM file of the own private key" },
+  "tls.allowWithoutRole": {
+    type: "boolean",
+    default: false,
+    doc: "true: a certificate that names no role may do everything; for the time in which they are replaced",
+  },
+  keyFile: {
+    type: "string",
+    doc: "without TLS, on loopback: file of at least 16 random bytes, the same for all stores and PD members",
+  },
+  insecure: {
+    type: "boolean",
+    default: false,
+    doc: "true: serves without TLS on any address, and whoever reaches a port may do everything",
+  },
+} as const;
+
+/** Their values, with the address for everybody. */
+export type PortsConfig = Partial<ConfigOf<typeof MEMBER_CONFIG>> & {
+  readonly address: string;
+  readonly advertiseAddress: string | undefined;
+};
+
+/** Both ports, open. */
+export interface MemberPorts {
+  /** Where the clients' port is bound. */
+  readonly bound: string;
+  /** What others are told. */
+  readonly advertised: { readonly address: string; readonly raftAddress: string };
+  close(graceMs: number): Promise<void>;
+}
+
+/** What is served. */
+export interface MemberServices {
+  readonly net: Net;
+  readonly logger: Logger;
+  /** The one in force. */
+  featureLevel(): number;
+  /** Called for each port. Raft's has all methods too: stores of the level before know one address of each other for everything. */
+  addTo(server: RpcServer): void;
+  /** True where nobody would tell the peers of a second port. */
+  readonly hasOnePort?: boolean;
+}
+
+/** Listens. Throws UNAVAILABLE where an address is taken. */
+export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
+  const isGuarded = () => services.featureLevel() >= GUARDED_LEVEL;
+  const rules = { requiresRoles: () => isGuarded() && config["tls.allowWithoutRole"] !== true };
+  const clients = services.net.createServer(rules);
+  const peers = services.hasOnePort === true ? undefined : services.net.createServer(rules);
+  const close = async (graceMs: number) => void (await Promise.all([clients.close(graceMs), peers?.close(graceMs)]));
+  let raftAddress = "";
+  const refusal = (path: string) =>
+    peers && isGuarded()
+      ? new RheaError("PERMISSION_DENIED", `${path} is not served on the clients' port: call ${raftAddress}`)
+      : undefined;
+  try {
+    services.addTo(withoutPeers(clients, refusal));
+    const bound = await clients.listen(config.address);
+    const address = config.advertiseAddress ?? bound;
+    if (peers !== undefined) {
+      services.addTo(peers);
+      const raft = await (config.raftAddress === undefined
+        ? listenBeside(peers, bound, services.logger)
+        : peers.listen(config.raftAddress));
+      const isOwnHost = hostOf(raft) !== hostOf(bound) && !["0.0.0.0", "[::]"].includes(hostOf(raft));
+      raftAddress = config.advertiseRaftAddress ?? (isOwnHost ? raft : `${hostOf(address)}:${portOf(raft)}`);
+    }
+    return { bound, advertised: { address, raftAddress }, close };
+  } catch (error) {
+    await close(0);
+    throw error;
+  }
+}
+
+const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
+const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(":") + 1));
+
+async function listenBeside(server: RpcServer, bound: string, logger: Logger): Promise<string> {
+  const port = portOf(bound) + RAFT_PORT_OFFSET;
+  try {
+    return await server.listen(`${hostOf(bound)}:${port > 65_535 ? 0 : port}`);
+  } catch (error) {
+    logger.log("warn", "raft takes a free port: set raftAddress for a fixed one", {
+      why: RheaError.from(error).message,
+    });
+    return server.listen(`${hostOf(bound)}:0`);
+  }
+}
+
+function withoutPeers(server: RpcServer, refusal: (path: string) => RheaError | undefined): RpcServer {
+  return {
+    unary: (method, handler) =>
+      server.unary(method, (request, context) => {
+        const error = method.isForPeers === true ? refusal(method.path) : undefined;
+        return error === undefined ? handler(request, context) : Promise.reject(error);
+      }),
+    stream: (method, handler) =>
+      server.stream(method, (stream) => {
+        const error = method.isForPeers === true ? refusal(method.path) : undefined;
+        if (error === undefined) handler(stream);
+        else stream.close(error);
+      }),
+    listen: (address) => server.listen(address),
+    close: (graceMs) => server.close(graceMs),
+  };
+}

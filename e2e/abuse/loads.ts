@@ -1,0 +1,125 @@
+/** Ways to take a store's memory or time with requests that are well-formed. */
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import type { TlsFiles } from "@rhea/common";
+import { grpcNet } from "@rhea/common/env-node";
+import { Command, CommandKind, KvMethods, LIMITS, ReadKind, type KvOperationInit } from "@rhea/proto";
+
+/** Whom a load goes to, and as who. Its keys begin with `open/`. */
+export interface Target {
+  readonly pd: string;
+  /** The leader of the only region. */
+  readonly store: string;
+  readonly region: { readonly regionId: number; readonly confVer: number; readonly version: number };
+  readonly tls: TlsFiles;
+}
+
+const MIB = 1 << 20;
+const LARGE_KEY = Buffer.from("open/large");
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
+const MEDIUM_KEYS = times(14, (i) => `open/medium/${i}`);
+
+/** Writes the values that the loads read. */
+export async function prepare(kv: RheaClient): Promise<void> {
+  await kv.put(LARGE_KEY, randomBytes(5 * MIB));
+  for (const key of MEDIUM_KEYS) await kv.put(key, randomBytes(MIB));
+}
+
+/** By what they do. Each resolves when the store has answered or cut all of it. */
+export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>>> = {
+  "100 clients, one getAndPut of 5 MiB each": async (target) => {
+    const value = randomBytes(5 * MIB);
+    for (let i = 0; i < 20; i++)
+      await Promise.all(times(5, () => withClient(target, (kv) => kv.getAndPut(LARGE_KEY, value))));
+  },
+  "five multi-gets of 14 MiB of values": (target) =>
+    Promise.all(times(5, () => withClient(target, (kv) => kv.multiGet(MEDIUM_KEYS)))),
+  "five multi-gets of 14 MiB of keys": (target) => {
+    const keys = new Array<Buffer>((14 * MIB) / 8).fill(Buffer.from("open/x"));
+    const message = encode(target, [{ id: 1, read: { kind: ReadKind.READ_MULTI_GET, keys } }]);
+    return Promise.all(times(5, () => exchange(target, message, 1)));
+  },
+  "100 unfinished messages": (target) => {
+    const begun = framed(Buffer.alloc(15 * MIB)).subarray(0, 4 * MIB);
+    return Promise.all(times(100, () => sendAndHang(target, begun)));
+  },
+  "1,000 gets of 5 MiB that nobody takes": (target) => {
+    const gets = times(50, (id) => ({ id, read: { kind: ReadKind.READ_GET, key: LARGE_KEY } }));
+    return Promise.all(times(20, () => sendAndHang(target, framed(encode(target, gets)))));
+  },
+  "2,000 putIfAbsent that each meet 5 MiB": (target) => {
+    const command = Command.encode({
+      kind: CommandKind.CMD_PUT_IF_ABSENT,
+      key: LARGE_KEY,
+      value: Buffer.alloc(0),
+    }).finish();
+    return exchange(
+      target,
+      encode(
+        target,
+        times(2_000, (id) => ({ id, command })),
+      ),
+      2_000,
+    );
+  },
+  "100,000 sessions in one message": (target) => {
+    const body = { kind: CommandKind.CMD_DELETE, key: Buffer.from("open/x"), seq: 1, lowestOutstanding: 1 };
+    const issuedAt = Date.now() - 100_000;
+    const deletes = times(100_000, (id) => ({
+      id,
+      command: Command.encode({ ...body, clientId: randomBytes(16), issuedAt: issuedAt + id }).finish(),
+    }));
+    return exchange(target, encode(target, deletes), deletes.length);
+  },
+  "ten lists of the greatest length": (target) => {
+    const entries = times(LIMITS.writtenKeys, (i) => ({ key: `open/list/${i}`, value: "x".repeat(100) }));
+    return withClient(target, (kv) => Promise.all(times(10, () => kv.putAll(entries))));
+  },
+};
+
+async function withClient(target: Target, call: (kv: RheaClient) => Promise<unknown>): Promise<void> {
+  const kv = await connect({ pd: [target.pd], tls: target.tls, timeoutMs: 120_000 });
+  await call(kv).finally(() => kv.close());
+}
+
+function encode({ region }: Target, operations: readonly KvOperationInit[]): Uint8Array {
+  return KvMethods.Operations.encodeRequest({ hello: { protocolVersion: 1 }, regions: [{ ...region, operations }] });
+}
+
+async function exchange({ store, tls }: Target, message: Uint8Array, answers: number): Promise<void> {
+  const channel = grpcNet({ tls }).connect(store);
+  const stream = channel.stream({ ...KvMethods.Operations, encodeRequest: () => message });
+  let left = answers;
+  await new Promise<void>((resolve, reject) => {
+    stream.listen({
+      onMessage: ({ results }) => void ((left -= results.length) === 0 && stream.close()),
+      onClose: (error) => (left === 0 ? resolve() : reject(error ?? new Error(`${left} answers are missing`))),
+    });
+    stream.send({});
+  });
+  channel.close();
+}
+
+function framed(message: Uint8Array): Buffer {
+  const header = Buffer.alloc(5);
+  header.writeUInt32BE(message.length, 1);
+  return Buffer.concat([header, message]);
+}
+
+/** Sends bytes on a connection of its own and reads nothing, until the store ends the call or 40 s are over. */
+async function sendAndHang({ store, tls }: Target, bytes: Buffer): Promise<void> {
+  const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((file) => readFileSync(file));
+  const session = connectHttp2(`https://${store}`, { ca, cert, key, servername: "" }).on("error", () => undefined);
+  const call = session.request({
+    ":method": "POST",
+    ":path": KvMethods.Operations.path,
+    "content-type": "application/grpc",
+  });
+  call.on("error", () => undefined).write(bytes);
+  await once(call, "aborted", { signal: AbortSignal.timeout(40_000) }).catch(() => undefined);
+  session.destroy();
+}

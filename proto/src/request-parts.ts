@@ -1,0 +1,107 @@
+/** Reads a client's message bit by bit. Decoded at once, 16 MiB of tiny operations would take seconds, and a hundred times their size in memory. */
+import protobuf from "protobufjs/minimal.js";
+import {
+  ClientHello,
+  Command,
+  KvOperation,
+  KvRequests,
+  type MessageCodec,
+  type RegionOperations,
+} from "../gen/rhea.js";
+import { LIMITS } from "./limits.js";
+
+/** Shorter messages are decoded at once. */
+const SHORT_BYTES = 4 << 10;
+/** Beside its keys a command or read has fewer fields and numbers than this. */
+const OTHER_FIELDS = 64;
+
+/** Tags of kv.proto: the field's number times 8, and 2 for one with a length. */
+const TAG = { hello: 10, regions: 18, regionId: 8, confVer: 16, version: 24, operations: 42, id: 8 } as const;
+
+type RegionHead = Pick<RegionOperations, "regionId" | "confVer" | "version">;
+
+/** What a message says next. */
+export type RequestPart =
+  | { readonly kind: "hello"; readonly hello: ClientHello }
+  | { readonly kind: "operation"; readonly region: RegionHead; readonly operation: KvOperation }
+  /** A read with more keys than are allowed; they were not looked at. */
+  | { readonly kind: "too long"; readonly id: number }
+  /** Nothing to act on: the caller may look at its clock. */
+  | { readonly kind: "nothing" };
+
+const NOTHING: RequestPart = { kind: "nothing" };
+
+/** Thrown for bytes with more fields than any request within {@link LIMITS} has. */
+export class TooManyFields extends RangeError {}
+
+class CountingReader extends protobuf.BufferReader {
+  left = 0;
+
+  override tag(): number {
+    if (--this.left < 0) throw new TooManyFields();
+    return super.tag();
+  }
+
+  /** Numbers in a packed list have no tags. */
+  override uint64(): ReturnType<protobuf.Reader["uint64"]> {
+    if (--this.left < 0) throw new TooManyFields();
+    return super.uint64();
+  }
+}
+
+function decodeAtMost<T>(codec: MessageCodec<T, never>, bytes: Uint8Array, fields: number): T {
+  if (bytes.length <= SHORT_BYTES) return codec.decode(bytes);
+  const reader = new CountingReader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  reader.left = fields + OTHER_FIELDS;
+  return codec.decode(reader as unknown as Uint8Array); // the generated codecs take either
+}
+
+/** Decodes a client's command. Throws {@link TooManyFields}, or another error for malformed bytes. */
+export function decodeCommand(bytes: Uint8Array): Command {
+  return decodeAtMost(Command, bytes, 3 * LIMITS.writtenKeys);
+}
+
+/** The parts of an encoded KvRequests, whose fields stand in order of their numbers, as every encoder writes them. Throws at malformed bytes. */
+export function* requestParts(bytes: Uint8Array): Generator<RequestPart, undefined> {
+  if (bytes.length <= SHORT_BYTES) {
+    const { hello, regions } = KvRequests.decode(bytes);
+    if (hello !== null) yield { kind: "hello", hello };
+    for (const region of regions)
+      for (const operation of region.operations) yield { kind: "operation", region, operation };
+    return;
+  }
+  for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len; yield NOTHING) {
+    const tag = reader.tag();
+    if (tag === TAG.hello) yield { kind: "hello", hello: decodeAtMost(ClientHello, reader.bytes(), 0) };
+    else if (tag === TAG.regions) yield* regionParts(reader.bytes());
+    else skip(reader, tag);
+  }
+}
+
+function* regionParts(bytes: Uint8Array): Generator<RequestPart, undefined> {
+  const region = { regionId: 0, confVer: 0, version: 0 };
+  for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len;) {
+    const tag = reader.tag();
+    if (tag === TAG.regionId) region.regionId = Number(reader.uint64());
+    else if (tag === TAG.confVer) region.confVer = Number(reader.uint64());
+    else if (tag === TAG.version) region.version = Number(reader.uint64());
+    else if (tag !== TAG.operations) skip(reader, tag);
+    yield tag === TAG.operations ? operationOf(region, reader.bytes()) : NOTHING;
+  }
+}
+
+function operationOf(region: RegionHead, bytes: Uint8Array): RequestPart {
+  try {
+    return { kind: "operation", region, operation: decodeAtMost(KvOperation, bytes, LIMITS.readKeys) };
+  } catch (error) {
+    if (!(error instanceof TooManyFields)) throw error;
+    const reader = protobuf.Reader.create(bytes);
+    return { kind: "too long", id: reader.tag() === TAG.id ? Number(reader.uint64()) : 0 };
+  }
+}
+
+function skip(reader: protobuf.Reader, tag: number): void {
+  // A group has no length: it would have to be walked. proto3 knows none.
+  if ((tag & 7) === 3 || tag < 8) throw new RangeError(`there can be no field with tag ${tag}`);
+  reader.skipType(tag & 7);
+}

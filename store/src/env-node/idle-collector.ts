@@ -1,0 +1,38 @@
+/** V8 collects garbage when more is made. A store that falls quiet after a burst makes none, and would keep the burst's buffers for minutes. */
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+const LOOK_MS = 5_000;
+/** Share of the time in which the event loop works, below which a pause of some tens of ms meets few requests. */
+const IDLE_RATIO = 0.1;
+const GROWTH_BYTES = 24 << 20;
+/** A second collection follows after so many looks: by then the store has let go of what it kept for retries. */
+const AGAIN_AFTER = 5;
+
+function heldBytes(): number {
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
+}
+
+function collect(): void {
+  setFlagsFromString("--expose-gc");
+  (runInNewContext("gc") as () => void)();
+}
+
+/** Collects when the process has grown and is idle. Keeps no process alive. */
+export function collectWhenIdle(): void {
+  let use = performance.eventLoopUtilization();
+  let leastBytes = heldBytes();
+  let looksLeft = Infinity;
+  setInterval(() => {
+    const { utilization } = performance.eventLoopUtilization(use);
+    use = performance.eventLoopUtilization();
+    const bytes = heldBytes();
+    leastBytes = Math.min(leastBytes, bytes);
+    const hasGrown = bytes > leastBytes + GROWTH_BYTES;
+    if (utilization > IDLE_RATIO || (!hasGrown && --looksLeft > 0)) return;
+    collect();
+    leastBytes = heldBytes();
+    looksLeft = hasGrown ? AGAIN_AFTER : Infinity;
+  }, LOOK_MS).unref();
+}

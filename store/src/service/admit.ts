@@ -1,0 +1,97 @@
+/** Whether a caller's hello, command or read is taken at all, before any region sees it. */
+import { RheaError, errorToWire, type Caller } from "@rhea/common";
+import {
+  Command,
+  CommandKind,
+  LIMITS,
+  TooManyFields,
+  decodeCommand,
+  type ClientHello,
+  type Read,
+  type StoreHelloInit,
+} from "@rhea/proto";
+import type { StoreEngineOptions } from "../engine/api.js";
+import { mayRead, mayWrite, type Reach } from "./grants.js";
+import { clusterMismatch } from "./routes.js";
+
+/** What this build speaks on a client's stream. */
+export const PROTOCOL_VERSION = 1;
+/** Every user may send this to any region, to find its leader: it must carry nothing into that region's log or sessions. */
+const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
+
+/** What only the region's leader itself proposes, on the word of PD or of an administrator. */
+const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
+  CommandKind.CMD_SPLIT,
+  CommandKind.CMD_VERIFY,
+  CommandKind.CMD_QUARANTINE,
+  CommandKind.CMD_EXPIRE_SESSIONS,
+]);
+
+/** The store's hello; with an error where the client is refused. */
+export function answerHello(
+  { protocolVersion, clusterId: asked }: ClientHello,
+  options: StoreEngineOptions,
+): StoreHelloInit {
+  const { clusterId, storeId, incarnation } = options;
+  const error =
+    protocolVersion === PROTOCOL_VERSION
+      ? clusterMismatch(asked, options)
+      : new RheaError(
+          "VERSION_UNSUPPORTED",
+          `store ${storeId} speaks version ${PROTOCOL_VERSION}, the client ${protocolVersion}`,
+        );
+  return { protocolVersion: PROTOCOL_VERSION, clusterId, storeId, incarnation, error: error && errorToWire(error) };
+}
+
+/** Why the caller may not read this. */
+export function refusalOfRead(
+  read: Read,
+  caller: Caller | undefined,
+  options: StoreEngineOptions,
+): RheaError | undefined {
+  const reach = reachOf(caller, options);
+  if (reach === undefined || reach instanceof RheaError) return reach;
+  return mayRead(reach, read) ? undefined : denied(caller, "has no grant to read all of these keys");
+}
+
+/** Reads a command, or says why this caller cannot have it proposed. */
+export function admitCommand(
+  bytes: Uint8Array,
+  caller: Caller | undefined,
+  options: StoreEngineOptions,
+): Command | RheaError {
+  const reach = reachOf(caller, options);
+  if (reach instanceof RheaError) return reach;
+  let command: Command;
+  try {
+    command = decodeCommand(bytes);
+  } catch (cause) {
+    if (cause instanceof TooManyFields) return tooManyKeys(LIMITS.writtenKeys);
+    return new RheaError("INVALID_ARGUMENT", "a command's bytes are malformed", { cause });
+  }
+  if (ADMINISTRATIVE.has(command.kind))
+    return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} comes from the store itself alone`);
+  if (reach === undefined) return command;
+  if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
+    return new RheaError(
+      "INVALID_ARGUMENT",
+      `a command that does nothing has ${bytes.length} bytes: send its kind alone`,
+    );
+  return mayWrite(reach, command) ? command : denied(caller, "has no grant to write all of these keys");
+}
+
+/** The refusal of a list that was not read to its end. */
+export function tooManyKeys(most: number): RheaError {
+  return new RheaError("BATCH_TOO_LARGE", `a request has more than the ${most} keys that are allowed: split the list`);
+}
+
+/** The keys that the caller is held to, or why it may have none; undefined: it may have all. Stores come for the hello alone. */
+function reachOf(caller: Caller | undefined, options: StoreEngineOptions): Reach | RheaError | undefined {
+  if (caller === undefined || caller.role === "admin" || caller.role === "operator") return undefined;
+  const reach = caller.role === "client" ? options.reachOf?.(caller.name) : undefined;
+  return reach ?? denied(caller, "is no user of this cluster");
+}
+
+function denied(caller: Caller | undefined, why: string): RheaError {
+  return new RheaError("PERMISSION_DENIED", `${caller?.name ?? ""} ${why}: see spec.users of the cluster`);
+}

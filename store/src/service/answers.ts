@@ -1,0 +1,109 @@
+/** The way back to one client: its answers leave once per turn, and only so many bytes wait for it. */
+import { RheaError, errorToWire, type RpcStream, type Scheduler } from "@rhea/common";
+import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
+import { countError, type EngineCounters } from "../engine/counters.js";
+import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
+import type { UserShare } from "./user-share.js";
+
+/** Bytes of results in one message, roughly; one result may be larger. */
+const MESSAGE_BYTES = 256 << 10;
+/** Reading a larger result has taken long enough for one turn: it is encoded in another. */
+const OWN_TURN_BYTES = 2 << 20;
+/** So much may wait for any stream. */
+const LITTLE_BYTES = 64 << 10;
+/** When so much waits for a user, its streams that hold more than a little get no work done. From twice as much, large answers are dropped. */
+const USER_BYTES = 32 << 20;
+/** What a result or a row costs beside its bytes. */
+const OVERHEAD_BYTES = 32;
+
+/** See the file's header. */
+export class Answers implements TurnTask {
+  readonly #stream: RpcStream<unknown, KvResponsesInit>;
+  readonly #share: UserShare;
+  readonly #replies: TurnQueue;
+  readonly #counters: EngineCounters;
+  readonly #scheduler: Scheduler;
+  #results: KvResultInit[] = [];
+  #resultBytes = 0;
+  #isFull = false;
+  #isClosed = false;
+
+  constructor(
+    stream: RpcStream<unknown, KvResponsesInit>,
+    share: UserShare,
+    replies: TurnQueue,
+    counters: EngineCounters,
+    scheduler: Scheduler,
+  ) {
+    this.#scheduler = scheduler;
+    this.#stream = stream;
+    this.#share = share;
+    this.#replies = replies;
+    this.#counters = counters;
+  }
+
+  get unsentBytes(): number {
+    return this.#isClosed ? 0 : this.#resultBytes + this.#stream.queuedBytes;
+  }
+
+  /** Whether work may be done that brings more of them. */
+  get hasRoom(): boolean {
+    return this.unsentBytes <= LITTLE_BYTES || (this.#share.unsentWith(this) <= USER_BYTES && !this.#isFull);
+  }
+
+  command(id: number, result: Uint8Array): void {
+    this.#push({ id, commandResult: result }, result.length);
+  }
+
+  read(id: number, result: ReadResultInit): void {
+    this.#counters.readsServed++;
+    let bytes = result.value?.length ?? 0;
+    for (const row of result.entries ?? []) bytes += OVERHEAD_BYTES + (row.key?.length ?? 0) + (row.value?.length ?? 0);
+    this.#push({ id, read: result }, bytes);
+  }
+
+  error(id: number, error: RheaError): void {
+    countError(this.#counters, error.code);
+    this.#push({ id, error: errorToWire(error) }, error.message.length);
+  }
+
+  /** Sends what the turn brought. */
+  runTurn(): void {
+    const results = this.#results;
+    if (results.length === 0) return;
+    this.#results = [];
+    this.#resultBytes = 0;
+    this.send({ results });
+  }
+
+  send(message: KvResponsesInit): void {
+    this.#isFull = !this.#stream.send(message);
+  }
+
+  onDrain(): void {
+    this.#isFull = false;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#results = [];
+  }
+
+  #push(result: KvResultInit & { readonly id: number }, bytes: number): void {
+    if (this.#isClosed) return;
+    const isMuch = bytes > 1_024 && result.error === undefined && this.unsentBytes + bytes > LITTLE_BYTES;
+    if (isMuch && this.#share.unsentWith(this) > 2 * USER_BYTES) {
+      const details = { retryAfterMs: 100, maybeApplied: result.read === undefined };
+      this.error(
+        result.id,
+        new RheaError("SERVER_BUSY", "too many large answers wait for this user's clients; retry", { details }),
+      );
+      return;
+    }
+    if (this.#resultBytes + bytes > MESSAGE_BYTES) this.runTurn();
+    this.#results.push(result);
+    this.#resultBytes += OVERHEAD_BYTES + bytes;
+    if (bytes > OWN_TURN_BYTES) this.#scheduler.setTimer(1, () => this.runTurn());
+    else if (this.#results.length === 1) this.#replies.schedule(this);
+  }
+}

@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { Command, CommandKind, KvRequests, ReadKind, type KvOperationInit, type KvResponsesInit } from "@rhea/proto";
+import type { StoreEngineOptions } from "../engine/api.js";
+import { TurnQueue } from "../engine/turn-queue.js";
+import { REGION, bytes, open, put } from "../testing/test-engine.js";
+import { ClientStream } from "./client-stream.js";
+import { FairTurns } from "./fair-turns.js";
+import { UserShares } from "./user-share.js";
+
+const MIB = 1 << 20;
+const many = (count: number, operation: KvOperationInit) =>
+  Array.from({ length: count }, (_, id) => ({ ...operation, id }));
+const gets = (count: number, key: string) => many(count, { read: { kind: ReadKind.READ_GET, key: bytes(key) } });
+
+/** A store on which each step of a stream takes 0.1 ms. */
+async function openStore() {
+  const subject = await open();
+  await put(subject, "large", "x".repeat(MIB));
+  const { env, engine } = subject;
+  let looks = 0;
+  const turns = new FairTurns({ ...env, clock: { ...env.clock, monotonicMs: () => 0.1 * looks++ } });
+  const options = { env, clusterId: 1, storeId: 1, incarnation: 1 } as unknown as StoreEngineOptions;
+  const store = { engine, options, turns, replies: new TurnQueue(env.scheduler), shares: new UserShares(env.clock) };
+  /** Who was answered, in order. */
+  const order: string[] = [];
+  const ask = (name: string, operations: readonly KvOperationInit[], isDeaf = false) => {
+    const wire = {
+      ...{
+        remote: name,
+        caller: { clusterId: 1, role: "admin", name },
+        queuedBytes: 0,
+        answers: 0,
+        isHeld: false,
+        isDeaf,
+      },
+      ...{ listen: () => undefined, close: () => undefined },
+      hold: (isHeld: boolean) => void (wire.isHeld = isHeld),
+      send({ results = [] }: KvResponsesInit): boolean {
+        for (const { read, error } of results) {
+          if (wire.isDeaf) wire.queuedBytes += read?.value?.length ?? 0;
+          if (error === undefined) wire.answers++;
+          order.push(name);
+        }
+        return wire.queuedBytes <= 4 * MIB;
+      },
+    };
+    const stream = new ClientStream(wire, store);
+    const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, operations }];
+    stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
+    return { wire, stream };
+  };
+  const pass = (ms: number) => env.settle().then(() => env.advance(ms));
+  return { ask, order, pass, shares: store.shares };
+}
+
+describe("clients' streams", () => {
+  it("answer one request beside 3,000 of another client long before those, whose network waits meanwhile", async () => {
+    const { ask, order, pass } = await openStore();
+    const { wire } = ask("heavy", gets(3_000, "k"));
+    ask("light", gets(1, "k"));
+    assert.ok(wire.isHeld);
+    await pass(5_000);
+    assert.deepEqual([order.length, wire.isHeld], [3_001, false]);
+    assert.ok(order.indexOf("light") < 100);
+  });
+
+  it("read for a client only as fast as it takes its answers", async () => {
+    const { ask, pass } = await openStore();
+    const { wire, stream } = ask("a", gets(30, "large"), true);
+    await pass(1_000);
+    assert.ok(wire.answers <= 6, `${wire.answers} answers wait`);
+    Object.assign(wire, { isDeaf: false, queuedBytes: 0 });
+    stream.onDrain();
+    await pass(0);
+    assert.equal(wire.answers, 30);
+  });
+
+  it("keep 64 MiB for a user with 100 clients that take nothing, serve another, and keep nothing when they are gone", async () => {
+    const { ask, pass, shares } = await openStore();
+    const deaf = Array.from({ length: 100 }, () => ask("mallory", gets(2, "large"), true));
+    await pass(500);
+    const { wire } = ask("alice", gets(2, "large"));
+    await pass(500);
+    assert.ok(deaf.reduce((sum, one) => sum + one.wire.queuedBytes, 0) <= 66 * MIB);
+    assert.equal(wire.answers, 2);
+    for (const { stream } of deaf) stream.onClose();
+    const share = shares.of(deaf[0]?.wire.caller);
+    assert.deepEqual([share.open, share.unsentWith({ unsentBytes: 0 })], [0, 0]);
+  });
+
+  it("serve all large messages and scans that wait in line, also behind a client that leaves", async () => {
+    const { ask, pass } = await openStore();
+    const command = Command.encode({
+      kind: CommandKind.CMD_PUT,
+      key: bytes("k"),
+      value: Buffer.alloc(2 * MIB),
+    }).finish();
+    const scans = many(20, { read: { kind: ReadKind.READ_SCAN, key: bytes("x") } });
+    const all = Array.from({ length: 4 }, () => ask("a", [{ id: 99, command }, ...scans]));
+    all[1]?.stream.onClose();
+    await pass(500);
+    assert.deepEqual(
+      all.map(({ wire }) => wire.answers),
+      [21, 0, 21, 21],
+    );
+  });
+
+  it("have heavy work rest only while another user is at work", async () => {
+    const { ask, pass, shares } = await openStore();
+    const share = shares.of(ask("heavy", []).wire.caller);
+    assert.equal(shares.restAfter(share, 100, 1_000), 0);
+    ask("light", []);
+    assert.ok(shares.restAfter(share, 100, 1_000) > 200);
+    await pass(1_000);
+    assert.equal(shares.restAfter(share, 100, 1_000), 0);
+  });
+});

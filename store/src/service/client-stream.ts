@@ -1,0 +1,270 @@
+/**
+ * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. While it has steps left, or
+ * does not take its answers, nothing more is read from the network, so the rest waits at the client.
+ */
+import { RheaError, asBuffer, type RpcStream, type TimerHandle } from "@rhea/common";
+import { LIMITS, requestParts, type KvResponsesInit, type RequestPart } from "@rhea/proto";
+import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineCore } from "../engine/store-engine.js";
+import type { TurnQueue } from "../engine/turn-queue.js";
+import type { Region } from "../region/region.js";
+import type { ReadyRead, ReplySink } from "../region/reply-sink.js";
+import { admitCommand, answerHello, refusalOfRead, tooManyKeys } from "./admit.js";
+import { Answers } from "./answers.js";
+import type { FairTurns, Worker } from "./fair-turns.js";
+import type { UserShare, UserShares } from "./user-share.js";
+
+/** A longer message waits for its user's allowance, and keeps it until its last answer; for a region in trouble only so long. */
+const LARGE_BYTES = 1 << 20;
+const ALLOWANCE_MS = 1_000;
+/** Operations of a user without an answer. */
+const MAX_OPEN = 131_072;
+/** How often a stream that cannot go on tries again, and shows its client that the store lives. */
+const RETRY_MS = 50;
+/** Less than a client waits for a sign of life. */
+const LONGEST_REST_MS = 250;
+
+/** What the streams of a store share. */
+interface Store {
+  readonly engine: StoreEngineCore;
+  readonly options: StoreEngineOptions;
+  readonly replies: TurnQueue;
+  readonly turns: FairTurns;
+  readonly shares: UserShares;
+}
+
+/** Where the operations of a message are answered. `count` hears of each that begins (1) and ends (-1). */
+interface CountingSink extends ReplySink {
+  count(change: 1 | -1): void;
+}
+
+/** See the file's header. */
+export class ClientStream implements Worker {
+  readonly #stream: RpcStream<Uint8Array, KvResponsesInit>;
+  readonly #store: Store;
+  readonly #share: UserShare;
+  readonly #answers: Answers;
+  readonly #sink: CountingSink;
+  #messages: Uint8Array[] = [];
+  /** The message that is being taken. It counts as an operation of its sink. */
+  #current: { readonly parts: Iterator<RequestPart, undefined>; readonly sink: CountingSink } | undefined;
+  /** Reads that may be served, from {@link ClientStream.#served} on. */
+  #reads: ReadyRead[] = [];
+  #served = 0;
+  /** Its part of the user's open operations. */
+  #open = 0;
+  #retry: TimerHandle | undefined;
+  #state: "new" | "open" | "closed" = "new";
+  readonly #wake = (): void => this.#store.turns.offer(this);
+
+  constructor(stream: RpcStream<Uint8Array, KvResponsesInit>, store: Store) {
+    this.#stream = stream;
+    this.#store = store;
+    this.#share = store.shares.of(stream.caller);
+    this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
+    this.#sink = this.#sinkFor((change) => {
+      if (this.#state === "closed") return;
+      this.#open += change;
+      this.#share.open += change;
+    });
+    store.engine.counters.clientStreams++;
+  }
+
+  onMessage(bytes: Uint8Array): void {
+    if (this.#state === "closed") return;
+    this.#share.heardMs = this.#store.options.env.clock.monotonicMs();
+    this.#messages.push(bytes);
+    this.#wake();
+    if (this.#current !== undefined || this.#messages.length > 0) this.#stream.hold?.(true);
+  }
+
+  onDrain(): void {
+    this.#answers.onDrain();
+    this.#wake();
+  }
+
+  onClose(): void {
+    this.#end();
+    this.#store.engine.counters.clientStreams--;
+  }
+
+  step(): boolean {
+    const read = this.#reads[this.#served];
+    const isTaken = this.#current === undefined && this.#messages.length === 0;
+    if (isTaken) this.#stream.hold?.(false);
+    if (isTaken && read === undefined) return false;
+    // A place in a line that this stream cannot use now would hold up those behind it.
+    const { hasRoom } = this.#answers;
+    if (!hasRoom) this.#share.scans.leave(this.#wake);
+    if (!hasRoom || read?.isScan === true) this.#share.largeMessages.leave(this.#wake);
+    if (hasRoom && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
+    this.#retry ??= this.#store.options.env.scheduler.setTimer(RETRY_MS, () => {
+      this.#retry = undefined;
+      if (this.#state === "open" && this.#answers.unsentBytes === 0) this.#answers.send({});
+      this.#wake();
+    });
+    return false;
+  }
+
+  restAfter(workedMs: number): number {
+    return this.#store.shares.restAfter(this.#share, workedMs, LONGEST_REST_MS);
+  }
+
+  #serve(read: ReadyRead): boolean {
+    const { scans } = this.#share;
+    if (read.isScan && !scans.take(1, this.#wake)) return false;
+    if (2 * ++this.#served >= this.#reads.length) {
+      this.#reads.splice(0, this.#served);
+      this.#served = 0;
+    }
+    const done = read.serve();
+    if (read.isScan) void Promise.resolve(done).then(() => scans.give(1));
+    return true;
+  }
+
+  #takeNext(): boolean {
+    const current = (this.#current ??= this.#begin());
+    if (current === undefined) return false;
+    let part: RequestPart | undefined;
+    try {
+      part = current.parts.next().value;
+    } catch (cause) {
+      this.#refuse(new RheaError("INVALID_ARGUMENT", `${this.#stream.remote}: malformed message`, { cause }));
+      return true;
+    }
+    if (this.#state === "new" && part?.kind !== "hello")
+      this.#refuse(new RheaError("INVALID_ARGUMENT", "a client's stream begins with its hello"));
+    else if (part !== undefined) this.#take(part, current.sink);
+    else {
+      this.#current = undefined;
+      current.sink.count(-1);
+    }
+    return true;
+  }
+
+  #begin() {
+    const [bytes] = this.#messages;
+    if (bytes === undefined) return undefined;
+    const isLarge = bytes.length > LARGE_BYTES;
+    if (isLarge && !this.#share.largeMessages.take(bytes.length, this.#wake)) return undefined;
+    this.#messages.shift();
+    const sink = isLarge ? this.#sinkThatGivesBack(bytes.length) : this.#sink;
+    sink.count(1);
+    return { parts: requestParts(bytes), sink };
+  }
+
+  #take(part: RequestPart, sink: CountingSink): void {
+    switch (part.kind) {
+      case "hello": {
+        const hello = answerHello(part.hello, this.#store.options);
+        this.#answers.send({ hello });
+        if (hello.error === undefined) this.#state = "open";
+        else this.#refuse(undefined);
+        return;
+      }
+      case "operation": {
+        sink.count(1);
+        const refusal = this.#submit(part, sink);
+        if (refusal !== undefined) sink.error(part.operation.id, refusal);
+        return;
+      }
+      case "too long":
+        this.#answers.error(part.id, tooManyKeys(LIMITS.readKeys));
+        return;
+      case "nothing":
+    }
+  }
+
+  #submit({ region: asked, operation }: RequestPart & { kind: "operation" }, sink: ReplySink): RheaError | undefined {
+    const { id, read, command: bytes } = operation;
+    const region = this.#regionOf(asked.regionId);
+    if (region instanceof RheaError) return region;
+    const epoch = { confVer: asked.confVer, version: asked.version };
+    if (read !== null) {
+      const refusal = refusalOfRead(read, this.#stream.caller, this.#store.options);
+      if (refusal === undefined) region.reads.submit({ id, sink, read, epoch });
+      return refusal;
+    }
+    const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
+    if (command instanceof RheaError) return command;
+    region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes) }, epoch);
+    return undefined;
+  }
+
+  #regionOf(regionId: number): Region | RheaError {
+    const { engine } = this.#store;
+    if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} stops`);
+    if (this.#share.open > MAX_OPEN) {
+      const why = `store ${engine.storeId}: ${MAX_OPEN} operations of this user wait for their answers; retry later`;
+      return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 100 } });
+    }
+    const region = engine.internal(regionId);
+    if (region !== undefined && !region.hasLeft) return region;
+    const why = `region ${regionId} is not on store ${engine.storeId}: refresh the route and retry`;
+    return new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
+  }
+
+  #sinkThatGivesBack(bytes: number): CountingSink {
+    const { clock, scheduler } = this.#store.options.env;
+    const beganMs = clock.monotonicMs();
+    let [owed, open] = [bytes, 0];
+    const giveBack = (): void => {
+      const amount = owed;
+      owed = 0;
+      timer.cancel();
+      this.#share.largeMessages.give(amount);
+    };
+    const timer = scheduler.setTimer(ALLOWANCE_MS, giveBack);
+    return this.#sinkFor((change) => {
+      this.#sink.count(change);
+      if ((open += change) > 0) return;
+      scheduler.setTimer(
+        this.#store.shares.restAfter(this.#share, clock.monotonicMs() - beganMs, ALLOWANCE_MS),
+        giveBack,
+      );
+    });
+  }
+
+  #sinkFor(count: CountingSink["count"]): CountingSink {
+    const answers = this.#answers;
+    return {
+      count,
+      command: (id, result) => {
+        answers.command(id, result);
+        count(-1);
+      },
+      read: (id, result) => {
+        answers.read(id, result);
+        count(-1);
+      },
+      error: (id, error) => {
+        answers.error(id, error);
+        count(-1);
+      },
+      whenReady: (read) => {
+        if (this.#state === "closed") return;
+        this.#reads.push(read);
+        this.#wake();
+      },
+    };
+  }
+
+  #refuse(error: RheaError | undefined): void {
+    this.#end();
+    this.#stream.close(error);
+  }
+
+  #end(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    this.#share.open -= this.#open;
+    this.#current = undefined;
+    this.#messages = [];
+    this.#reads = [];
+    this.#retry?.cancel();
+    this.#answers.close();
+    this.#stream.hold?.(false);
+    this.#share.scans.leave(this.#wake);
+    this.#share.largeMessages.leave(this.#wake);
+  }
+}

@@ -86,6 +86,11 @@ describe("survey of what stores know", () => {
     assert.match(makeSurvey(words, [], 2).conflicts.join(), /region 90 .* and region 7 .* hold the same keys/);
   });
 
+  it("does not take a second first region for the cluster while the real one has no leader", () => {
+    const words = [says(identity(1), []), says(identity(4), [region(90, "", "", 1)], { held: [] })];
+    assert.match(makeSurvey(words, [], 2).conflicts.join(), /s1 holds region 7, which has no leader/);
+  });
+
   it("does not take an empty store whose id was given out twice, and lets a person decide between two with data", () => {
     const twin = identity(1, { uuid: "new", name: "newcomer", address: "n:1" });
     const empty = makeSurvey([says(identity(1), [region(7, "", "")]), says(twin, [], { held: [] })], [], 2);

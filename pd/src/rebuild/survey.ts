@@ -54,7 +54,9 @@ export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly
   const trusted = new Set(
     stores.filter(({ problem, isHeard }) => problem === "" && isHeard).map((one) => one.store.uuid),
   );
-  const chosen = chooseRegions(testimonies.filter(({ store }) => trusted.has(store.uuid)));
+  const believed = testimonies.filter(({ store }) => trusted.has(store.uuid));
+  const chosen = chooseRegions(believed);
+  const gaps = findGaps(chosen.regions);
   const used = new Set(chosen.regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
   const hasBegun = testimonies.some(({ hasHistory }) => hasHistory) || knowAnother(testimonies);
   return {
@@ -62,8 +64,8 @@ export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly
       .filter(({ isTaken, isHeard, store }) => isHeard || isTaken || used.has(store.storeId))
       .map((one) => ({ ...one, isTaken: one.isTaken || (one.problem === "" && used.has(one.store.storeId)) })),
     regions: chosen.regions,
-    gaps: findGaps(chosen.regions),
-    conflicts: [...conflicts, ...chosen.conflicts],
+    gaps,
+    conflicts: [...conflicts, ...chosen.conflicts, ...(gaps.length === 0 ? coveredRegions(believed) : [])],
     nextId: hasBegun ? Math.max(highestId(testimonies, stores), nextId) + ID_MARGIN : nextId,
     hasBegun,
     replicas: usualReplicas(chosen.regions),
@@ -188,6 +190,16 @@ function chooseRegions(testimonies: readonly Testimony[]): { regions: RegionDesc
     );
   }
   return { regions: map.scan("", "", map.size).flatMap(({ regionId }) => newest.get(regionId) ?? []), conflicts };
+}
+
+/** Where leaders cover all keys, a region that stores hold and nobody leads lies under one of theirs: it may be the one with the data. */
+function coveredRegions(testimonies: readonly Testimony[]): string[] {
+  const ledIds = new Set(testimonies.flatMap(({ led }) => [...led.keys()]));
+  return testimonies.flatMap(({ store, held }) => {
+    const unled = held.find(({ regionId, confVer }) => confVer > 0 && !ledIds.has(regionId));
+    if (unled === undefined) return [];
+    return `${store.name} holds region ${unled.regionId}, which has no leader now, and other regions claim all keys: ask again, or stop the stores that do not belong here`;
+  });
 }
 
 const isNewer = (a: RegionDescriptor, b: RegionDescriptor): boolean =>

@@ -122,6 +122,14 @@ describe("registration", () => {
     ...{ regionId: 7, startKey: Buffer.alloc(0), endKey: Buffer.alloc(0), epoch: null, peers: [] },
   });
 
+  it("begins no cluster for an empty PD when it was a spare store of one", async () => {
+    const subject = await openStore();
+    await join_(scriptedPd({ first: elsewhere() }).pd, subject);
+    const empty = scriptedPd();
+    await join_(empty.pd, subject);
+    assert.deepEqual([empty.first(), regionIds(subject)], [undefined, []]);
+  });
+
   it("asks for the first region once and makes it when it wins, also over a cut before PD's answer", async () => {
     const subject = await openStore();
     const script = scriptedPd();

@@ -13,6 +13,8 @@ const RECORDS_LOOK_MS = 1_000;
 export type PdCalls = Pick<PdChannel, "call">;
 
 const PREPARING = "preparing.json";
+/** An empty file: this store, which has no region, has seen that its cluster has some. */
+const BEGUN = "cluster-has-begun";
 
 /**
  * Gets a store id for a store that has none and writes its identity. Without a cluster id it joins the cluster that answers. Throws DISK_LOST if PD knows a store of this name: then this disk
@@ -81,7 +83,7 @@ export interface JoinOptions {
  * Announces the store and, where the cluster has no region yet, asks for the first one. Repeatable at every start.
  *
  * The region is made only after PD has recorded it as the cluster's first: who loses the race has made nothing and gives nothing up. A store
- * that holds or ever held a region never asks, whatever PD knows: its cluster has begun, and a second beginning would lie over the data.
+ * that holds or ever held a region, or has heard of one, never asks, whatever PD knows: its cluster has begun, and a second beginning would lie over the data.
  */
 export async function joinCluster(options: JoinOptions): Promise<void> {
   const { pd, store, clusterId, engine } = options;
@@ -94,7 +96,8 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   // A PD that does not know of the cluster's beginning knows nothing of this store's lives either.
   if (info.bootstrapped || !engine.hasHistory()) engine.host.admit();
   if (!engine.hasHistory()) {
-    if (info.bootstrapped && noted === undefined) return;
+    if (info.bootstrapped && noted === undefined) return noteBeginning(options);
+    if (await hasSeenBeginning(options)) return;
     const { regionId, peerId } = noted ?? (await newIds(options));
     const everything = { regionId, startKey: new Uint8Array(0), endKey: new Uint8Array(0) };
     const peers = [{ peerId, storeId: engine.storeId, role: PeerRole.VOTER }];
@@ -102,8 +105,18 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
     const { won } = await pd.call(PdMethods.Bootstrap, { header, store, region, isNew: true }, CALL_MS);
     // A leader elsewhere may have given this store a peer meanwhile.
     if (won && !engine.hasHistory()) await engine.createRegion({ ...everything, voters: peers });
+    if (!won) await noteBeginning(options);
   }
   await forgetPreparing(options);
+}
+
+async function hasSeenBeginning({ disk, dataDirectory }: JoinOptions): Promise<boolean> {
+  return (await disk.stat(`${dataDirectory}/${BEGUN}`)) !== undefined;
+}
+
+async function noteBeginning(options: JoinOptions): Promise<void> {
+  if (!(await hasSeenBeginning(options)))
+    await replaceFile(options.disk, options.dataDirectory, BEGUN, Buffer.alloc(0));
 }
 
 async function forgetPreparing({ disk, dataDirectory }: JoinOptions): Promise<void> {

@@ -340,13 +340,13 @@ export function createRaftNemesis(setting: RaftNemesisSetting): RaftNemesis {
       const at = leading();
       const peers = at?.node.listPeers() ?? [];
       const voters = peers.filter(({ role }) => role === "voter");
-      if (at === undefined || voters.length < 3) return;
+      if (at === undefined || voters.length < 3 || isHarmed()) return;
       shrunkAtMs = queue.nowMs;
       attempt("removed", () => at.node.removePeer(random.pick(peers).peerId));
     },
     change: () => {
       const at = leading();
-      if (at === undefined) return;
+      if (at === undefined || isHarmed()) return;
       const peers = at.node.listPeers();
       const free = freeStore(peers);
       const voters = peers.filter(({ role }) => role === "voter");
@@ -373,11 +373,16 @@ export function createRaftNemesis(setting: RaftNemesisSetting): RaftNemesis {
   const harmDisk = (kind: "flipBit" | "loseDisk" | "oldImage"): void => {
     if (isWell()) disturbDisk({ queue, random, stores, hasMet: setting.hasMet, isWell, mark }, kind, victim());
   };
+  /** Two voters of which one is lost can never be mended, whichever came first. */
+  const isHarmed = (): boolean => stores().some((store) => store.isDamaged || store.isLost);
+  /** A voter that has not applied the third one's promotion still counts on both of two. */
+  const knowsOfThree = (store: RaftProcess): boolean =>
+    [...(store.host?.groups() ?? [])].every((node) => node.status().confState.voters.length !== 2);
   const isWell = (): boolean =>
     // A removal that nobody knows the outcome of may still leave two voters, of which one must not lose its disk.
     walls.isClear &&
     queue.nowMs - shrunkAtMs > SHRINKING_MS &&
-    stores().every((store) => store.host !== undefined && !store.isDamaged) &&
+    stores().every((store) => store.host !== undefined && !store.isDamaged && knowsOfThree(store)) &&
     janitor.isTidy &&
     groups.every((groupId) => (janitor.members(groupId)?.conf.voters.length ?? 0) >= 3);
 

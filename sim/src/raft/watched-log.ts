@@ -68,8 +68,13 @@ export function createLogAccount(storeId: number, checker: ConsensusChecker): Lo
     for (const groupId of durable.keys()) note(groupId);
   };
 
-  /** `before`: the entry that an earlier record of the same append puts before these. */
-  const judgeEntries = (log: RaftLog, record: EntriesRecord, before?: Entry, node?: WatchedNode): void => {
+  /** `before`: the entry or snapshot that an earlier record of the same append puts before these. */
+  const judgeEntries = (
+    log: RaftLog,
+    record: EntriesRecord,
+    before?: Pick<Entry, "index" | "term">,
+    node?: WatchedNode,
+  ): void => {
     const { groupId, entries } = record;
     const group = log.group(groupId);
     const first = entries[0];
@@ -126,13 +131,16 @@ export function createLogAccount(storeId: number, checker: ConsensusChecker): Lo
         stats: () => log.stats(),
         close: () => log.close(),
         append: (records) => {
-          const ends = new Map<number, Entry | undefined>();
+          const ends = new Map<number, Pick<Entry, "index" | "term"> | undefined>();
           for (const record of records) {
             if (record.kind === "entries") {
               const { groupId, entries } = record;
               judgeEntries(log, record, ends.get(groupId), nodeOf(groupId));
               ends.set(groupId, entries.at(-1));
-            } else if (record.kind === "created" || record.kind === "install") changes.delete(record.groupId);
+            } else if (record.kind === "created" || record.kind === "install") {
+              changes.delete(record.groupId);
+              ends.set(record.groupId, record);
+            }
           }
           const appended = log.append(records);
           pending.push(records);

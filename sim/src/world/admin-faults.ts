@@ -1,5 +1,6 @@
 /** What people ask of PD while all else goes wrong: splits, moves, leaders elsewhere, drains. */
 import type { Admin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
 import type { EventQueue } from "./event-queue.js";
 import { drawKey } from "./clients.js";
 import type { SimRandom } from "./random.js";
@@ -101,17 +102,25 @@ export function createAdminFaults({ queue, random, admin, stores, regions, rush,
       if (store.storeId === 0 || stores().some((other) => other.mayEnd)) return;
       store.mayEnd = true;
       const { storeId } = store;
+      store.wasDrained = true;
       attempt("drain", admin.drainStore(storeId, CALL));
-      queue.plan(random.between(300, 3_000), () => {
+      const cancel = (): void => {
         admin.cancelDrain(storeId, CALL).then(
-          () => {
-            store.mayEnd = false;
-          },
-          () => {
+          () => (store.mayEnd = false),
+          (error: unknown) => {
             count("drainNotCancelled");
+            const { code } = RheaError.from(error);
+            if (code === "PD_RECORDS_LOST" || code === "NOT_FOUND") store.mayEnd = false;
+            else if (code !== "OPERATION_REFUSED") queue.plan(500, cancel);
+            else {
+              // It is a tombstone, and hears so at its next start.
+              store.kill();
+              store.start();
+            }
           },
         );
-      });
+      };
+      queue.plan(random.between(300, 3_000), cancel);
     },
   };
 }

@@ -35,6 +35,8 @@ export interface SimProcess<Running> {
   readonly refusal: RheaError | undefined;
   /** Its disk was lost or set back, or its cluster let it go: it may end for good. */
   mayEnd: boolean;
+  /** It may be told that it was removed at any later time: a call to drain can arrive after the one that cancels it. */
+  wasDrained: boolean;
   start(): void;
   /** kill -9: what was written stays. */
   kill(): void;
@@ -72,7 +74,8 @@ export function createSimProcess<Running>(
   const fail = (thrown: unknown, own: ProcessTime): void => {
     if (time !== own) return;
     const error = RheaError.from(thrown);
-    if (process.mayEnd && FINAL.has(error.code)) refusal = error;
+    const isLetGo = process.wasDrained && error.message.includes("removed from the cluster");
+    if ((process.mayEnd || isLetGo) && FINAL.has(error.code)) refusal = error;
     else if (!isPlannedFault(thrown))
       onViolation(new RheaError(error.code, `${node}: ${error.message}`, { cause: error }));
     process.kill();
@@ -89,6 +92,7 @@ export function createSimProcess<Running>(
     node,
     disk,
     mayEnd: false,
+    wasDrained: false,
     get running() {
       return running;
     },

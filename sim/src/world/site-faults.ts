@@ -100,9 +100,11 @@ export function createSiteFaults({ queue, random, admin, walls, stores, members,
         // The person does not wait for a store that has ended for good meanwhile.
         const incomplete =
           before.some(({ refusal }) => refusal !== undefined) && stores().every(({ mayEnd }) => !mayEnd);
+        // Also after a success: one that came before any store had spoken is followed by the next loss.
         admin.rebuildRecords({ preview: false, incomplete, timeoutMs: 1_000 }).then(
           () => {
             count("rebuilt");
+            if (incomplete) later(500, 500, rebuild);
           },
           () => {
             later(500, 500, rebuild);

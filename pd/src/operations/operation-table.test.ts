@@ -186,7 +186,8 @@ describe("OperationTable", () => {
         ...{ code, message: "no key", regionId: 7, currentRegions: [], leader: null },
         leaderAddress: "",
         retryAfterMs: 0,
-        maybeApplied: false, issueAt: 0,
+        maybeApplied: false,
+        issueAt: 0,
       },
     });
     table.command(cluster.regions.get(7)!, NOW);

@@ -33,6 +33,7 @@ export function resolveRaftConfig(config: RaftConfig): ResolvedRaftConfig {
     priority: config.priority ?? NO_PRIORITY,
     disableProposalForwarding: config.disableProposalForwarding ?? false,
     disableConfChangeValidation: config.disableConfChangeValidation ?? false,
+    commitWithPreVote: config.commitWithPreVote ?? false,
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
   };
   require(Number.isSafeInteger(id) && id > 0, `id is ${id}: it must be a whole number above 0`);

@@ -139,6 +139,7 @@ export class Raft {
 
   /** Takes any message in. */
   step(m: Message): RaftStepResult {
+    if (m.type === "preVote") this.#learnCommit(m);
     if (m.term > this.term) {
       if (!this.#acceptHigherTerm(m)) return "ok";
     } else if (m.term < this.term && m.term !== 0) {
@@ -273,6 +274,8 @@ export class Raft {
     const term = isPreVote ? this.term + 1 : this.term;
     const request = isPreVote ? "preVote" : "vote";
     const last = this.log.last();
+    const commit = isPreVote && this.config.commitWithPreVote ? this.log.committed : 0;
+    const rejectHint = commit === 0 ? 0 : this.log.term(commit);
     for (const to of voterIds(this.tracker.conf)) {
       if (to === this.id) {
         this.send({ type: isPreVote ? "preVoteResp" : "voteResp", to, term });
@@ -280,7 +283,7 @@ export class Raft {
       }
       this.emit?.({ kind: "voteRequested", last, type: request, to, term: this.term });
       const context = type === "transfer" ? TRANSFER_CONTEXT : undefined;
-      this.send({ type: request, to, term, index: last.index, logTerm: last.term, context });
+      this.send({ type: request, to, term, index: last.index, logTerm: last.term, commit, rejectHint, context });
     }
   }
 
@@ -393,6 +396,16 @@ export class Raft {
 
   #isLeader(): boolean {
     return this.state === "leader";
+  }
+
+  /**
+   * Takes the commit index from one who asks for a pre-vote, if this log has that entry. Not from a later term than its own: the leader of this one
+   * may lack what was committed since, and would be told that its entries match.
+   */
+  #learnCommit({ term, commit, rejectHint: commitTerm }: Message): void {
+    if (this.lead !== NO_PEER || this.state === "candidate" || term - 1 !== this.term) return;
+    if (!this.log.maybeCommit(commit, commitTerm)) return;
+    if (this.state === "preCandidate" && this.log.hasUnappliedConfChange()) this.becomeFollower(this.term, NO_PEER);
   }
 
   /** Adopts a higher term; false when the message must not be looked at further. */

@@ -134,7 +134,7 @@ export interface Message {
   readonly snapshot?: Snapshot | undefined;
   /** Whether a response refuses. */
   readonly reject: boolean;
-  /** On refusal: where the receiver thinks that the logs may agree. */
+  /** On refusal: where the receiver thinks that the logs may agree. In a `preVote`: the term of the entry at `commit`. */
   readonly rejectHint: number;
   /** Round of a read, or `transfer` in a vote. */
   readonly context?: Uint8Array | undefined;
@@ -253,6 +253,11 @@ export interface RaftConfig {
   readonly disableProposalForwarding?: boolean;
   /** Lets membership changes into the log that do not fit the membership in effect; the host must then serialise them itself. Default false. */
   readonly disableConfChangeValidation?: boolean;
+  /**
+   * Tells the commit index with each request for a pre-vote, as raft-rs does. Without it two of three voters may never elect a leader: where the one with
+   * the longer log does not know that the other's promotion is committed. Default false.
+   */
+  readonly commitWithPreVote?: boolean;
   /** Makes a leader step down when it is removed or becomes a learner. Default false. */
   readonly stepDownOnRemoval?: boolean;
   /** Returns a uniform integer of [0, n). It spreads election timeouts. */

@@ -45,6 +45,7 @@ export function coreConfig(owner: CoreOwner, storage: Storage, priority: number)
     loadOf: (id) => loads.of(owner.storeOf(id)),
     checkQuorum: true,
     preVote: true,
+    commitWithPreVote: true,
     disableProposalForwarding: true,
     stepDownOnRemoval: true,
     readOnlyOption: options.readOnly ?? "safe",

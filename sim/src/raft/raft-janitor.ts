@@ -182,7 +182,8 @@ export function createJanitor(setting: JanitorSetting): Janitor {
           ...{ storeId, isLost, isOutlaw, isUp, condemned: [...condemned] },
         })),
         groups: setting.groups.map((groupId) => ({
-          ...{ groupId, leader: leaderOf(groupId)?.status(), known: known.get(groupId), isBusy: busy.has(groupId) },
+          peers: setting.stores().flatMap(({ host }) => host?.group(groupId)?.status() ?? []),
+          ...{ groupId, known: known.get(groupId), isBusy: busy.has(groupId) },
         })),
       }),
     get isTidy() {

@@ -36,8 +36,8 @@ describe("who a certificate names", () => {
   });
 
   it("speaks for itself alone", () => {
-    requireOwnName(caller, "demo-store-0");
-    requireOwnName(undefined, "anybody");
-    assert.throws(() => requireOwnName(caller, "demo-store-1"), { code: "PERMISSION_DENIED" });
+    requireOwnName(caller, { name: "demo-store-0" });
+    requireOwnName(undefined, { name: "anybody" });
+    assert.throws(() => requireOwnName(caller, { name: "demo-store-1" }), { code: "PERMISSION_DENIED" });
   });
 });

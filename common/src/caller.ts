@@ -7,6 +7,8 @@ export interface Caller {
   readonly clusterId: number;
   readonly role: string;
   readonly name: string;
+  /** Whether its certificate is one for this host; absent without TLS. */
+  readonly servesAt?: (host: string) => boolean;
 }
 
 /** Stands in a method's row for "of the same role as who serves it": raft among stores, and among members of PD. */
@@ -54,11 +56,19 @@ export function refusalOf(
   return refuse(`that takes the role ${allowed.join(" or ")}`);
 }
 
-/** Throws PERMISSION_DENIED where a caller's certificate names somebody else than it says to be. */
-export function requireOwnName(caller: Caller | undefined, name: string): void {
-  if (caller === undefined || caller.name === name) return;
-  throw new RheaError(
-    "PERMISSION_DENIED",
-    `${callerUri(caller)} may not speak for ${name}: its certificate names another`,
-  );
+/** Throws PERMISSION_DENIED where a caller's certificate names somebody else than it says to be, or other hosts. */
+export function requireOwnName(
+  caller: Caller | undefined,
+  {
+    name,
+    address = "",
+    raftAddress = "",
+  }: { readonly name: string; readonly address?: string; readonly raftAddress?: string },
+): void {
+  if (caller === undefined) return;
+  const refuse = (what: string) =>
+    new RheaError("PERMISSION_DENIED", `${describe(caller)} may not speak for ${what}: its certificate names another`);
+  if (caller.name !== name) throw refuse(name);
+  for (const host of [address, raftAddress].map((one) => one.replace(/^\[|\]?:\d+$/g, "")))
+    if (host !== "" && caller.servesAt?.(host) === false) throw refuse(`the host ${host}`);
 }

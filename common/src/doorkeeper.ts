@@ -1,4 +1,4 @@
-/** Who is let in at a server, also while a cluster goes over from a version without roles to one with them. */
+/** What becomes of callers that prove no role, also while a cluster goes over from a version without roles to one with them. */
 import { refusalOf, type Caller } from "./caller.js";
 import type { Clock } from "./env.js";
 import { RheaError } from "./errors.js";
@@ -11,33 +11,34 @@ const GRACE_MS = 600_000;
 export class Doorkeeper {
   readonly #clock: Clock;
   readonly #requiresRoles: () => boolean;
-  /** Set by callers without a role that came while none was required: a new cluster has no such time. */
-  #graceUntilMs = -Infinity;
+  readonly #isUpgraded: boolean;
+  #graceUntilMs: number;
 
-  constructor(clock: Clock, { requiresRoles = () => false }: ServerRules) {
+  constructor(clock: Clock, { requiresRoles = () => false, isUpgraded = false }: ServerRules) {
     this.#clock = clock;
     this.#requiresRoles = requiresRoles;
+    this.#isUpgraded = isUpgraded;
+    this.#graceUntilMs = isUpgraded ? clock.monotonicMs() + GRACE_MS : -Infinity;
   }
 
   /**
-   * As whom a caller is served, or why not; undefined: as one from before roles, who may do everything.
+   * As whom such a caller is served, or why not; undefined: as one from before roles, who may do everything.
    *
-   * @param named who it has proven to be
    * @param own who serves
    * @param stranger who a caller is that proves nothing; default: nobody
    */
   judge(
     method: Parameters<typeof refusalOf>[0],
-    named: Caller | undefined,
     own: Caller | undefined,
     stranger?: Caller,
   ): Caller | RheaError | undefined {
-    if (named !== undefined) return refusalOf(method, named, own) ?? named;
     const refusal = stranger === undefined ? lacksRole(method.path, own) : refusalOf(method, stranger, own);
     if (refusal === undefined) return stranger;
     const nowMs = this.#clock.monotonicMs();
-    if (own === undefined || !this.#requiresRoles()) this.#graceUntilMs = nowMs + GRACE_MS;
-    return nowMs < this.#graceUntilMs ? undefined : refusal;
+    if (own !== undefined && this.#requiresRoles()) return nowMs < this.#graceUntilMs ? undefined : refusal;
+    // A new process may not have heard yet that roles are required: to be let in then earns nothing for later.
+    if (own === undefined || this.#isUpgraded) this.#graceUntilMs = nowMs + GRACE_MS;
+    return undefined;
   }
 }
 

@@ -17,7 +17,7 @@ export const ERROR_CODES = {
   INVALID_CONFIG: { grpc: 3, exit: 2, retryable: false, when: "a configuration file, flag or variable is wrong" },
   KEY_TOO_LARGE: { grpc: 3, exit: 2, retryable: false, when: "a key is empty or over 4096 bytes" },
   VALUE_TOO_LARGE: { grpc: 3, exit: 2, retryable: false, when: "a value is over 6 MiB" },
-  BATCH_TOO_LARGE: { grpc: 3, exit: 2, retryable: false, when: "one atomic request is over the message limit" },
+  BATCH_TOO_LARGE: { grpc: 3, exit: 2, retryable: false, when: "one atomic request has too many keys or bytes" },
   NOT_LEADER: {
     grpc: 9,
     exit: 4,
@@ -51,7 +51,7 @@ export const ERROR_CODES = {
     grpc: 9,
     exit: 1,
     retryable: false,
-    when: "the client's session is older than the store remembers; the write's outcome is unknown",
+    when: "the store no longer has a write's answer, or the client's clock is far off; it may have been applied",
   },
   CORRUPTION: { grpc: 15, exit: 6, retryable: false, when: "a checksum or a structural check of stored data failed" },
   DISK_LOST: { grpc: 9, exit: 7, retryable: false, when: "a known store or member came back without its identity" },

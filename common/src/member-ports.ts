@@ -32,7 +32,11 @@ export const MEMBER_CONFIG = {
     default: false,
     doc: "true: a certificate that names no role may do everything; for the time in which they are replaced",
   },
-  keyFile: {
+  debugPages: {
+    type: "boolean",
+    doc: "whether the status port has pages under /debug/, for this machine alone; default: only without TLS",
+  },
+  clusterKeyFile: {
     type: "string",
     doc: "without TLS, on loopback: file of at least 16 random bytes, the same for all stores and PD members",
   },
@@ -64,6 +68,8 @@ export interface MemberServices {
   readonly logger: Logger;
   /** The one in force. */
   featureLevel(): number;
+  /** False at its first start. */
+  readonly hadData: boolean;
   /** Called for each port. Raft's has all methods too: stores of the level before know one address of each other for everything. */
   addTo(server: RpcServer): void;
   /** True where nobody would tell the peers of a second port. */
@@ -73,10 +79,15 @@ export interface MemberServices {
 /** Listens. Throws UNAVAILABLE where an address is taken. */
 export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
   const isGuarded = () => services.featureLevel() >= GUARDED_LEVEL;
-  const rules = { requiresRoles: () => isGuarded() && config["tls.allowWithoutRole"] !== true };
+  const rules = {
+    requiresRoles: () => isGuarded() && config["tls.allowWithoutRole"] !== true,
+    isUpgraded: services.hadData && !isGuarded(),
+  };
   const clients = services.net.createServer(rules);
   const peers = services.hasOnePort === true ? undefined : services.net.createServer(rules);
-  const close = async (graceMs: number) => void (await Promise.all([clients.close(graceMs), peers?.close(graceMs)]));
+  const close = async (graceMs: number) => {
+    await Promise.all([clients.close(graceMs), peers?.close(graceMs)]);
+  };
   let raftAddress = "";
   const refusal = (path: string) =>
     peers && isGuarded()

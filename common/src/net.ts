@@ -89,6 +89,8 @@ export interface RpcServer {
 export interface ServerRules {
   /** Whether callers need a role by now, if the server has one itself. Default: no. */
   readonly requiresRoles?: () => boolean;
+  /** Its data are from a time without roles: callers get ten minutes to come by theirs. Default false. */
+  readonly isUpgraded?: boolean;
 }
 
 /** Makes channels and servers. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { RheaClient } from "@rhea/client";
-import { KvMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
+import { KvMethods, PdMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
 import { isAlive, killAll, until } from "../harness/process.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated } from "../harness/tls-cluster.js";
 import { RawCaller } from "./caller.js";
@@ -36,7 +36,11 @@ describe("a cluster that is abused", function () {
   const send = (caller: RawCaller, method: AnyMethod, make: typeof validRequest) => {
     const to = choose(stores);
     const subject = { region: choose(regions), to, from: choose(stores.filter((store) => store !== to)) };
-    const address = method.path.startsWith("/rhea.Pd/") ? cluster.address(PD) : to.raftAddress; // which has all methods
+    const address = method.path.startsWith("/rhea.Pd/")
+      ? cluster.address(PD)
+      : method.isForPeers === true
+        ? to.raftAddress
+        : to.address;
     return caller.send(address, method, make(method, subject, choose));
   };
   const page = async (member: string, path: string) =>
@@ -124,6 +128,28 @@ describe("a cluster that is abused", function () {
     );
   });
 
+  it("lets no store register at a host that its certificate does not name", async () => {
+    const rogue = await callerAs("store", "store-9");
+    for (const where of [{ address: "example.com:1" }, { address: "127.0.0.1:1", raftAddress: "[::2]:1" }]) {
+      const request = PdMethods.PutStore.encodeRequest({
+        header: { clusterId: CLUSTER_ID },
+        store: { name: "store-9", ...where },
+      });
+      assert.equal(await rogue.send(cluster.address(PD), PdMethods.PutStore, request), "PERMISSION_DENIED");
+    }
+  });
+
+  it("ends at SIGTERM while a connection has not finished its handshake", async () => {
+    const socket = connect(Number(cluster.address(PD).split(":")[1]), "127.0.0.1").on("error", () => undefined);
+    await once(socket, "connect");
+    await page(PD, "/livez");
+    const pd = cluster.processes.get(PD);
+    pd?.kill("SIGTERM");
+    await until("PD has ended", async () => !isAlive(pd?.pid ?? 0) || undefined, 8_000).finally(() => socket.destroy());
+    await cluster.start([PD]);
+    await checkWhole();
+  });
+
   it("shows no key on a page or in a log, not even one at which a region begins", async () => {
     const splitKey = "open/secret";
     await until("the split", async () => {
@@ -135,6 +161,7 @@ describe("a cluster that is abused", function () {
         () => undefined,
       );
     });
+    assert.match(await page("store-2", "/debug/regions"), /^off/);
     const forms = (["utf8", "hex", "base64url"] as const).map((form) => Buffer.from(splitKey).toString(form));
     for (const [member, running] of cluster.processes) {
       const paths = (await page(member, "/")).trim().split(" ").slice(1);
@@ -154,7 +181,7 @@ describe("a cluster that is abused", function () {
       [await callerAs("store", "store-9"), METHODS],
       [await callerAs("pd", "pd-9"), METHODS],
     ];
-    const before = STORES.map((store) => cluster.residentMib(store));
+    const before = [PD, ...STORES].map((store) => cluster.residentMib(store));
     for (let sent = 0; sent < INPUTS; sent += ROUND) {
       const lanes = Array.from({ length: AT_ONCE }, async () => {
         for (let i = 0; i < ROUND / AT_ONCE; i++) {
@@ -164,10 +191,10 @@ describe("a cluster that is abused", function () {
       });
       await Promise.all(lanes);
       await checkWhole();
-    }
-    for (const [i, store] of STORES.entries()) {
-      const isBack = async () => cluster.residentMib(store) < (before[i] ?? 0) + MAX_GROWTH_MIB || undefined;
-      await until(`the memory of ${store} is back at ${before[i]} MiB`, isBack, 60_000);
+      for (const [i, store] of [PD, ...STORES].entries()) {
+        const isBack = async () => cluster.residentMib(store) < (before[i] ?? 0) + MAX_GROWTH_MIB || undefined;
+        await until(`the memory of ${store} is back at ${before[i]} MiB`, isBack, 60_000);
+      }
     }
     await killAll();
     await cluster.start([PD, ...STORES]);

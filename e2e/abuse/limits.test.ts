@@ -1,4 +1,4 @@
-/** Each load beside a client that writes and reads one small value after the other. Times depend on the machine, so they are printed and not judged. */
+/** Each load beside a client that writes and reads one small value after the other. Times depend on the machine, so they are printed, and judged only coarsely. */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import type { RheaClient } from "@rhea/client";
@@ -8,6 +8,7 @@ import { LOADS, prepare, type Target } from "./loads.js";
 
 const ABUSER = fileURLToPath(new URL("abuser.ts", import.meta.url));
 const BACK_WITHIN_MIB = 100;
+const WORST_MS = 5_000;
 const PEAK_WITHIN_MIB = 500;
 /** `npm test` leaves out those that wait for the store's patience to end, or write 500 MiB. */
 const NAMES = Object.keys(LOADS).filter(
@@ -77,6 +78,7 @@ describe("a cluster under requests that are too much", function () {
       await until("memory is back", async () => growth() <= BACK_WITHIN_MIB || undefined, 60_000).catch(() =>
         assert.fail(`after a minute the stores have ${memory().join()} MiB, before they had ${before.join()}`),
       );
+      assert.ok(worst < WORST_MS, times);
       assert.ok(seen.peak <= PEAK_WITHIN_MIB, `a store grew by ${seen.peak} MiB`);
     });
   }

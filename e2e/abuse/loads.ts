@@ -1,4 +1,5 @@
 /** Ways to take a store's memory or time with requests that are well-formed. */
+import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -41,7 +42,7 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
   "five multi-gets of 14 MiB of keys": (target) => {
     const keys = new Array<Buffer>((14 * MIB) / 8).fill(Buffer.from("open/x"));
     const message = encode(target, [{ id: 1, read: { kind: ReadKind.READ_MULTI_GET, keys } }]);
-    return Promise.all(times(5, () => exchange(target, message, 1)));
+    return Promise.all(times(5, () => exchange(target, message, 1, "BATCH_TOO_LARGE")));
   },
   "100 unfinished messages": (target) => {
     const begun = framed(Buffer.alloc(15 * MIB)).subarray(0, 4 * MIB);
@@ -90,18 +91,24 @@ function encode({ region }: Target, operations: readonly KvOperationInit[]): Uin
   return KvMethods.Operations.encodeRequest({ hello: { protocolVersion: 1 }, regions: [{ ...region, operations }] });
 }
 
-async function exchange({ store, tls }: Target, message: Uint8Array, answers: number): Promise<void> {
+/** Sends a message and takes its answers, of which one at least must be `expected`: an error's code, or "ok". */
+async function exchange({ store, tls }: Target, message: Uint8Array, answers: number, expected = "ok"): Promise<void> {
   const channel = grpcNet({ tls }).connect(store);
   const stream = channel.stream({ ...KvMethods.Operations, encodeRequest: () => message });
+  const outcomes = new Set<string>();
   let left = answers;
   await new Promise<void>((resolve, reject) => {
     stream.listen({
-      onMessage: ({ results }) => void ((left -= results.length) === 0 && stream.close()),
+      onMessage: ({ results }) => {
+        for (const { error } of results) outcomes.add(error?.code ?? "ok");
+        if ((left -= results.length) === 0) stream.close();
+      },
       onClose: (error) => (left === 0 ? resolve() : reject(error ?? new Error(`${left} answers are missing`))),
     });
     stream.send({});
   });
   channel.close();
+  assert.ok(outcomes.has(expected), [...outcomes].join());
 }
 
 function framed(message: Uint8Array): Buffer {
@@ -110,16 +117,17 @@ function framed(message: Uint8Array): Buffer {
   return Buffer.concat([header, message]);
 }
 
-/** Sends bytes on a connection of its own and reads nothing, until the store ends the call or 40 s are over. */
+/** Sends bytes on a connection of its own and reads nothing, until the store ends the call. */
 async function sendAndHang({ store, tls }: Target, bytes: Buffer): Promise<void> {
   const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((file) => readFileSync(file));
   const session = connectHttp2(`https://${store}`, { ca, cert, key, servername: "" }).on("error", () => undefined);
+  await once(session, "remoteSettings");
   const call = session.request({
     ":method": "POST",
     ":path": KvMethods.Operations.path,
     "content-type": "application/grpc",
   });
   call.on("error", () => undefined).write(bytes);
-  await once(call, "aborted", { signal: AbortSignal.timeout(40_000) }).catch(() => undefined);
+  await once(call, "aborted", { signal: AbortSignal.timeout(90_000) });
   session.destroy();
 }

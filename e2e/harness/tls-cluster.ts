@@ -89,6 +89,7 @@ export class TlsCluster {
         ...["--name", name, "--data-dir", this.dataDir(name), "--cluster-id", String(CLUSTER_ID)],
         ...["--address", this.address(name), "--status-address", this.address(name, "status")],
         ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
+        ...(name === "store-2" ? [] : ["--debug-pages"]),
         ...(role === "store" ? ["--pd", this.address(PD)] : []),
       ]);
       this.processes.set(name, running);

@@ -78,6 +78,15 @@ describe("the calls of a server", () => {
     assert.equal(next.seen.bytes, MIB);
   });
 
+  it("keep nobody else waiting for one owner's many small messages that are held", async () => {
+    const held = Array.from({ length: 1_100 }, () => call("mallory", 65_000));
+    await settle();
+    for (const { flow } of held) flow.hold(true);
+    const other = call("alice", MIB);
+    await settle();
+    assert.equal(other.seen.bytes, MIB);
+  });
+
   it("end one whose answers are not taken, and one that is compressed", async () => {
     const [deaf, packed] = [call("a", 1), call("a", 2 ** 32 + 1, 1)];
     deaf.stream.write("answer");

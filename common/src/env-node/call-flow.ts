@@ -25,6 +25,8 @@ interface CallFacts {
   readonly owner: string;
   readonly isUnary: boolean;
   readonly maxRequestBytes: number;
+  /** Asked at every look: why the caller is not welcome any more. */
+  readonly judgeAgain?: (() => unknown) | undefined;
   /** Tells the caller why its call ends. */
   onCut(error: RheaError): void;
 }
@@ -135,6 +137,8 @@ export class CallFlow {
 
   /** See {@link CallFlows.look}. */
   look(): void {
+    const verdict = this.#isOver ? undefined : this.#facts.judgeAgain?.();
+    if (verdict instanceof RheaError) this.cut(verdict);
     const { writableLength, writableEnded } = this.#stream;
     const patience = this.#isOver ? LOOKS.ended : LOOKS.stalled + writableLength / BYTES_PER_LOOK;
     if ((this.#isOver || writableEnded || writableLength > 0) && ++this.#looksOut > patience) this.#stream.destroy();
@@ -203,8 +207,10 @@ export class CallFlow {
   }
 
   #count(bytes: number): void {
-    this.#room.bytes += bytes;
+    // Small messages are never kept waiting, so an owner may have more than its part: that must not keep others out.
+    const before = Math.min(this.#account.bytes, OWNER_BYTES);
     this.#account.bytes += bytes;
+    this.#room.bytes += Math.min(this.#account.bytes, OWNER_BYTES) - before;
     // Not at once: the service may be about to hold the message that has just come.
     if (bytes <= 0 && this.#room.waiting.size > 0) setImmediate(() => this.#admitWaiting());
   }

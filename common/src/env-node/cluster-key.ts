@@ -39,7 +39,7 @@ export class ClusterKey {
     if (given.length === right.length && timingSafeEqual(given, right)) return caller;
     return new RheaError(
       "CLUSTER_MISMATCH",
-      `${this.owner.name} has another key than its caller: they are of two clusters, or their keyFile differs`,
+      `${this.owner.name} has another key than its caller: they are of two clusters, or their clusterKeyFile differs`,
     );
   }
 
@@ -52,7 +52,8 @@ export class ClusterKey {
 }
 
 function read(file: string): Buffer | RheaError {
-  const refuse = (why: string) => new RheaError("INVALID_CONFIG", `keyFile ${file}: ${why}`, { details: { file } });
+  const refuse = (why: string) =>
+    new RheaError("INVALID_CONFIG", `clusterKeyFile ${file}: ${why}`, { details: { file } });
   try {
     const key = readFileSync(file);
     return key.length >= MIN_BYTES

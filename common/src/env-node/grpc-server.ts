@@ -1,8 +1,10 @@
 /** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
 import type { ServerHttp2Stream } from "node:http2";
+import { setTimeout as sleep } from "node:timers/promises";
+import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { asBuffer } from "../bytes.js";
-import { callerOf, type Caller } from "../caller.js";
+import { callerOf, refusalOf, type Caller } from "../caller.js";
 import { Doorkeeper } from "../doorkeeper.js";
 import { RheaError } from "../errors.js";
 import type { Logger } from "../logger.js";
@@ -19,6 +21,7 @@ type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "caller
 
 /** Calls of one connection at a time; further ones wait at the caller. */
 const CALLS_PER_CONNECTION = 256;
+const LINGER_MS = 500;
 
 interface Options extends ServerRules {
   readonly source: TlsSource | undefined;
@@ -30,6 +33,12 @@ interface Options extends ServerRules {
 /** gRPC (1.14) tells nothing of a message before it has all of it, so this reaches below its API. Every test of a server fails if that moves. */
 function streamOf(call: Call): ServerHttp2Stream {
   return (call as unknown as { call: { stream: ServerHttp2Stream } }).call.stream;
+}
+
+function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
+  const named = callerOf(certificate?.subjectaltname);
+  if (certificate === undefined || (named?.role !== "store" && named?.role !== "pd")) return named;
+  return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
 }
 
 function fail(call: Call, error: unknown): void {
@@ -115,6 +124,7 @@ export class GrpcServer implements RpcServer {
       const flow = this.#flows.open(streamOf(call), {
         ...{ path, maxRequestBytes, isUnary: kind === "unary" },
         owner: caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`,
+        judgeAgain: verdict === undefined ? () => this.#judgeUnproven(call, method) : undefined,
         onCut: (error) => {
           this.#options.logger.log("warn", "refused a call", { remote, why: error.message });
           fail(call, error);
@@ -130,16 +140,22 @@ export class GrpcServer implements RpcServer {
 
   #judge(call: Call, method: Row): Caller | RheaError | undefined {
     const { source, key } = this.#options;
-    if (source !== undefined) {
-      const named = callerOf(call.getAuthContext().sslPeerCertificate?.subjectaltname);
-      const verdict = this.#doorkeeper.judge(method, named, source.material.owner);
-      // It may have a certificate with a role by now, which only a new connection shows.
-      if (named === undefined && verdict instanceof RheaError) streamOf(call).session?.close();
-      return verdict;
-    }
-    if (key === undefined) return undefined;
-    const proven = key.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString());
-    return proven instanceof RheaError ? proven : this.#doorkeeper.judge(method, proven, key.owner, key.stranger);
+    const proven =
+      source === undefined
+        ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
+        : ownerOf(call.getAuthContext().sslPeerCertificate);
+    if (proven === undefined) return this.#judgeUnproven(call, method);
+    if (proven instanceof RheaError) return proven;
+    return refusalOf(method, proven, source?.material.owner ?? key?.owner) ?? proven;
+  }
+
+  #judgeUnproven(call: Call, method: Row): Caller | RheaError | undefined {
+    const { source, key } = this.#options;
+    if (source === undefined) return key && this.#doorkeeper.judge(method, key.owner, key.stranger);
+    const verdict = this.#doorkeeper.judge(method, source.material.owner);
+    // It may have a certificate with a role by now, which only a new connection shows.
+    if (verdict instanceof RheaError) streamOf(call).session?.close();
+    return verdict;
   }
 
   listen(address: string): Promise<string> {
@@ -167,7 +183,8 @@ export class GrpcServer implements RpcServer {
       });
     }
     this.#server.forceShutdown();
-    await closed;
+    // gRPC does not end a connection whose handshake was under way, and would wait for it.
+    await Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]);
     this.#flows.close();
     this.#security?.release();
   }

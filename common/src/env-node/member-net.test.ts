@@ -27,13 +27,13 @@ describe("a member without TLS", () => {
   const netOf = (config: Partial<PortsConfig>, role: "store" | "pd" = "store") =>
     memberNet({ ...CONFIG, ...config }, role, silentLogger).net;
   const key = (text: string) => {
-    const keyFile = join(folder, text);
-    writeFileSync(keyFile, text.repeat(8));
-    return { keyFile };
+    const clusterKeyFile = join(folder, text);
+    writeFileSync(clusterKeyFile, text.repeat(8));
+    return { clusterKeyFile };
   };
   const serve = async (level: number) => {
     ports = await openMemberPorts(CONFIG, {
-      ...{ net: netOf(key("ours")), logger: silentLogger, featureLevel: () => level },
+      ...{ net: netOf(key("ours")), logger: silentLogger, hadData: false, featureLevel: () => level },
       addTo: (server) => server.unary(Vote, (_, { caller }) => Promise.resolve(caller?.role ?? "anybody")),
     });
     return ports.advertised;

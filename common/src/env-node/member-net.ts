@@ -14,7 +14,7 @@ export function memberNet(
   config: PortsConfig & { readonly name: string },
   role: "store" | "pd",
   logger: Logger,
-): { readonly net: Net; readonly refusals: ReadonlyMap<string, number> } {
+): { readonly net: Net; readonly refusals: ReadonlyMap<string, number>; readonly hasDebugPages: boolean } {
   const tls = tlsFiles({
     caFile: config["tls.caFile"],
     certFile: config["tls.certFile"],
@@ -22,13 +22,17 @@ export function memberNet(
   });
   const isPlain = tls === undefined;
   if (isPlain && config.insecure !== true) requireGuarded(config);
-  const key = isPlain && config.keyFile !== undefined ? new ClusterKey(config.keyFile, role, config.name) : undefined;
+  const key =
+    isPlain && config.clusterKeyFile !== undefined
+      ? new ClusterKey(config.clusterKeyFile, role, config.name)
+      : undefined;
   const refusals = new Map<string, number>();
   const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
-  return { net: grpcNet({ tls, key, logger, onRefused }), refusals };
+  // In plain text everybody on this machine is an administrator anyway.
+  return { net: grpcNet({ tls, key, logger, onRefused }), refusals, hasDebugPages: config.debugPages ?? isPlain };
 }
 
-function requireGuarded({ address, raftAddress = address, keyFile }: PortsConfig): void {
+function requireGuarded({ address, raftAddress = address, clusterKeyFile }: PortsConfig): void {
   const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or say --insecure";
   const open = [address, raftAddress].find((one) => !LOOPBACK.test(one));
   if (open !== undefined)
@@ -36,9 +40,9 @@ function requireGuarded({ address, raftAddress = address, keyFile }: PortsConfig
       "INVALID_CONFIG",
       `without TLS anybody who reaches ${open} could read and delete all data: give ${ways}`,
     );
-  if (keyFile === undefined)
+  if (clusterKeyFile === undefined)
     throw new RheaError(
       "INVALID_CONFIG",
-      `without TLS any user of this machine could pose as a store: give all processes the same --key-file (16 or more random bytes), or ${ways}`,
+      `without TLS any user of this machine could pose as a store: give all processes the same --cluster-key-file (16 or more random bytes), or ${ways}`,
     );
 }

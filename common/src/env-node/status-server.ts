@@ -10,7 +10,7 @@ export interface StatusPage {
   readonly body: string;
 }
 
-/** What is under here tells keys and the cluster's inner state. */
+/** What is under here tells the cluster's inner state. */
 const FOR_THIS_MACHINE = "/debug/";
 
 /** Whether a connection comes from the machine, or the pod, that the process runs on: `kubectl port-forward` does. */
@@ -21,6 +21,8 @@ function isFromHere(address = ""): boolean {
 /** Serves GET pages by exact path on `host:port` (port 0 picks a free one); those under /debug/ to this machine alone. Unknown paths list the known ones. Throws UNAVAILABLE if the address is taken. */
 export async function startStatusServer(options: {
   readonly address: string;
+  /** Default true. */
+  readonly hasDebugPages?: boolean;
   readonly routes: Readonly<Record<string, (query: URLSearchParams) => Promise<StatusPage> | StatusPage>>;
 }): Promise<{ readonly address: string; close(): Promise<void> }> {
   const server = createServer((request, response) => {
@@ -32,7 +34,9 @@ export async function startStatusServer(options: {
     };
     const route = Object.hasOwn(options.routes, path) ? options.routes[path] : undefined;
     const isForbidden = path.startsWith(FOR_THIS_MACHINE) && !isFromHere(request.socket.remoteAddress);
-    if (isForbidden) send({ status: 403, body: "only from this machine: kubectl port-forward, or curl there\n" });
+    if (path.startsWith(FOR_THIS_MACHINE) && options.hasDebugPages === false)
+      send({ status: 403, body: "off: start with --debug-pages\n" });
+    else if (isForbidden) send({ status: 403, body: "only from this machine: kubectl port-forward, or curl there\n" });
     else if (request.method !== "GET" && request.method !== "HEAD") send({ status: 405, body: "only GET\n" });
     else if (!/^\/(?!\/)/.test(path)) send({ status: 400, body: "a path begins with one /\n" });
     else if (route === undefined) send({ status: 404, body: `known: ${Object.keys(options.routes).join(" ")}\n` });

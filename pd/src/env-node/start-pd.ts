@@ -28,7 +28,7 @@ export async function startPd(
   onLogLevel: (level: string) => void = () => undefined,
 ): Promise<RunningPd> {
   const settings = settingsOf(config, logger);
-  const { net, refusals } = memberNet(config, "pd", logger);
+  const { net, refusals, hasDebugPages } = memberNet(config, "pd", logger);
   return startMember(
     {
       ...config,
@@ -42,7 +42,7 @@ export async function startPd(
       env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
       openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
       openStatus: (member) =>
-        startStatusServer({ address: config.statusAddress, routes: statusPages(member, refusals) }),
+        startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(member, refusals) }),
       ...{ onFatal, onLogLevel },
     },
   );

@@ -165,6 +165,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
     closers.push(() => member.close());
     made.ports = await openMemberPorts(config, {
       ...env,
+      hadData: identity.isReady,
       featureLevel: () => metadata.featureLevel,
       addTo: (server) => {
         member.serve(server);

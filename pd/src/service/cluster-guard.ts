@@ -19,8 +19,8 @@ export function requireCluster(header: PdHeader | null, clusterId: number): void
 /** Throws PERMISSION_DENIED where a store or a member speaks for another one. */
 function requireOwn(request: object, caller: Caller | undefined): void {
   const { store, name } = request as { readonly store?: { readonly name: string } | null; readonly name?: string };
-  if (caller?.role === "store" && store) requireOwnName(caller, store.name);
-  if (caller?.role === "pd" && name !== undefined) requireOwnName(caller, name);
+  if (caller?.role === "store" && store) requireOwnName(caller, store);
+  if (caller?.role === "pd" && name !== undefined) requireOwnName(caller, { ...request, name });
 }
 
 /** Has every unary call of a server checked. Who does not know the cluster yet may ask for it: ClusterInfo alone takes an id of 0. */

@@ -31,7 +31,7 @@ export function serveHeartbeats(
   };
   const admit = async (first: StoreToPd) => {
     requireCluster(first.header, clusterId);
-    requireOwnName(stream.caller, identityOf(first).name);
+    requireOwnName(stream.caller, identityOf(first));
     const coordinator = leading();
     if (coordinator.loss.isOpen) {
       // It registered before the loss was known, so it does not say what it remembers: it comes again.

@@ -524,10 +524,13 @@ export class StoreEngineCore implements StoreEngine {
   #expireSessions(): void {
     this.#context.largeResults.trim();
     if (this.featureLevel < SESSIONS_EXPIRE) return;
-    const { idleMs, due } = planExpiry([...this.#regions.values()], this.#parts.limits.sessionMs);
+    const { limits, options } = this.#parts;
+    const due = planExpiry([...this.#regions.values()], limits.sessionMs, options.env.clock.wallMs());
     // Where it fails the region is still due in a second, here or at its next leader.
-    for (const region of due)
-      execute(region, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs }).catch(() => undefined);
+    for (const { region, idleMs, issuedBefore } of due)
+      execute(region, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore }).catch(
+        () => undefined,
+      );
   }
 
   #meterLater(): void {

@@ -34,13 +34,14 @@ interface Refused {
 export async function storeMain(context: MainContext): Promise<void> {
   const config = readConfig(context);
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
-  const { net, refusals } = memberNet(config, "store", logger);
+  const { net, refusals, hasDebugPages } = memberNet(config, "store", logger);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
   const served: { store?: RunningStore } = {};
   let phase = "begins";
   const status = await startStatusServer({
     address: config.statusAddress,
+    hasDebugPages,
     routes: createPages(
       () => served.store,
       env,

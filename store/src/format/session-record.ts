@@ -1,5 +1,5 @@
 /**
- * One client's session as it is stored, sealed: `floor | newest issuedAt | [oldest issuedAt | usedAt | use] | (seq | length u32 | result)*`, all
+ * One client's session as it is stored, sealed: `floor | newest issuedAt | [oldest issuedAt | usedAt | use | user] | (seq | length u32 | result)*`, all
  * f64. Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
  */
 import { sealed, unsealed } from "./region-record.js";
@@ -15,6 +15,8 @@ export interface SessionRecord {
   usedAt: number;
   /** Orders the sessions of a table by their last command; 0: that was below feature level 3. */
   use: number;
+  /** Who began it, as the entry said; 0: an administrator, or below feature level 3. */
+  user: number;
   /**
    * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small Buffer would hold on to
    * the 8 KiB that it was cut from.
@@ -25,14 +27,14 @@ export interface SessionRecord {
 const DROPPED = 0xffff_ffff;
 const FIELDS = {
   1: ["floor", "newestIssuedAt"],
-  2: ["floor", "newestIssuedAt", "oldestIssuedAt", "usedAt", "use"],
+  2: ["floor", "newestIssuedAt", "oldestIssuedAt", "usedAt", "use", "user"],
 } as const;
 /** Up to this length a loop copies faster than a call into Node. */
 const SHORT = 32;
 
 /** A record of nothing. */
 export function emptySession(): SessionRecord {
-  return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, use: 0, results: new Map() };
+  return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, use: 0, user: 0, results: new Map() };
 }
 
 /** Encodes a session. */

@@ -32,7 +32,9 @@ const region: StoredRegion = {
 region.sessions.record(
   { clientId: Buffer.alloc(16, 7), seq: 1, lowestOutstanding: 1, issuedAt: 1 },
   Buffer.from("result"),
-  1, 0);
+  { featureLevel: 1, user: 0 },
+  0,
+);
 
 const envelope = (key: string, value: string): string => encodeEnvelope(key, fromLatin1(value), 1).toString("latin1");
 /** The range's rows, and neighbours that belong to others. */

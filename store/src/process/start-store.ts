@@ -174,7 +174,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const ports = await openMemberPorts(
       { ...config, raftAddress: config.raftAddress ?? listed },
       {
-        ...{ net, logger, hasOnePort: fakePd !== undefined && listed === undefined },
+        ...{ net, logger, hadData: !isNew, hasOnePort: fakePd !== undefined && listed === undefined },
         featureLevel: () => engine.featureLevel,
         addTo: (server) => engine.addServices(server),
       },

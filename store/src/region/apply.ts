@@ -27,6 +27,7 @@ interface Application {
   /** Of the entry, not the one in force here: else replicas that learn of it at different times would differ for good. */
   readonly featureLevel: number;
   readonly command: Command;
+  readonly user: number;
   readonly pending: PendingCommand | undefined;
   /** A key that the region does not own: the command is refused, and leaves nothing behind. */
   readonly stray: Uint8Array | undefined;
@@ -105,7 +106,8 @@ function applyEntry(region: Region, entry: CommittedEntry): Promise<void> | unde
 
 function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntry | undefined): ReadEntry {
   const { context, descriptor } = region;
-  const judge = (featureLevel: number, command: Command, pending: PendingCommand | undefined): Application => ({
+  const judge = (featureLevel: number, command: Command, user: number, pending?: PendingCommand): Application => ({
+    user,
     featureLevel,
     command,
     pending,
@@ -113,11 +115,11 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
   });
   if (proposed !== undefined) {
     const { stamp, epoch, featureLevel, pending } = proposed;
-    return { stamp, epoch, applications: pending.map((one) => judge(featureLevel, one.command, one)) };
+    return { stamp, epoch, applications: pending.map((one) => judge(featureLevel, one.command, one.user ?? 0, one)) };
   }
-  const { stamp, version, confVer, featureLevel, commands } = decodeEntry(entry.data, entry.index);
+  const { stamp, version, confVer, featureLevel, commands, users } = decodeEntry(entry.data, entry.index);
   if (featureLevel > context.featureLevel) context.onFeatureLevel(featureLevel);
-  const applications = commands.map((bytes) => judge(featureLevel, Command.decode(bytes), undefined));
+  const applications = commands.map((bytes, i) => judge(featureLevel, Command.decode(bytes), users[i] ?? 0));
   return { stamp, epoch: { version, confVer }, applications };
 }
 
@@ -136,7 +138,7 @@ function applyUserCommands(
     const { command, pending, stray } = application;
     if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
-    else if (!answeredFromSession(region, command, pending)) applyUserCommand(region, application, view);
+    else if (!answeredFromSession(region, application)) applyUserCommand(region, application, view);
     position++;
     if (proposed !== undefined) proposed.answered++;
   }
@@ -144,7 +146,7 @@ function applyUserCommands(
 
 function tooMuchRead({ regionId }: Region): RheaError {
   return new RheaError(
-    "SERVER_BUSY",
+    "PROPOSAL_DROPPED",
     `region ${regionId}: too many large values are compared or returned at once; retry`,
     { details: { regionId } },
   );
@@ -152,6 +154,7 @@ function tooMuchRead({ regionId }: Region): RheaError {
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
   const { result, changes } = decide(view.get, application.command);
+  view.noteReturned(result.value?.length ?? 0);
   if (changes.length > 0) region.revision++;
   for (const { key, value } of changes) {
     view.forget(key);
@@ -190,8 +193,8 @@ async function applyLongList(region: Region, entry: CommittedEntry, application:
 }
 
 /** Answers a retry with the first attempt's result. */
-function answeredFromSession(region: Region, command: Command, pending: PendingCommand | undefined): boolean {
-  const answer = answerToRepeat(region, command);
+function answeredFromSession(region: Region, { command, user, pending }: Application): boolean {
+  const answer = answerToRepeat(region, command, user);
   if (answer === undefined) return false;
   if (answer instanceof RheaError) pending?.sink.error(pending.id, answer);
   else pending?.sink.command(pending.id, answer);
@@ -199,10 +202,11 @@ function answeredFromSession(region: Region, command: Command, pending: PendingC
 }
 
 /** Encodes, remembers and answers a command's result. */
-function finish(region: Region, { featureLevel, command, pending }: Application, result: CommandResultInit): void {
+function finish(region: Region, application: Application, result: CommandResultInit): void {
+  const { command, pending } = application;
   const { revision } = region;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
-  if (command.clientId.length > 0 && !region.sessions.record(command, bytes, featureLevel, region.time.stamp))
+  if (command.clientId.length > 0 && !region.sessions.record(command, bytes, application, region.time.stamp))
     region.context.largeResults.put(command, bytes);
   pending?.sink.command(pending.id, bytes);
 }
@@ -224,7 +228,7 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
-  if (answeredFromSession(region, command, pending)) {
+  if (answeredFromSession(region, application)) {
     region.advance(entry.index, entry.term);
     return;
   }
@@ -232,7 +236,8 @@ async function applyAlone(
   if (command.kind === CommandKind.CMD_QUARANTINE) return applyQuarantine(region, entry, command, pending);
   if (command.kind === CommandKind.CMD_SPLIT) return applySplit(region, entry, command, pending);
   if (isLongList(command)) return applyLongList(region, entry, application);
-  if (command.kind === CommandKind.CMD_EXPIRE_SESSIONS) region.sessions.expire(command.step, region.time.stamp);
+  if (command.kind === CommandKind.CMD_EXPIRE_SESSIONS)
+    region.sessions.expire(command.step, region.time.stamp, command.issuedAt === 0 ? Infinity : command.issuedAt);
   else {
     const range = namespaceRange(DATA, toLatin1(command.key), toLatin1(command.endKey));
     await region.runExclusive(() => region.context.overlay.clearRange(region.regionId, range));

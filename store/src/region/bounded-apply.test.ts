@@ -51,6 +51,15 @@ describe("what a region remembers of its clients", () => {
     assert.match((await refused(execute(subject, last), "SESSION_EXPIRED")).message, /was applied/);
   });
 
+  it("keeps a client whose clock is ahead until that time has passed, so that right clocks are never too old", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    await execute(subject, { ...exchange(subject, 1), issuedAt: subject.env.clock.wallMs() + 1_000_000 });
+    await subject.env.advance(902_000);
+    assert.ok((await execute(subject, exchange(subject, 2))).applied);
+    await subject.env.advance(902_000);
+    assert.equal(subject.engine.sessionBytes, 0);
+  });
+
   it("takes no command from the far future, and says which time would do", async () => {
     const subject = await openAt(FEATURE_LEVEL);
     const { details } = await refused(
@@ -75,7 +84,7 @@ describe("what a region remembers of its clients", () => {
 describe("one entry", () => {
   for (const [level, outcome] of [
     [2, "ok ok ok ok"],
-    [3, "ok SERVER_BUSY SERVER_BUSY ok"],
+    [3, "ok PROPOSAL_DROPPED PROPOSAL_DROPPED ok"],
   ] as const) {
     it(`of level ${level} with three looks at a large value and a put ends as ${outcome}`, async () => {
       const subject = await openAt(level);
@@ -90,6 +99,17 @@ describe("one entry", () => {
       assert.equal((await settled(subject.env, Promise.all(calls))).join(" "), outcome);
     });
   }
+
+  it("takes any number of compares with one large value", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    await put(subject, "k", "x".repeat(3 << 20));
+    const compare = { kind: CommandKind.CMD_COMPARE_AND_PUT, key: bytes("k"), expect: bytes("other") };
+    const results = await settled(
+      subject.env,
+      Promise.all(Array.from({ length: 100 }, () => subject.region.execute(compare))),
+    );
+    assert.ok(results.every(({ applied }) => !applied));
+  });
 
   it("with the longest list takes many turns, and none of them sees a part of it", async () => {
     const subject = await openAt(FEATURE_LEVEL);

@@ -4,7 +4,7 @@ import { decodeEnvelope } from "../format/value-envelope.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { viewedKeys, type View } from "./decide.js";
 
-/** From this feature level on an entry looks at no further value after so many bytes: a thousand small commands could each ask for 6 MiB. */
+/** From this feature level on an entry looks at no further value when it has read, or returned, so many bytes: a thousand small commands could each ask for 6 MiB. */
 const BOUNDS_READS = 3;
 const MAX_BYTES = 2 << 20;
 
@@ -12,11 +12,11 @@ const MAX_BYTES = 2 << 20;
 export class EntryView {
   readonly #overlay: Overlay;
   readonly #maxBytes: number;
-  /** Values as they were before the entry, by engine key; only of keys that the entry has not written yet. */
-  readonly #before = new Map<string, Buffer | undefined>();
+  /** Values that were read and not written since, by engine key. */
+  readonly #known = new Map<string, Buffer | undefined>();
   /** Commands before this position have all their values here. The first one needs none: nothing is applied before it. */
   #readUpTo = 1;
-  #seenBytes = 0;
+  #returnedBytes = 0;
 
   /**
    * Reads ahead for all commands, undefined for one that is refused anyway: whoever replays an entry that failed here, with a disk that reads
@@ -29,10 +29,10 @@ export class EntryView {
       const command = commands[this.#readUpTo];
       if (command === undefined) continue;
       for (const key of viewedKeys(command)) {
-        if (this.#before.has(key)) continue;
+        if (this.#known.has(key)) continue;
         if (bytes > this.#maxBytes) return;
         const value = this.#read(key);
-        this.#before.set(key, value);
+        this.#known.set(key, value);
         bytes += value?.length ?? 0;
       }
     }
@@ -40,18 +40,22 @@ export class EntryView {
 
   /** Whether the command at this position of the entry is decided; else it is refused for now. */
   admits(command: Command, position: number): boolean {
-    return (position < this.#readUpTo && this.#seenBytes <= this.#maxBytes) || viewedKeys(command).length === 0;
+    return (position < this.#readUpTo && this.#returnedBytes <= this.#maxBytes) || viewedKeys(command).length === 0;
   }
 
   readonly get: View = (key) => {
-    const value = this.#before.has(key) ? this.#before.get(key) : this.#read(key);
-    this.#seenBytes += value?.length ?? 0;
-    return value;
+    if (!this.#known.has(key)) this.#known.set(key, this.#read(key));
+    return this.#known.get(key);
   };
+
+  /** Says that a command's result has a value of so many bytes. */
+  noteReturned(bytes: number): void {
+    this.#returnedBytes += bytes;
+  }
 
   /** Says that a command has written the key. */
   forget(key: string): void {
-    this.#before.delete(key);
+    this.#known.delete(key);
   }
 
   #read(key: string): Buffer | undefined {

@@ -79,6 +79,7 @@ export class ProposalQueue implements TurnTask {
         ...context.epoch,
         featureLevel,
         commands: pending.map(({ bytes }) => bytes),
+        users: pending.some(({ user = 0 }) => user !== 0) ? pending.map(({ user = 0 }) => user) : undefined,
       });
       region.requireNode().apply({ data, context });
     } catch (error) {
@@ -126,7 +127,7 @@ export class ProposalQueue implements TurnTask {
         },
       );
     }
-    return refusalOfFuture(region, command);
+    return refusalOfFuture(region, command, pending.user ?? 0);
   }
 }
 

@@ -3,13 +3,13 @@ import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import type { Region } from "./region.js";
 
-/** How far a client's clock may be ahead: half of a session's usual time, so that the watermark stays behind the clocks that are right. */
-const MAX_AHEAD_MS = 300_000;
+/** How far a client's clock may be ahead. Its sessions stay for so much longer. */
+const MAX_AHEAD_MS = 86_400_000;
 
 /** The first result of a repeated command, or why there is none; undefined for a command that is to be applied. */
-export function answerToRepeat(region: Region, command: Command): Uint8Array | RheaError | undefined {
+export function answerToRepeat(region: Region, command: Command, user: number): Uint8Array | RheaError | undefined {
   if (command.clientId.length === 0) return undefined;
-  const known = region.sessions.lookup(command);
+  const known = region.sessions.lookup(command, user);
   switch (known.kind) {
     case "new":
       return undefined;
@@ -27,17 +27,17 @@ export function answerToRepeat(region: Region, command: Command): Uint8Array | R
         region,
         command,
         "is older than what is remembered; its outcome is unknown",
-        timeToIssueAt(region),
+        timeToIssueAt(region, user),
       );
   }
 }
 
-/** Before the log: once a command from the future is forgotten, all that were issued before it count as too old. */
-export function refusalOfFuture(region: Region, command: Command): RheaError | undefined {
+/** Before the log: once a command from the future is forgotten, all that its user issued before it count as too old. */
+export function refusalOfFuture(region: Region, command: Command, user: number): RheaError | undefined {
   if (command.issuedAt <= region.time.stamp + MAX_AHEAD_MS) return undefined;
-  const issueAt = timeToIssueAt(region);
-  const aheadMs = command.issuedAt - Math.max(issueAt, region.time.now());
-  if (aheadMs <= MAX_AHEAD_MS) return undefined;
+  const issueAt = timeToIssueAt(region, user);
+  const aheadMs = command.issuedAt - Math.max(region.context.env.clock.wallMs(), region.time.now());
+  if (aheadMs <= MAX_AHEAD_MS || command.issuedAt <= issueAt) return undefined;
   return expired(
     region,
     command,
@@ -46,8 +46,8 @@ export function refusalOfFuture(region: Region, command: Command): RheaError | u
   );
 }
 
-function timeToIssueAt({ sessions, context }: Region): number {
-  return Math.max(sessions.watermark, Math.floor(context.env.clock.wallMs()));
+function timeToIssueAt({ sessions, context }: Region, user: number): number {
+  return Math.max(sessions.watermark(user), Math.floor(context.env.clock.wallMs()));
 }
 
 function expired({ regionId }: Region, { seq }: Command, why: string, issueAt?: number): RheaError {

@@ -27,6 +27,8 @@ export interface PendingCommand {
   readonly command: Command;
   /** The command as it came: reused for log, peers and apply. */
   readonly bytes: Uint8Array;
+  /** Whose sessions it counts among; 0 or absent: an administrator's. */
+  readonly user?: number;
 }
 
 /** What travels in memory with an entry that was proposed here: the leader decodes nothing twice. */

@@ -11,7 +11,7 @@ const MESSAGE_BYTES = 256 << 10;
 const OWN_TURN_BYTES = 2 << 20;
 /** So much may wait for any stream. */
 const LITTLE_BYTES = 64 << 10;
-/** When so much waits for a user, its streams that hold more than a little get no work done. From twice as much, large answers are dropped. */
+/** When so much waits for a user, its streams that hold more than a little get no work done. From twice as much, large answers to reads are dropped; from four times, to writes. */
 const USER_BYTES = 32 << 20;
 /** What a result or a row costs beside its bytes. */
 const OVERHEAD_BYTES = 32;
@@ -92,7 +92,7 @@ export class Answers implements TurnTask {
   #push(result: KvResultInit & { readonly id: number }, bytes: number): void {
     if (this.#isClosed) return;
     const isMuch = bytes > 1_024 && result.error === undefined && this.unsentBytes + bytes > LITTLE_BYTES;
-    if (isMuch && this.#share.unsentWith(this) > 2 * USER_BYTES) {
+    if (isMuch && this.#share.unsentWith(this) > (result.read === undefined ? 4 : 2) * USER_BYTES) {
       const details = { retryAfterMs: 100, maybeApplied: result.read === undefined };
       this.error(
         result.id,

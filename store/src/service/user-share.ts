@@ -3,7 +3,7 @@ import type { Clock } from "@rhea/common";
 
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
-const SCANS = 8;
+const SCANS = 16;
 /** While other users are at work, heavy work rests so many times as long as it took. */
 const REST_PER_WORK = 3;
 /** A user is at work for so long after its last message. */

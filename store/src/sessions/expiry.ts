@@ -3,7 +3,7 @@ import type { SessionTable } from "./session-table.js";
 
 /** The fuller the tables of a process are together, the sooner sessions go. Fullest first. */
 const UNDER_PRESSURE = [
-  { aboveBytes: 96 << 20, idleMs: 1_000 },
+  { aboveBytes: 64 << 20, idleMs: 1_000 },
   { aboveBytes: 32 << 20, idleMs: 20_000 },
 ] as const;
 /** A region waits so many times as long, so that many go with one entry. */
@@ -18,15 +18,28 @@ interface Holder {
   readonly time: { now(): number };
 }
 
-/** The regions that are to forget the clients which have been idle for `idleMs`. `usualMs`: that time while there is room. */
-export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: number): { idleMs: number; due: R[] } {
-  const bytes = regions.reduce((sum, { sessions }) => sum + sessions.bytes, 0);
-  const idleMs = Math.min(usualMs, UNDER_PRESSURE.find(({ aboveBytes }) => bytes > aboveBytes)?.idleMs ?? Infinity);
-  const due = regions.filter(
-    (region) =>
-      region.sessions.bytes > 0 &&
-      region.isLeader &&
-      region.time.now() - region.sessions.idleSince >= PATIENCE * idleMs,
-  );
-  return { idleMs, due: due.sort((a, b) => b.sessions.bytes - a.sessions.bytes).slice(0, AT_ONCE) };
+/** What one region is to forget: see {@link SessionTable.expire}. */
+interface Expiry<R> {
+  readonly region: R;
+  readonly idleMs: number;
+  /** Undefined: whatever their clocks said. */
+  readonly issuedBefore: number | undefined;
+}
+
+/** What is due at `wallMs`. `usualMs`: for how long a client may be idle while there is room, and in regions that take little of it. */
+export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: number, wallMs: number): Expiry<R>[] {
+  const holders = regions.filter(({ sessions }) => sessions.bytes > 0);
+  const bytes = holders.reduce((sum, { sessions }) => sum + sessions.bytes, 0);
+  const pressure = UNDER_PRESSURE.find(({ aboveBytes }) => bytes > aboveBytes);
+  const due = holders.flatMap((region): Expiry<R> | [] => {
+    const hurry = region.sessions.bytes > bytes / holders.length / 2 ? pressure : undefined;
+    const idleMs = Math.min(usualMs, hurry?.idleMs ?? Infinity);
+    if (!region.isLeader || region.time.now() - region.sessions.idleSince < PATIENCE * idleMs) return [];
+    return {
+      region,
+      idleMs,
+      issuedBefore: hurry === UNDER_PRESSURE[0] ? undefined : Math.max(1, Math.floor(wallMs - idleMs)),
+    };
+  });
+  return due.sort((a, b) => b.region.sessions.bytes - a.region.sessions.bytes).slice(0, AT_ONCE);
 }

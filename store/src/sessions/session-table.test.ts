@@ -6,6 +6,7 @@ import { SessionTable } from "./session-table.js";
 const clientId = Buffer.alloc(16, 200);
 const command = (seq: number, lowestOutstanding: number) => ({ clientId, seq, lowestOutstanding, issuedAt: seq });
 
+const at = (featureLevel: number, user = 0) => ({ featureLevel, user });
 const idOf = (client: number) => Buffer.from(String(client).padStart(16, "0"));
 
 /** A table with its rows on disk. */
@@ -31,10 +32,10 @@ class Replica {
 describe("session table", () => {
   it("knows a command until its client has acknowledged it, and never takes it for new", () => {
     const table = new SessionTable();
-    table.record(command(1, 1), Buffer.from("one"), 2, 0);
+    table.record(command(1, 1), Buffer.from("one"), at(2), 0);
     assert.equal(table.lookup(command(1, 1)).kind, "duplicate");
     assert.equal(table.lookup(command(2, 1)).kind, "new");
-    table.record(command(2, 2), Buffer.from("two"), 2, 0);
+    table.record(command(2, 2), Buffer.from("two"), at(2), 0);
     assert.equal(table.lookup(command(1, 1)).kind, "acknowledged");
     assert.equal(table.lookup({ ...command(1, 1), clientId: Buffer.alloc(16, 1) }).kind, "new");
   });
@@ -42,7 +43,7 @@ describe("session table", () => {
   it("tells that a command was applied even when its result was too much to keep", () => {
     const table = new SessionTable();
     const large = Buffer.alloc(6 << 20);
-    for (let seq = 1; seq <= 3; seq++) table.record(command(seq, 1), large, 2, 0);
+    for (let seq = 1; seq <= 3; seq++) table.record(command(seq, 1), large, at(2), 0);
     assert.equal(table.lookup(command(1, 1)).kind, "applied");
     assert.equal(table.lookup(command(3, 1)).kind, "duplicate");
   });
@@ -53,8 +54,8 @@ describe("session table", () => {
       [2, "duplicate"],
     ] as const) {
       const table = new SessionTable();
-      table.record(command(1, 1), Buffer.alloc(1_023), featureLevel, 0);
-      for (let seq = 2; seq <= 4; seq++) table.record(command(seq, 1), Buffer.alloc(6 << 20), featureLevel, 0);
+      table.record(command(1, 1), Buffer.alloc(1_023), at(featureLevel), 0);
+      for (let seq = 2; seq <= 4; seq++) table.record(command(seq, 1), Buffer.alloc(6 << 20), at(featureLevel), 0);
       assert.equal(table.lookup(command(1, 1)).kind, kind);
       assert.equal(table.lookup(command(2, 1)).kind, "applied");
     }
@@ -62,43 +63,57 @@ describe("session table", () => {
 
   it("gives a child a copy that goes its own way and is stored whole", () => {
     const table = new SessionTable();
-    table.record(command(1, 1), Buffer.from("one"), 2, 0);
+    table.record(command(1, 1), Buffer.from("one"), at(2), 0);
     table.takeDirty();
     const child = table.copy();
-    child.record(command(2, 1), Buffer.from("two"), 2, 0);
+    child.record(command(2, 1), Buffer.from("two"), at(2), 0);
     assert.equal(table.lookup(command(2, 1)).kind, "new");
     assert.equal(child.takeDirty().size, 1);
     assert.equal(table.takeDirty().size, 0);
   });
 
-  it("keeps 256 KiB of a client's results, and beyond that those without a value", () => {
+  it("keeps results of up to 256 KiB, 4 MiB of a client, and beyond that those without a value", () => {
     const table = new SessionTable();
-    const kept = [5 << 20, 256 << 10, 100, 11].map((bytes, i) =>
-      table.record(command(i + 1, 1), Buffer.alloc(bytes), 3, 0),
+    const kept = [5 << 20, ...new Array<number>(16).fill(256 << 10), 100, 11].map((bytes, i) =>
+      table.record(command(i + 1, 1), Buffer.alloc(bytes), at(3), 0),
     );
-    assert.deepEqual(kept, [false, true, false, true]);
+    assert.deepEqual(kept, [false, ...new Array<boolean>(16).fill(true), false, true]);
     assert.equal(table.lookup(command(1, 1)).kind, "applied");
   });
 
   it("stays under 16 MiB in a flood of clients, which one that goes on writing does not notice", () => {
     const table = new SessionTable();
     for (let i = 1; i <= 1_000; i++) {
-      table.record({ ...command(1, 1), clientId: idOf(i), issuedAt: 9_000 + i }, Buffer.alloc(100_000), 3, 0);
+      table.record({ ...command(1, 1), clientId: idOf(i), issuedAt: 9_000 + i }, Buffer.alloc(100_000), at(3), 0);
       assert.equal(table.lookup(command(i, 1)).kind, "new");
-      table.record(command(i, 1), Buffer.alloc(1), 3, 0);
+      table.record(command(i, 1), Buffer.alloc(1), at(3), 0);
       assert.ok(table.bytes <= 16 << 20);
     }
     assert.equal(table.lookup({ ...command(1, 1), clientId: idOf(1), issuedAt: 9_001 }).kind, "expired");
   });
 
+  it("takes the room for one user's flood from that user, and lets its clock harm nobody else", () => {
+    const table = new SessionTable();
+    table.record(command(1, 1), Buffer.alloc(1), at(3, 7), 0);
+    for (let i = 1; i <= 100; i++)
+      table.record({ ...command(1, 1), clientId: idOf(i), issuedAt: 9_000 + i }, Buffer.alloc(250_000), at(3, 8), 0);
+    for (const one of [table, table.copy()]) {
+      assert.equal(one.lookup(command(1, 1), 7).kind, "duplicate");
+      assert.deepEqual(
+        [0, 7, 8].map((user) => one.watermark(user) > 0),
+        [false, false, true],
+      );
+    }
+  });
+
   it("gives sessions of an earlier version their full time, from the first entry of this one", () => {
     const table = new SessionTable();
-    table.record(command(1, 1), Buffer.alloc(1), 2, 0);
-    table.record({ ...command(1, 1), clientId: idOf(1), issuedAt: 2 ** 63 }, Buffer.alloc(1), 2, 0);
+    table.record(command(1, 1), Buffer.alloc(1), at(2), 0);
+    table.record({ ...command(1, 1), clientId: idOf(1), issuedAt: 2 ** 63 }, Buffer.alloc(1), at(2), 0);
     table.expire(100, 5_000);
     assert.equal(table.size, 2);
     table.expire(100, 5_100);
-    assert.deepEqual([table.size, table.bytes, table.watermark], [0, 0, 2]);
+    assert.deepEqual([table.size, table.bytes, table.watermark(0)], [0, 0, 2]);
   });
 
   it("comes to an end with seqs that a number cannot count up", () => {
@@ -108,7 +123,7 @@ describe("session table", () => {
       [2, 0],
       [4, 2],
     ] as const)
-      table.record(command(2 ** 53 + seq, 2 ** 53 + floor), Buffer.alloc(1), 2, 0);
+      table.record(command(2 ** 53 + seq, 2 ** 53 + floor), Buffer.alloc(1), at(2), 0);
     assert.equal(table.lookup(command(2 ** 53, 0)).kind, "acknowledged");
   });
 
@@ -121,7 +136,8 @@ describe("session table", () => {
       const applied = new Set<number>();
       for (const [stamp, one] of steps.entries()) {
         if (one === "restart") restarted.restart();
-        else if (typeof one === "number") for (const { table } of [steady, restarted]) table.expire(one, stamp);
+        else if (typeof one === "number")
+          for (const { table } of [steady, restarted]) table.expire(one, stamp, 4 * one);
         else {
           const id = 7 * one.client + one.seq;
           const sent = {
@@ -129,11 +145,12 @@ describe("session table", () => {
             clientId: idOf(one.client),
             issuedAt: issued[id] ?? 0,
           };
-          assert.deepEqual(restarted.table.lookup(sent), steady.table.lookup(sent));
-          if (steady.table.lookup(sent).kind !== "new") continue;
+          assert.deepEqual(restarted.table.lookup(sent, one.client % 3), steady.table.lookup(sent, one.client % 3));
+          if (steady.table.lookup(sent, one.client % 3).kind !== "new") continue;
           assert.ok(!applied.has(id), `command ${id} is applied again`);
           applied.add(id);
-          for (const { table } of [steady, restarted]) table.record(sent, Buffer.alloc(id, 200 + id), one.level, stamp);
+          for (const { table } of [steady, restarted])
+            table.record(sent, Buffer.alloc(id, 200 + id), at(one.level, one.client % 3), stamp);
         }
         assert.deepEqual(restarted.stored(), steady.stored());
         assert.equal(restarted.table.bytes, steady.table.bytes);

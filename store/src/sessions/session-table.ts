@@ -2,7 +2,7 @@
  * Which commands of which clients a region has applied, and their results while the client may ask again. Replicated state: it
  * changes only by applied commands, equally on every replica. So none of the numbers here may change without a new feature level.
  *
- * Invariant: an applied command is in its client's session, or below that one's floor, or was issued before the watermark. Only these comparisons
+ * Invariant: an applied command is in its client's session, or below that one's floor, or was issued before its user's watermark. Only these comparisons
  * decide, so no clock can have a command applied twice.
  */
 import { fromLatin1, toLatin1 } from "@rhea/common";
@@ -10,10 +10,11 @@ import { emptySession, encodeSession, type SessionRecord } from "../format/sessi
 
 /** The feature level from which sessions are bounded and expire. */
 export const SESSIONS_EXPIRE = 3;
-/** Bytes of results that a client has in the table. Those without a value are kept beyond it. */
-const CLIENT_BYTES = 256 << 10;
+/** Bytes of one result in the table, and of all that a session has there. Those without a value are kept beyond that. */
+const LARGEST_RESULT_BYTES = 256 << 10;
+const CLIENT_BYTES = 4 << 20;
 const PLAIN_RESULT_BYTES = 32;
-/** Bytes of a table; beyond them the sessions that were used longest ago go, until a 64th is free. */
+/** Bytes of a table; beyond them the user who has most of it loses its oldest sessions, until a 64th is free. */
 const TABLE_BYTES = 16 << 20;
 /** What a session and a result take of memory, about, beside the result's own bytes. */
 const SESSION_BYTES = 512;
@@ -25,8 +26,11 @@ const END_OF_TIME = 2 ** 52;
 /** Below level 3 a client's oldest results go beyond this many bytes; from level 2 on only those that are not small. */
 const OLD_CLIENT_BYTES = 16 << 20;
 const OLD_SMALL_RESULT_BYTES = 1_024;
-/** The client id under which the table's own record is stored: so it travels with the sessions, in splits, snapshots and digests. */
-const HEAD = "";
+/**
+ * Each user's watermark is stored like a session, so that it travels with them in splits, snapshots and digests: under the user's number in
+ * digits, which is shorter than a client's id.
+ */
+const CLIENT_ID_BYTES = 16;
 
 /** What the table knows of a command. */
 export type SessionLookup =
@@ -52,6 +56,13 @@ export interface CommandIdentity {
   readonly issuedAt: number;
 }
 
+/** What the log says of a command beside its bytes. */
+export interface Origin {
+  readonly featureLevel: number;
+  /** 0: an administrator. */
+  readonly user: number;
+}
+
 const NEW: SessionLookup = { kind: "new" };
 
 /** Sessions of one key range. */
@@ -59,8 +70,12 @@ export class SessionTable {
   /** By their last use, oldest first, unless some were loaded since. */
   #sessions = new Map<string, Session>();
   #isInOrder = true;
-  /** There from the first entry of level 3 on. `oldestIssuedAt`: the watermark. `usedAt`: that entry's stamp, which counts for older sessions. */
-  #head: SessionRecord | undefined;
+  /**
+   * By user; `oldestIssuedAt` is the watermark. That of 0 counts for all, and is there from the first entry of level 3 on: its `usedAt` is that
+   * entry's stamp, which counts for older sessions.
+   */
+  readonly #heads = new Map<number, SessionRecord>();
+  readonly #bytesByUser = new Map<number, number>();
   /** Invariant: the highest `use` of all sessions, 0 without any. */
   #lastUse = 0;
   #bytes = 0;
@@ -76,22 +91,22 @@ export class SessionTable {
     return this.#bytes;
   }
 
-  /** Above `issuedAt` of every command that is forgotten. */
-  get watermark(): number {
-    return this.#head?.oldestIssuedAt ?? 0;
+  /** Above `issuedAt` of every command of the user that is forgotten. */
+  watermark(user: number): number {
+    return Math.max(this.#heads.get(0)?.oldestIssuedAt ?? 0, this.#heads.get(user)?.oldestIssuedAt ?? 0);
   }
 
   /** Region time since which the oldest session has not been used; Infinity without any. */
   get idleSince(): number {
     if (this.size === 0) return Infinity;
     const [oldest] = this.#inOrder().values();
-    return Math.max(oldest?.usedAt ?? 0, this.#head?.usedAt ?? 0);
+    return Math.max(oldest?.usedAt ?? 0, this.#heads.get(0)?.usedAt ?? 0);
   }
 
   /** Judges a command before it is applied. */
-  lookup(command: CommandIdentity): SessionLookup {
+  lookup(command: CommandIdentity, user = 0): SessionLookup {
     const session = this.#sessions.get(toLatin1(command.clientId));
-    if (command.issuedAt < (session?.oldestIssuedAt ?? this.watermark)) return { kind: "expired" };
+    if (command.issuedAt < (session?.oldestIssuedAt ?? this.watermark(user))) return { kind: "expired" };
     if (session === undefined) return NEW;
     if (command.seq < session.floor) return { kind: "acknowledged" };
     if (!session.results.has(command.seq)) return NEW;
@@ -101,79 +116,97 @@ export class SessionTable {
 
   /**
    * Remembers an applied command and forgets what its client has acknowledged with it. Returns whether the result is kept too.
-   * `featureLevel`: of the command's entry. `stamp`: region time there.
+   * `stamp`: region time at its entry.
    */
-  record(command: CommandIdentity, result: Uint8Array, featureLevel: number, stamp: number): boolean {
-    const head = featureLevel < SESSIONS_EXPIRE ? this.#head : this.#begin(stamp);
+  record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, stamp: number): boolean {
+    if (featureLevel >= SESSIONS_EXPIRE) this.#headOf(0, stamp);
+    const isBounded = this.#heads.has(0);
     const clientId = toLatin1(command.clientId);
     const session =
-      this.#sessions.get(clientId) ?? this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark });
-    this.#bytes -= weigh(session);
+      this.#sessions.get(clientId) ??
+      this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark(user), user: isBounded ? user : 0 });
+    const before = weigh(session);
     raiseFloor(session, command.lowestOutstanding);
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
-    const isKept =
-      head === undefined || result.length <= Math.max(PLAIN_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
+    const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
+    const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
     session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
     if (isKept) session.resultBytes += result.length;
     if (session.resultBytes > OLD_CLIENT_BYTES)
       dropOldestResults(session, featureLevel < 2 ? 0 : OLD_SMALL_RESULT_BYTES);
-    this.#bytes += weigh(session);
+    this.#count(session, weigh(session) - before);
     this.#dirty.add(clientId);
-    if (head === undefined) return isKept;
+    if (!isBounded) return isKept;
     this.#use(clientId, session, stamp);
-    if (this.#bytes > TABLE_BYTES) this.#dropWhile(head, () => this.#bytes > (TABLE_BYTES * 63) / 64);
+    if (this.#bytes > TABLE_BYTES) this.#makeRoom(stamp);
     return isKept;
   }
 
-  /** Forgets clients that have written nothing for `idleMs` at region time `stamp`; of very many only the oldest. */
-  expire(idleMs: number, stamp: number): void {
-    const head = this.#begin(stamp);
-    this.#dropWhile(head, ({ usedAt }) => Math.max(usedAt, head.usedAt) <= stamp - idleMs);
+  /**
+   * Forgets clients that have written nothing for `idleMs` at region time `stamp`; of very many only the oldest. One that has issued something from
+   * `issuedBefore` on waits for another round: its clock is ahead, and the watermark would pass the clocks that are right.
+   */
+  expire(idleMs: number, stamp: number, issuedBefore = Infinity): void {
+    const { usedAt: beganAt } = this.#headOf(0, stamp);
+    let left = Math.min(DROPS_AT_ONCE, this.size);
+    for (const [clientId, session] of this.#inOrder()) {
+      if (left-- === 0 || Math.max(session.usedAt, beganAt) > stamp - idleMs) break;
+      this.#dirty.add(clientId);
+      if (session.newestIssuedAt < issuedBefore) this.#drop(clientId, session, stamp);
+      else this.#use(clientId, session, stamp);
+    }
+    if (this.size === 0) this.#lastUse = 0;
   }
 
   /** Takes the records that changed, encoded, keyed by client id; undefined for one that went. */
   takeDirty(): Map<string, Buffer | undefined> {
     const records = new Map<string, Buffer | undefined>();
-    for (const clientId of this.#dirty) {
-      const record = clientId === HEAD ? this.#head : this.#sessions.get(clientId);
-      records.set(clientId, record && encodeSession(record));
+    for (const id of this.#dirty) {
+      const record = id.length < CLIENT_ID_BYTES ? this.#heads.get(Number(id)) : this.#sessions.get(id);
+      records.set(id, record && encodeSession(record));
     }
     this.#dirty = new Set();
     return records;
   }
 
   /** Puts a stored record in place. */
-  load(clientId: string, record: SessionRecord): void {
-    if (clientId === HEAD) this.#head = { ...record };
-    else this.#add(clientId, { ...record, results: new Map(record.results) });
+  load(id: string, record: SessionRecord): void {
+    if (id.length < CLIENT_ID_BYTES) this.#heads.set(Number(id), { ...record });
+    else this.#add(id, { ...record, results: new Map(record.results) });
     this.#isInOrder = false;
   }
 
   /** A copy for a child region; every record of it still has to be stored. */
   copy(): SessionTable {
     const table = new SessionTable();
-    const head = this.#head === undefined ? [] : [[HEAD, this.#head] as const];
-    for (const [clientId, record] of [...head, ...this.#sessions]) {
-      table.load(clientId, record);
-      table.#dirty.add(clientId);
+    for (const [id, record] of [...this.#heads, ...this.#sessions]) {
+      table.load(String(id), record);
+      table.#dirty.add(String(id));
     }
     return table;
   }
 
-  #begin(stamp: number): SessionRecord {
-    if (this.#head !== undefined) return this.#head;
-    this.#dirty.add(HEAD);
-    this.#isInOrder = false;
-    return (this.#head = { ...emptySession(), usedAt: stamp, use: 1 });
+  #headOf(user: number, stamp: number): SessionRecord {
+    let head = this.#heads.get(user);
+    if (head !== undefined) return head;
+    this.#heads.set(user, (head = { ...emptySession(), usedAt: stamp, use: 1, user }));
+    this.#dirty.add(String(user));
+    if (user === 0) this.#isInOrder = false;
+    return head;
   }
 
   #add(clientId: string, record: SessionRecord): Session {
     const session = { ...record, resultBytes: 0 };
     for (const result of record.results.values()) session.resultBytes += result?.length ?? 0;
     this.#sessions.set(clientId, session);
-    this.#bytes += weigh(session);
+    this.#count(session, weigh(session));
     this.#lastUse = Math.max(this.#lastUse, session.use);
     return session;
+  }
+
+  #count({ user }: Session, bytes: number): void {
+    this.#bytes += bytes;
+    this.#bytesByUser.set(user, (this.#bytesByUser.get(user) ?? 0) + bytes);
   }
 
   #use(clientId: string, session: Session, stamp: number): void {
@@ -192,17 +225,24 @@ export class SessionTable {
     return (this.#sessions = new Map(sorted));
   }
 
-  #dropWhile(head: SessionRecord, isDue: (oldest: Session) => boolean): void {
+  /** Never takes the session that was used last. */
+  #makeRoom(stamp: number): void {
+    const [heaviest] = [...this.#bytesByUser].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
     let left = DROPS_AT_ONCE;
     for (const [clientId, session] of this.#inOrder()) {
-      if (left-- === 0 || !isDue(session)) return;
-      this.#sessions.delete(clientId);
-      this.#bytes -= weigh(session);
-      if (session.newestIssuedAt < END_OF_TIME)
-        head.oldestIssuedAt = Math.max(head.oldestIssuedAt, session.newestIssuedAt + 1);
-      this.#dirty.add(clientId).add(HEAD);
+      if (session.user !== heaviest?.[0]) continue;
+      if (left-- === 0 || session.use === this.#lastUse || this.#bytes <= (TABLE_BYTES * 63) / 64) return;
+      this.#drop(clientId, session, stamp);
     }
-    this.#lastUse = 0;
+  }
+
+  #drop(clientId: string, session: Session, stamp: number): void {
+    const head = this.#headOf(session.user, stamp);
+    if (session.newestIssuedAt < END_OF_TIME)
+      head.oldestIssuedAt = Math.max(head.oldestIssuedAt, session.newestIssuedAt + 1);
+    this.#sessions.delete(clientId);
+    this.#count(session, -weigh(session));
+    this.#dirty.add(clientId).add(String(session.user));
   }
 }
 

@@ -79,8 +79,10 @@ export interface MemberServices {
 /** Listens. Throws UNAVAILABLE where an address is taken. */
 export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
   const isGuarded = () => services.featureLevel() >= GUARDED_LEVEL;
+  // Certificates get their roles before anything else changes, so a new process need not wait to hear of the level.
+  const isBornGuarded = !services.hadData && config["tls.certFile"] !== undefined;
   const rules = {
-    requiresRoles: () => isGuarded() && config["tls.allowWithoutRole"] !== true,
+    requiresRoles: () => (isBornGuarded || isGuarded()) && config["tls.allowWithoutRole"] !== true,
     isUpgraded: services.hadData && !isGuarded(),
   };
   const clients = services.net.createServer(rules);

@@ -1,5 +1,6 @@
 /** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
 import type { ServerHttp2Stream } from "node:http2";
+import type { Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
@@ -11,6 +12,7 @@ import type { Logger } from "../logger.js";
 import type { RpcContext, RpcMethod, RpcServer, RpcStream, ServerRules } from "../net.js";
 import { CallFlows, type CallFlow } from "./call-flow.js";
 import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
+import { ConnectionLimit } from "./connection-limit.js";
 import { ServerSecurity } from "./grpc-security.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
 import { nodeClock } from "./time.js";
@@ -21,6 +23,7 @@ type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "caller
 
 /** Calls of one connection at a time; further ones wait at the caller. */
 const CALLS_PER_CONNECTION = 256;
+const CONNECTIONS = 4_096;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -33,6 +36,11 @@ interface Options extends ServerRules {
 /** gRPC (1.14) tells nothing of a message before it has all of it, so this reaches below its API. Every test of a server fails if that moves. */
 function streamOf(call: Call): ServerHttp2Stream {
   return (call as unknown as { call: { stream: ServerHttp2Stream } }).call.stream;
+}
+
+/** Nor does it tell of connections. */
+function listenersOf(server: grpc.Server): Iterable<Server> {
+  return (server as unknown as { http2Servers: Map<Server, unknown> }).http2Servers.keys();
 }
 
 function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
@@ -58,6 +66,7 @@ export class GrpcServer implements RpcServer {
   readonly #security: ServerSecurity | undefined;
   readonly #doorkeeper: Doorkeeper;
   readonly #flows = new CallFlows();
+  readonly #connections = new ConnectionLimit(CONNECTIONS);
   #openCalls = 0;
   #onIdle: (() => void) | undefined;
 
@@ -133,7 +142,11 @@ export class GrpcServer implements RpcServer {
       if (verdict instanceof RheaError) {
         this.#options.onRefused?.(path);
         flow.cut(verdict);
-      } else if (call.writable) serve(call, { remote, caller }, flow);
+      } else if (call.writable) {
+        const { session } = streamOf(call);
+        if (session?.destroyed === false) this.#connections.prove(session.socket);
+        serve(call, { remote, caller }, flow);
+      }
     };
     this.#server.register(path, enter, identity, identity, "bidi");
   }
@@ -161,6 +174,7 @@ export class GrpcServer implements RpcServer {
   listen(address: string): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
+        for (const listener of listenersOf(this.#server)) this.#connections.watch(listener);
         if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);
         else reject(new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${error.message}`, { cause: error }));
       });
@@ -185,6 +199,7 @@ export class GrpcServer implements RpcServer {
     this.#server.forceShutdown();
     // gRPC does not end a connection whose handshake was under way, and would wait for it.
     await Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]);
+    this.#connections.close();
     this.#flows.close();
     this.#security?.release();
   }

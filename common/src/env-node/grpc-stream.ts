@@ -85,6 +85,8 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
   #queuedBytes = 0;
   #isFull = false;
   #isOpen = true;
+  /** What was queued has been thrown away. */
+  #isGone = false;
   #end: { error: Error | undefined } | undefined;
 
   constructor(
@@ -119,6 +121,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
       this.#finish(undefined);
     });
     duplex.on("close", () => {
+      this.#isGone = true;
       this.#finish(undefined);
     });
     duplex.on("error", (error) => {
@@ -127,7 +130,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
   }
 
   get queuedBytes(): number {
-    return this.#queuedBytes;
+    return this.#isGone ? 0 : this.#queuedBytes;
   }
 
   listen(listener: StreamListener<In>): void {

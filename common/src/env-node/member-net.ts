@@ -1,4 +1,5 @@
 /** The network of a store or a member of PD, secured as its configuration says: by TLS, by a key on loopback, or on purpose not at all. */
+import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import { RheaError } from "../errors.js";
 import type { Logger } from "../logger.js";
 import type { PortsConfig } from "../member-ports.js";
@@ -26,6 +27,8 @@ export function memberNet(
     isPlain && config.clusterKeyFile !== undefined
       ? new ClusterKey(config.clusterKeyFile, role, config.name)
       : undefined;
+  // gRPC would print what callers send in bad headers.
+  if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
   const refusals = new Map<string, number>();
   const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
   // In plain text everybody on this machine is an administrator anyway.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { CommandKind, FEATURE_LEVEL, LIMITS } from "@rhea/proto";
+import { CommandKind, FEATURE_LEVEL, LIMITS, ReadKind } from "@rhea/proto";
 import { REGION, bytes, execute, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
 import { RegionTime } from "./region-time.js";
 
@@ -128,5 +128,37 @@ describe("one entry", () => {
     await execute(subject, { kind: CommandKind.CMD_PUT_LIST, entries: entries.slice(1) });
     assert.ok(seen.length > 16);
     assert.equal(seen.at(-1), 2);
+  });
+});
+
+describe("a region", () => {
+  it("takes four of a user's deletions of ranges at a time", async () => {
+    const { env, region } = await openAt(FEATURE_LEVEL);
+    for (let round = 0; round < 2; round++) {
+      const calls = Array.from({ length: 100 }, () =>
+        region.execute({ kind: CommandKind.CMD_DELETE_RANGE, key: bytes("a") }),
+      );
+      const outcomes = await settled(env, Promise.allSettled(calls));
+      assert.equal(outcomes.filter(({ status }) => status === "fulfilled").length, 4);
+    }
+  });
+
+  it("reads the keys of one request or entry in their order", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    const { env, kv, region } = subject;
+    const read = kv.get.bind(kv);
+    let order = "";
+    kv.get = (key) => {
+      order += key.slice(1);
+      return read(key);
+    };
+    const keys = ["a", "c", "b"].map(bytes);
+    await settled(env, region.read({ kind: ReadKind.READ_MULTI_GET, keys }));
+    await settled(
+      env,
+      Promise.all(keys.map((key) => region.execute({ kind: CommandKind.CMD_COMPARE_AND_PUT, key, expect: key }))),
+    );
+    await execute(subject, { kind: CommandKind.CMD_COMPARE_AND_PUT_ALL, entries: keys.map((key) => ({ key })) });
+    assert.equal(order, "abc" + "bca" + "abc");
   });
 });

@@ -50,7 +50,7 @@ export function decide(view: View, command: Command): Decision {
       if (!matches(view(key), command.expect)) return NOT_APPLIED;
       return { result: APPLIED, changes: [{ key, value: command.value ?? undefined }] };
     case CommandKind.CMD_COMPARE_AND_PUT_ALL:
-      for (const entry of command.entries) {
+      for (const entry of inKeyOrder(command.entries)) {
         if (!matches(view(DATA + toLatin1(entry.key)), entry.expect)) return NOT_APPLIED;
       }
       return { result: APPLIED, changes: command.entries.map(toPut) };
@@ -108,6 +108,12 @@ export function viewedKeys(command: Command): readonly string[] {
     default:
       return NO_KEYS;
   }
+}
+
+/** A small value may share its block of LevelDB with one of 6 MiB, which the cache does not keep. Read in key order, each block is unpacked once. */
+export function inKeyOrder<T extends { readonly key: Uint8Array }>(items: readonly T[]): T[] {
+  const keyed = items.map((item) => ({ item, key: toLatin1(item.key) }));
+  return keyed.sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key))).map(({ item }) => item);
 }
 
 function unknownKind({ kind }: Command): RheaError {

@@ -14,33 +14,33 @@ export class EntryView {
   readonly #maxBytes: number;
   /** Values that were read and not written since, by engine key. */
   readonly #known = new Map<string, Buffer | undefined>();
-  /** Commands before this position have all their values here. The first one needs none: nothing is applied before it. */
-  #readUpTo = 1;
+  /** Keys for which the bound left no room. */
+  readonly #unread = new Set<string>();
   #returnedBytes = 0;
 
   /**
-   * Reads ahead for all commands, undefined for one that is refused anyway: whoever replays an entry that failed here, with a disk that reads
+   * Reads ahead, in key order (see `inKeyOrder`), for all commands, undefined for one that is refused anyway: whoever replays an entry that failed here, with a disk that reads
    * well again, must not find half of it done. Throws CORRUPTION.
    */
   constructor(overlay: Overlay, featureLevel: number, commands: readonly (Command | undefined)[]) {
     this.#overlay = overlay;
     this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
-    for (let bytes = 0; this.#readUpTo < commands.length; this.#readUpTo++) {
-      const command = commands[this.#readUpTo];
-      if (command === undefined) continue;
-      for (const key of viewedKeys(command)) {
-        if (this.#known.has(key)) continue;
-        if (bytes > this.#maxBytes) return;
-        const value = this.#read(key);
-        this.#known.set(key, value);
-        bytes += value?.length ?? 0;
-      }
+    // The first command needs none of it: nothing is applied before it.
+    const keys = new Set<string>();
+    for (const command of commands.slice(1))
+      if (command !== undefined) for (const key of viewedKeys(command)) keys.add(key);
+    let bytes = 0;
+    for (const key of [...keys].sort()) {
+      if (bytes > this.#maxBytes) this.#unread.add(key);
+      else bytes += this.get(key)?.length ?? 0;
     }
   }
 
   /** Whether the command at this position of the entry is decided; else it is refused for now. */
   admits(command: Command, position: number): boolean {
-    return (position < this.#readUpTo && this.#returnedBytes <= this.#maxBytes) || viewedKeys(command).length === 0;
+    const hasRoom = this.#returnedBytes <= this.#maxBytes;
+    if (position === 0 || (hasRoom && this.#unread.size === 0)) return true;
+    return viewedKeys(command).every((key) => hasRoom && !this.#unread.has(key));
   }
 
   readonly get: View = (key) => {

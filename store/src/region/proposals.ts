@@ -9,13 +9,15 @@ import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkCommand, levelOf } from "./limits.js";
 import type { Region } from "./region.js";
 import { refusalOfFuture } from "./repeats.js";
-import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
+import { ProposedEntry, afterEachAnswer, type PendingCommand } from "./reply-sink.js";
 
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
 const DISK_FULL_RETRY_MS = 250;
 /** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
 export const ENTRY_KEYS = 1_024;
+/** Deletions of ranges and long lists that one user has in a region's log, unapplied: each takes many turns, and all writes wait behind them. */
+const SLOW_AT_ONCE = 4;
 
 /**
  * Commands of one region that wait for the end of the turn. A split or a membership change may be applied before that end: what was checked
@@ -26,6 +28,8 @@ export class ProposalQueue implements TurnTask {
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
   #checkedFor: Epoch;
+  /** Slow commands without an answer since this peer leads, by user. */
+  #slow: Map<number, number> | undefined;
 
   constructor(region: Region) {
     this.#region = region;
@@ -44,7 +48,7 @@ export class ProposalQueue implements TurnTask {
       this.runTurn();
       this.#checkedFor = present;
     }
-    this.#pending.push(pending);
+    this.#pending.push(isSlow(pending.command) ? this.#counted(pending) : pending);
     if (this.#pending.length === 1) this.#region.context.turns.schedule(this);
   }
 
@@ -64,9 +68,17 @@ export class ProposalQueue implements TurnTask {
 
   /** Answers everything that waits. */
   failAll(error: RheaError): void {
+    this.#slow = undefined;
     const all = this.#pending;
     this.#pending = [];
     for (const { id, sink } of all) sink.error(id, error);
+  }
+
+  #counted(pending: PendingCommand): PendingCommand {
+    const { user = 0, sink } = pending;
+    const slow = (this.#slow ??= new Map<number, number>());
+    slow.set(user, (slow.get(user) ?? 0) + 1);
+    return { ...pending, sink: afterEachAnswer(sink, () => slow.set(user, (slow.get(user) ?? 1) - 1)) };
   }
 
   #propose(pending: readonly PendingCommand[]): void {
@@ -127,8 +139,18 @@ export class ProposalQueue implements TurnTask {
         },
       );
     }
+    if (isSlow(command) && (this.#slow?.get(pending.user ?? 0) ?? 0) >= SLOW_AT_ONCE) {
+      const why = `${SLOW_AT_ONCE} long lists or deletions of ranges of this user are under way; retry`;
+      return new RheaError("PROPOSAL_DROPPED", `region ${region.regionId}: ${why}`, {
+        details: { regionId: region.regionId },
+      });
+    }
     return refusalOfFuture(region, command, pending.user ?? 0);
   }
+}
+
+function isSlow({ kind, entries }: Command): boolean {
+  return kind === CommandKind.CMD_DELETE_RANGE || entries.length > ENTRY_KEYS;
 }
 
 /** Divides commands, in order, into those that share an entry. */

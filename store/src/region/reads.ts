@@ -6,7 +6,7 @@ import type { TurnTask } from "../engine/turn-queue.js";
 import type { Epoch } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
-import { decodeSequence } from "./decide.js";
+import { decodeSequence, inKeyOrder } from "./decide.js";
 import { epochError, keyError, notLeaderError, peerError } from "./epoch-errors.js";
 import { checkKey, checkKeyCount, checkRange } from "./limits.js";
 import type { Region } from "./region.js";
@@ -155,7 +155,7 @@ function multiGet(region: Region, read: Read): ReadResultInit {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
   const entries: KeyValueInit[] = [];
   let bytes = 0;
-  for (const key of read.keys) {
+  for (const { key } of inKeyOrder(read.keys.map((one) => ({ key: one })))) {
     if (bytes > MAX_MULTI_GET_BYTES) {
       throw new RheaError(
         "BATCH_TOO_LARGE",

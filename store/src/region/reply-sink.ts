@@ -13,6 +13,24 @@ export interface ReplySink {
   whenReady?(read: ReadyRead): void;
 }
 
+/** Passes outcomes on to `sink`, and calls `then` after each. */
+export function afterEachAnswer(sink: ReplySink, then: () => void): ReplySink {
+  return {
+    command: (id, result) => {
+      sink.command(id, result);
+      then();
+    },
+    read: (id, result) => {
+      sink.read(id, result);
+      then();
+    },
+    error: (id, error) => {
+      sink.error(id, error);
+      then();
+    },
+  };
+}
+
 /** A read that has waited for all it had to. It is checked when it is served, however late that is. */
 export interface ReadyRead {
   readonly isScan: boolean;

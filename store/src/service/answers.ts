@@ -42,8 +42,9 @@ export class Answers implements TurnTask {
     this.#counters = counters;
   }
 
+  /** Also when the client has closed its side: what was sent still waits for it. */
   get unsentBytes(): number {
-    return this.#isClosed ? 0 : this.#resultBytes + this.#stream.queuedBytes;
+    return this.#resultBytes + this.#stream.queuedBytes;
   }
 
   /** Whether work may be done that brings more of them. */
@@ -87,6 +88,7 @@ export class Answers implements TurnTask {
   close(): void {
     this.#isClosed = true;
     this.#results = [];
+    this.#resultBytes = 0;
   }
 
   #push(result: KvResultInit & { readonly id: number }, bytes: number): void {

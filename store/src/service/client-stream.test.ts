@@ -85,6 +85,8 @@ describe("clients' streams", () => {
     assert.equal(wire.answers, 2);
     for (const { stream } of deaf) stream.onClose();
     const share = shares.of(deaf[0]?.wire.caller);
+    assert.ok(share.unsentWith({ unsentBytes: 0 }) > 32 * MIB, "closed on one side, their answers still wait");
+    for (const one of deaf) one.wire.queuedBytes = 0;
     assert.deepEqual([share.open, share.unsentWith({ unsentBytes: 0 })], [0, 0]);
   });
 
@@ -103,6 +105,20 @@ describe("clients' streams", () => {
       all.map(({ wire }) => wire.answers),
       [21, 0, 21, 21],
     );
+  });
+
+  it("count the whole message of a small command until it is applied, also when its client has left", async () => {
+    const { ask, pass, shares } = await openStore();
+    const command = Command.encode({ kind: CommandKind.CMD_DELETE, key: bytes("k") }).finish();
+    const { wire, stream } = ask("a", [
+      { id: 1, command },
+      { id: 2, command: Buffer.alloc(500_000) },
+    ]);
+    stream.onClose();
+    const share = shares.of(wire.caller);
+    assert.deepEqual([share.open, share.openBytes > 500_000], [1, true]);
+    await pass(0);
+    assert.deepEqual([share.open, share.openBytes], [0, 0]);
   });
 
   it("have heavy work rest only while another user is at work", async () => {

@@ -8,7 +8,7 @@ import type { StoreEngineOptions } from "../engine/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import type { Region } from "../region/region.js";
-import type { ReadyRead, ReplySink } from "../region/reply-sink.js";
+import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
 import { admitCommand, answerHello, refusalOfRead, tooManyKeys } from "./admit.js";
 import { Answers } from "./answers.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
@@ -17,8 +17,12 @@ import type { UserShare, UserShares } from "./user-share.js";
 /** A longer message waits for its user's allowance, and keeps it until its last answer; for a region in trouble only so long. */
 const LARGE_BYTES = 1 << 20;
 const ALLOWANCE_MS = 1_000;
-/** Operations of a user without an answer. */
-const MAX_OPEN = 131_072;
+/** Operations without an answer: from so many of a stream it waits, from so many of a user they are refused. */
+const STREAM_OPEN = 10_000;
+const USER_OPEN = 131_072;
+/** An operation keeps its whole message in memory. Bytes of a user's messages with open operations; the shortest are not counted. */
+const USER_OPEN_BYTES = 128 << 20;
+const SHORT_BYTES = 1 << 10;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
 /** Less than a client waits for a sign of life. */
@@ -50,7 +54,7 @@ export class ClientStream implements Worker {
   /** The message that is being taken. It counts as an operation of its sink. */
   #current: { readonly parts: Iterator<RequestPart, undefined>; readonly sink: CountingSink } | undefined;
   /** Reads that may be served, from {@link ClientStream.#served} on. */
-  #reads: ReadyRead[] = [];
+  #reads: { readonly read: ReadyRead; readonly sink: CountingSink }[] = [];
   #served = 0;
   /** Its part of the user's open operations. */
   #open = 0;
@@ -65,7 +69,6 @@ export class ClientStream implements Worker {
     this.#user = stream.caller?.role === "client" ? crc32(Buffer.from(stream.caller.name)) : 0;
     this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
     this.#sink = this.#sinkFor((change) => {
-      if (this.#state === "closed") return;
       this.#open += change;
       this.#share.open += change;
     });
@@ -91,12 +94,12 @@ export class ClientStream implements Worker {
   }
 
   step(): boolean {
-    const read = this.#reads[this.#served];
+    const read = this.#reads[this.#served]?.read;
     const isTaken = this.#current === undefined && this.#messages.length === 0;
     if (isTaken) this.#stream.hold?.(false);
     if (isTaken && read === undefined) return false;
     // A place in a line that this stream cannot use now would hold up those behind it.
-    const { hasRoom } = this.#answers;
+    const hasRoom = this.#answers.hasRoom && (read !== undefined || this.#open < STREAM_OPEN);
     if (!hasRoom) this.#share.scans.leave(this.#wake);
     if (!hasRoom || read?.isScan === true) this.#share.largeMessages.leave(this.#wake);
     if (hasRoom && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
@@ -150,7 +153,7 @@ export class ClientStream implements Worker {
     const isLarge = bytes.length > LARGE_BYTES;
     if (isLarge && !this.#share.largeMessages.take(bytes.length, this.#wake)) return undefined;
     this.#messages.shift();
-    const sink = isLarge ? this.#sinkThatGivesBack(bytes.length) : this.#sink;
+    const sink = bytes.length > SHORT_BYTES ? this.#sinkOfMessage(bytes.length, isLarge) : this.#sink;
     sink.count(1);
     return { parts: requestParts(bytes), sink };
   }
@@ -196,8 +199,11 @@ export class ClientStream implements Worker {
   #regionOf(regionId: number): Region | RheaError {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} stops`);
-    if (this.#share.open > MAX_OPEN) {
-      const why = `store ${engine.storeId}: ${MAX_OPEN} operations of this user wait for their answers; retry later`;
+    if (
+      this.#share.open > USER_OPEN ||
+      (this.#share.openBytes > USER_OPEN_BYTES && this.#current?.sink !== this.#sink)
+    ) {
+      const why = `store ${engine.storeId}: ${this.#share.open} operations of this user with ${this.#share.openBytes} bytes wait for their answers; retry later`;
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 100 } });
     }
     const region = engine.internal(regionId);
@@ -206,10 +212,23 @@ export class ClientStream implements Worker {
     return new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
   }
 
-  #sinkThatGivesBack(bytes: number): CountingSink {
+  #sinkOfMessage(bytes: number, isLarge: boolean): CountingSink {
+    const onDone = isLarge ? this.#lend(bytes) : undefined;
+    let open = 0;
+    this.#share.openBytes += bytes;
+    return this.#sinkFor((change) => {
+      this.#sink.count(change);
+      if ((open += change) > 0) return;
+      this.#share.openBytes -= bytes;
+      onDone?.();
+    });
+  }
+
+  /** Sees to it that a large message's allowance goes back; the function says that it has its last answer. */
+  #lend(bytes: number): () => void {
     const { clock, scheduler } = this.#store.options.env;
     const beganMs = clock.monotonicMs();
-    let [owed, open] = [bytes, 0];
+    let owed = bytes;
     const giveBack = (): void => {
       const amount = owed;
       owed = 0;
@@ -217,38 +236,24 @@ export class ClientStream implements Worker {
       this.#share.largeMessages.give(amount);
     };
     const timer = scheduler.setTimer(ALLOWANCE_MS, giveBack);
-    return this.#sinkFor((change) => {
-      this.#sink.count(change);
-      if ((open += change) > 0) return;
+    return () =>
       scheduler.setTimer(
         this.#store.shares.restAfter(this.#share, clock.monotonicMs() - beganMs, ALLOWANCE_MS),
         giveBack,
       );
-    });
   }
 
   #sinkFor(count: CountingSink["count"]): CountingSink {
-    const answers = this.#answers;
-    return {
+    const sink: CountingSink = {
+      ...afterEachAnswer(this.#answers, () => count(-1)),
       count,
-      command: (id, result) => {
-        answers.command(id, result);
-        count(-1);
-      },
-      read: (id, result) => {
-        answers.read(id, result);
-        count(-1);
-      },
-      error: (id, error) => {
-        answers.error(id, error);
-        count(-1);
-      },
       whenReady: (read) => {
-        if (this.#state === "closed") return;
-        this.#reads.push(read);
+        if (this.#state === "closed") count(-1);
+        else this.#reads.push({ read, sink });
         this.#wake();
       },
     };
+    return sink;
   }
 
   #refuse(error: RheaError | undefined): void {
@@ -259,7 +264,9 @@ export class ClientStream implements Worker {
   #end(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
-    this.#share.open -= this.#open;
+    // Commands stay counted until they are applied: leaving and coming again makes no room.
+    for (const { sink } of this.#reads.slice(this.#served)) sink.count(-1);
+    this.#current?.sink.count(-1);
     this.#current = undefined;
     this.#messages = [];
     this.#reads = [];

@@ -48,8 +48,9 @@ class Allowance {
 export class UserShare {
   readonly largeMessages = new Allowance(LARGE_BYTES);
   readonly scans = new Allowance(SCANS);
-  /** Operations without an answer. */
+  /** Operations without an answer, and the bytes of their messages. */
   open = 0;
+  openBytes = 0;
   /** When its last message came, and until when its heavy work so far is paid for by rest; monotonic ms. */
   heardMs = -Infinity;
   paidUntilMs = -Infinity;

@@ -1,11 +1,11 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
  * comes into force with the last process and not before, and all replicas are equal in the end. The old programs come from the repository's
- * history; a clone without it skips this.
+ * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -55,7 +55,7 @@ describe("an upgrade from the feature level before", function () {
   let admin: Admin | undefined;
 
   before(async function () {
-    const commit = previousLevel();
+    const commit = process.env["RHEA_UPGRADE_FROM"] ?? previousLevel();
     if (commit === undefined) {
       console.log(
         "  the history does not reach back to the feature level before (a shallow clone?): no upgrade is tried",
@@ -65,6 +65,7 @@ describe("an upgrade from the feature level before", function () {
     const built = await run(join(ROOT, "images/check-out.mjs"), [commit, checkout, "pd"], { timeoutMs: 500_000 });
     assert.equal(built.code, 0, built.err);
     assert(existsSync(old.store));
+    writeFileSync(join(folder, "key"), "of this cluster alone");
   });
   after(async () => {
     admin?.close();
@@ -79,6 +80,7 @@ describe("an upgrade from the feature level before", function () {
     const process = launch(isStore ? programs.store : programs.pd, [
       ...["--name", name, "--data-dir", join(folder, name), "--cluster-id", "1"],
       ...["--address", addressOf(name), "--status-address", "127.0.0.1:0"],
+      ...(programs === old ? [] : ["--cluster-key-file", join(folder, "key")]),
       ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
     const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, 60_000);

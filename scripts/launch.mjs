@@ -21,7 +21,7 @@ export async function launch(main, { threads } = {}) {
     process.stderr.write(`${main} does not exist even after a build: this version does not have that command\n`);
     process.exit(1);
   }
-  if (threads === undefined || process.env.UV_THREADPOOL_SIZE !== undefined) {
+  if (threads === undefined || ("UV_THREADPOOL_SIZE" in process.env && "GLIBC_TUNABLES" in process.env)) {
     process.argv[1] = path;
     await import(pathToFileURL(path).href);
     return;
@@ -30,8 +30,8 @@ export async function launch(main, { threads } = {}) {
     stdio: "inherit",
     env: {
       GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
-      ...process.env,
       UV_THREADPOOL_SIZE: String(threads),
+      ...process.env,
     },
   });
   for (const signal of /** @type {const} */ (["SIGTERM", "SIGHUP"])) process.on(signal, () => child.kill(signal));

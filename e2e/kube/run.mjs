@@ -152,7 +152,7 @@ async function images(files) {
     say("no commit before this one (a shallow clone?): upgrades are skipped");
     return { RHEA_IMAGE: "rhea:e2e" };
   }
-  const before = build("before", "--rev", "HEAD~1");
+  const before = build("before", "--rev", process.env["RHEA_UPGRADE_FROM"] ?? "HEAD~1");
   await step("image of the commit before", before.command);
   await step("load it", [CLUSTER, "load", before.out]);
   rmSync(before.out);

@@ -43,7 +43,10 @@ export class ConnectionLimit {
       if (this.#hosts.get(remoteAddress)?.all.size === 0) this.#hosts.delete(remoteAddress);
     });
     if (++this.#count <= this.#most) return;
-    const busiest = [...this.#hosts.values()].reduce((a, b) => (b.all.size > a.all.size ? b : a));
+    const hosts = [...this.#hosts.values()];
+    // Some room stays for those that have had no time to prove anything.
+    const kind = hosts.reduce((sum, { unproven }) => sum + unproven.size, 0) > this.#most / 8 ? "unproven" : "all";
+    const busiest = hosts.reduce((a, b) => (b[kind].size > a[kind].size ? b : a));
     const [oldest = 0] = (busiest.unproven.size > 0 ? busiest.unproven : busiest.all).keys();
     this.#drop(busiest, oldest);
   }

@@ -15,7 +15,7 @@ export interface SessionRecord {
   usedAt: number;
   /** Orders the sessions of a table by their last command; 0: that was below feature level 3. */
   use: number;
-  /** Who began it, as the entry said; 0: an administrator, or below feature level 3. */
+  /** Whose it is, as the entries said; 0: an administrator, or below feature level 3. */
   user: number;
   /**
    * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small Buffer would hold on to

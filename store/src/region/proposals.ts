@@ -141,7 +141,7 @@ export class ProposalQueue implements TurnTask {
     }
     if (isSlow(command) && (this.#slow?.get(pending.user ?? 0) ?? 0) >= SLOW_AT_ONCE) {
       const why = `${SLOW_AT_ONCE} long lists or deletions of ranges of this user are under way; retry`;
-      return new RheaError("PROPOSAL_DROPPED", `region ${region.regionId}: ${why}`, {
+      return new RheaError("SERVER_BUSY", `region ${region.regionId}: ${why}`, {
         details: { regionId: region.regionId },
       });
     }

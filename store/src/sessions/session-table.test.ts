@@ -127,7 +127,7 @@ describe("session table", () => {
     assert.equal(table.lookup(command(2 ** 53, 0)).kind, "acknowledged");
   });
 
-  it("takes no command for new twice whatever the clocks say, and stores the same bytes as a replica that restarts", () => {
+  it("takes no command for new twice whatever the clocks say and however users change, and stores the same bytes as a replica that restarts", () => {
     const write = fc.record({ client: fc.nat(5), seq: fc.nat(6), lag: fc.nat(6), level: fc.constantFrom(2, 2, 3) });
     const step = fc.oneof({ arbitrary: write, weight: 5 }, fc.nat(10), fc.constant("restart"));
     const clocks = fc.array(fc.nat(30), { minLength: 42, maxLength: 42 });
@@ -145,12 +145,12 @@ describe("session table", () => {
             clientId: idOf(one.client),
             issuedAt: issued[id] ?? 0,
           };
-          assert.deepEqual(restarted.table.lookup(sent, one.client % 3), steady.table.lookup(sent, one.client % 3));
-          if (steady.table.lookup(sent, one.client % 3).kind !== "new") continue;
+          assert.deepEqual(restarted.table.lookup(sent, id % 3), steady.table.lookup(sent, id % 3));
+          if (steady.table.lookup(sent, id % 3).kind !== "new") continue;
           assert.ok(!applied.has(id), `command ${id} is applied again`);
           applied.add(id);
           for (const { table } of [steady, restarted])
-            table.record(sent, Buffer.alloc(id, 200 + id), at(one.level, one.client % 3), stamp);
+            table.record(sent, Buffer.alloc(id, 200 + id), at(one.level, id % 3), stamp);
         }
         assert.deepEqual(restarted.stored(), steady.stored());
         assert.equal(restarted.table.bytes, steady.table.bytes);

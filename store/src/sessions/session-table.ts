@@ -106,10 +106,13 @@ export class SessionTable {
   /** Judges a command before it is applied. */
   lookup(command: CommandIdentity, user = 0): SessionLookup {
     const session = this.#sessions.get(toLatin1(command.clientId));
-    if (command.issuedAt < (session?.oldestIssuedAt ?? this.watermark(user))) return { kind: "expired" };
-    if (session === undefined) return NEW;
+    if (session === undefined) return command.issuedAt < this.watermark(user) ? { kind: "expired" } : NEW;
     if (command.seq < session.floor) return { kind: "acknowledged" };
-    if (!session.results.has(command.seq)) return NEW;
+    if (!session.results.has(command.seq)) {
+      // The watermark of a session's birth says nothing of what another user may have sent under the same id.
+      const oldest = Math.max(session.oldestIssuedAt, session.user === user ? 0 : this.watermark(user));
+      return command.issuedAt < oldest ? { kind: "expired" } : NEW;
+    }
     const result = session.results.get(command.seq);
     return result === undefined ? { kind: "applied" } : { kind: "duplicate", result: fromLatin1(result) };
   }
@@ -125,6 +128,7 @@ export class SessionTable {
     const session =
       this.#sessions.get(clientId) ??
       this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark(user), user: isBounded ? user : 0 });
+    if (session.user !== 0 && session.user !== user) this.#handOver(session, user, stamp);
     const before = weigh(session);
     raiseFloor(session, command.lowestOutstanding);
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
@@ -236,13 +240,26 @@ export class SessionTable {
     }
   }
 
+  /** Its client has got another user's certificate. */
+  #handOver(session: Session, user: number, stamp: number): void {
+    this.#takeFromUser(session, stamp);
+    session.user = user;
+    session.oldestIssuedAt = Math.max(session.oldestIssuedAt, this.watermark(user));
+    this.#count(session, weigh(session));
+  }
+
   #drop(clientId: string, session: Session, stamp: number): void {
+    this.#takeFromUser(session, stamp);
+    this.#sessions.delete(clientId);
+    this.#dirty.add(clientId);
+  }
+
+  #takeFromUser(session: Session, stamp: number): void {
     const head = this.#headOf(session.user, stamp);
     if (session.newestIssuedAt < END_OF_TIME)
       head.oldestIssuedAt = Math.max(head.oldestIssuedAt, session.newestIssuedAt + 1);
-    this.#sessions.delete(clientId);
     this.#count(session, -weigh(session));
-    this.#dirty.add(clientId).add(String(session.user));
+    this.#dirty.add(String(session.user));
   }
 }
 

@@ -123,7 +123,7 @@ export interface EntryPayload {
   confVer: number;
   featureLevel: number;
   commands: Uint8Array[];
-  users: number[];
+  user: number;
 }
 export interface EntryPayloadInit {
   readonly stamp?: number | undefined;
@@ -131,7 +131,7 @@ export interface EntryPayloadInit {
   readonly confVer?: number | undefined;
   readonly featureLevel?: number | undefined;
   readonly commands?: readonly Uint8Array[] | undefined;
-  readonly users?: readonly number[] | undefined;
+  readonly user?: number | undefined;
 }
 export declare const EntryPayload: MessageCodec<EntryPayload, EntryPayloadInit>;
 export interface CommandResult {

@@ -834,7 +834,6 @@ export const rhea = $root.rhea = (() => {
 
         const EntryPayload = function (properties) {
             this.commands = [];
-            this.users = [];
             if (properties)
                 for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                     if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -846,7 +845,7 @@ export const rhea = $root.rhea = (() => {
         EntryPayload.prototype.confVer = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
         EntryPayload.prototype.featureLevel = 0;
         EntryPayload.prototype.commands = $util.emptyArray;
-        EntryPayload.prototype.users = $util.emptyArray;
+        EntryPayload.prototype.user = 0;
 
         EntryPayload.create = function(properties) {
             return new EntryPayload(properties);
@@ -870,8 +869,8 @@ export const rhea = $root.rhea = (() => {
             if (message.commands != null && message.commands.length)
                 for (let i = 0; i < message.commands.length; ++i)
                     writer.uint32(42).bytes(message.commands[i]);
-            if (message.users != null && message.users.length)
-                writer.uint32(50).uint32s(message.users);
+            if (message.user != null && $Object.hasOwnProperty.call(message, "user") && message.user !== 0)
+                writer.uint32(48).uint32(message.user);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -950,17 +949,12 @@ export const rhea = $root.rhea = (() => {
                         continue;
                     }
                 case 6: {
-                        if (wireType === 2) {
-                            if (!(message.users && message.users.length))
-                                message.users = [];
-                            reader.uint32s(message.users);
-                            continue;
-                        }
                         if (wireType !== 0)
                             break;
-                        if (!(message.users && message.users.length))
-                            message.users = [];
-                        message.users.push(reader.uint32());
+                        if (value = reader.uint32())
+                            message.user = value;
+                        else
+                            delete message.user;
                         continue;
                     }
                 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { CallFlows } from "./call-flow.js";
 
@@ -85,6 +86,19 @@ describe("the calls of a server", () => {
     const other = call("alice", MIB);
     await settle();
     assert.equal(other.seen.bytes, MIB);
+  });
+
+  it("read an owner's thousands of empty messages a part at a time, lose none, and read another's first", async () => {
+    const flood = Array.from({ length: 4 }, () => call("mallory", 0, 5 * 999));
+    const other = call("alice", 100);
+    const order: string[] = [];
+    const ends = [...flood, other].map(({ stream }) => {
+      stream.push(null);
+      return once(stream, "end").then(() => order.push(stream === other.stream ? "alice" : "mallory"));
+    });
+    await Promise.all(ends);
+    assert.equal(order.at(-1), "mallory");
+    assert.ok(flood.every(({ seen }) => seen.bytes === 5 * 999));
   });
 
   it("end one whose answers are not taken, and one that is compressed", async () => {

@@ -13,6 +13,8 @@ const OWNER_BYTES = 16 << 20;
 const ALL_BYTES = 64 << 20;
 /** Open calls of one owner, by method. */
 const OWNER_CALLS = 2_048;
+/** Messages that gRPC is given of one owner in so many ms: each costs time, however short it is. Those beyond count for the times after. */
+const PACE = { messages: 1_000, ms: 40 } as const;
 /** Time is counted in looks, so that a process which stood still blames nobody. */
 const LOOK_MS = 500;
 const LOOKS = { stalled: 20, stalledWhileOthersWait: 3, waiting: 40, ended: 4 } as const;
@@ -31,9 +33,35 @@ interface CallFacts {
   onCut(error: RheaError): void;
 }
 
-interface Account {
-  bytes: number;
-  calls: number;
+/** What the calls of one owner share. */
+class Account {
+  bytes = 0;
+  calls = 0;
+  messages = 0;
+  /** Streams that wait because too many messages came, in order. */
+  readonly slowed = new Set<Duplex>();
+  #sinceMs = performance.now();
+  #timer: NodeJS.Timeout | undefined;
+
+  /** Whether more of a stream may be read now; else it is resumed when. */
+  admits(stream: Duplex): boolean {
+    if (this.messages < PACE.messages) return true;
+    const nowMs = performance.now();
+    if (nowMs - this.#sinceMs >= PACE.ms) {
+      this.messages -= PACE.messages;
+      this.#sinceMs = nowMs;
+      return this.admits(stream);
+    }
+    this.slowed.add(stream);
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      // The first goes last, so that each is first in its turn.
+      const [first, ...others] = this.slowed;
+      this.slowed.clear();
+      for (const one of [...others, first]) one?.resume();
+    }, PACE.ms);
+    return false;
+  }
 }
 
 /** What the calls of one method share. */
@@ -53,7 +81,7 @@ export class CallFlows {
   /** Watches a call's HTTP/2 stream until it closes. One call too many is cut at once. */
   open(stream: Duplex, facts: CallFacts): CallFlow {
     const room: Room = this.#rooms.get(facts.path) ?? { bytes: 0, accounts: new Map(), waiting: new Set() };
-    const account = room.accounts.get(facts.owner) ?? { bytes: 0, calls: 0 };
+    const account = room.accounts.get(facts.owner) ?? new Account();
     this.#rooms.set(facts.path, room);
     room.accounts.set(facts.owner, account);
     const flow = new CallFlow(stream, facts, room, account);
@@ -103,10 +131,18 @@ export class CallFlow {
     this.#facts = facts;
     this.#room = room;
     this.#account = account;
-    stream.prependListener("data", (chunk: Buffer) => this.#take(chunk));
+    const readers = stream.listeners("data") as ((chunk: Buffer) => void)[];
+    stream.removeAllListeners("data").on("data", (chunk: Buffer) => {
+      if (!account.admits(stream)) {
+        stream.pause().unshift(chunk);
+        return;
+      }
+      this.#take(chunk);
+      if (!this.#isOver) for (const read of readers) read(chunk);
+    });
     // gRPC resumes the stream after every message.
     stream.on("resume", () => {
-      if (this.#heldBytes !== undefined || room.waiting.has(this)) stream.pause();
+      if (this.#heldBytes !== undefined || room.waiting.has(this) || account.slowed.has(stream)) stream.pause();
     });
     stream.once("close", () => this.#leave());
   }
@@ -188,6 +224,7 @@ export class CallFlow {
   }
 
   #complete(): void {
+    this.#account.messages++;
     this.#lastSize = this.#size;
     if (this.#size > SMALL_BYTES) this.#release();
     this.#headerBytes = this.#size = this.#pieces = this.#looksIn = 0;

@@ -10,10 +10,14 @@ interface Host {
 /** See the file's header. */
 export class ConnectionLimit {
   readonly #most: number;
+  readonly #mostUnproven: number;
   readonly #hosts = new Map<string, Host>();
   #count = 0;
+  #unproven = 0;
 
-  constructor(most: number) {
+  /** `mostUnproven`: an unfinished TLS handshake may hold 180 KiB. */
+  constructor(most: number, mostUnproven = most) {
+    this.#mostUnproven = mostUnproven;
     this.#most = most;
   }
 
@@ -23,7 +27,7 @@ export class ConnectionLimit {
 
   /** Says that a connection has carried a call that was let in: it goes after those that have not. */
   prove({ remoteAddress = "", remotePort = 0 }: Pick<Socket, "remoteAddress" | "remotePort">): void {
-    this.#hosts.get(remoteAddress)?.unproven.delete(remotePort);
+    if (this.#hosts.get(remoteAddress)?.unproven.delete(remotePort) === true) this.#unproven--;
   }
 
   /** Ends all of them. */
@@ -42,18 +46,16 @@ export class ConnectionLimit {
       if (host.all.get(remotePort) === socket) this.#drop(host, remotePort);
       if (this.#hosts.get(remoteAddress)?.all.size === 0) this.#hosts.delete(remoteAddress);
     });
-    if (++this.#count <= this.#most) return;
-    const hosts = [...this.#hosts.values()];
-    // Some room stays for those that have had no time to prove anything.
-    const kind = hosts.reduce((sum, { unproven }) => sum + unproven.size, 0) > this.#most / 8 ? "unproven" : "all";
-    const busiest = hosts.reduce((a, b) => (b[kind].size > a[kind].size ? b : a));
+    const kind = ++this.#unproven > this.#mostUnproven ? "unproven" : "all";
+    if (++this.#count <= this.#most && kind === "all") return;
+    const busiest = [...this.#hosts.values()].reduce((a, b) => (b[kind].size > a[kind].size ? b : a));
     const [oldest = 0] = (busiest.unproven.size > 0 ? busiest.unproven : busiest.all).keys();
     this.#drop(busiest, oldest);
   }
 
   #drop({ all, unproven }: Host, port: number): void {
     all.get(port)?.destroy();
-    unproven.delete(port);
+    if (unproven.delete(port)) this.#unproven--;
     if (all.delete(port)) this.#count--;
   }
 }

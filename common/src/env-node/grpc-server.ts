@@ -24,6 +24,7 @@ type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "caller
 /** Calls of one connection at a time; further ones wait at the caller. */
 const CALLS_PER_CONNECTION = 256;
 const CONNECTIONS = 4_096;
+const UNPROVEN_CONNECTIONS = 384;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -66,7 +67,7 @@ export class GrpcServer implements RpcServer {
   readonly #security: ServerSecurity | undefined;
   readonly #doorkeeper: Doorkeeper;
   readonly #flows = new CallFlows();
-  readonly #connections = new ConnectionLimit(CONNECTIONS);
+  readonly #connections = new ConnectionLimit(CONNECTIONS, UNPROVEN_CONNECTIONS);
   #openCalls = 0;
   #onIdle: (() => void) | undefined;
 

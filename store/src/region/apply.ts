@@ -21,6 +21,8 @@ import { applyQuarantine, applyVerify } from "../verify/apply-verify.js";
 
 /** From this feature level on a region refuses a command with a key that it does not own. Entries below it are judged by their version alone. */
 const JUDGES_KEYS = 2;
+/** Bytes of remembered results that one entry answers with. */
+const REPEATED_BYTES = 2 << 20;
 
 /** One command of an entry, with its caller if that is here. */
 interface Application {
@@ -90,6 +92,7 @@ function applyEntry(region: Region, entry: CommittedEntry): Promise<void> | unde
   const { context } = entry;
   const proposed = context instanceof ProposedEntry ? context : undefined;
   const { epoch, stamp, applications } = readEntry(region, entry, proposed);
+  if (proposed !== undefined) region.proposals.settle(proposed.pending);
   region.time.advance(stamp, proposed !== undefined);
   const first = applications[0];
   if (first !== undefined && (standsAlone(first.command) || (applications.length === 1 && isLongList(first.command))))
@@ -117,9 +120,9 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
     const { stamp, epoch, featureLevel, pending } = proposed;
     return { stamp, epoch, applications: pending.map((one) => judge(featureLevel, one.command, one.user ?? 0, one)) };
   }
-  const { stamp, version, confVer, featureLevel, commands, users } = decodeEntry(entry.data, entry.index);
+  const { stamp, version, confVer, featureLevel, commands, user } = decodeEntry(entry.data, entry.index);
   if (featureLevel > context.featureLevel) context.onFeatureLevel(featureLevel);
-  const applications = commands.map((bytes, i) => judge(featureLevel, Command.decode(bytes), users[i] ?? 0));
+  const applications = commands.map((bytes) => judge(featureLevel, Command.decode(bytes), user));
   return { stamp, epoch: { version, confVer }, applications };
 }
 
@@ -133,23 +136,21 @@ function applyUserCommands(
   const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
   const view = new EntryView(region.context.overlay, applications[0]?.featureLevel ?? 1, commands);
   let busy: RheaError | undefined;
+  const repeated = { bytes: 0 };
   let position = 0;
   for (const application of applications) {
     const { command, pending, stray } = application;
     if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
-    else if (!answeredFromSession(region, application)) applyUserCommand(region, application, view);
+    else if (!answeredFromSession(region, application, repeated)) applyUserCommand(region, application, view);
     position++;
     if (proposed !== undefined) proposed.answered++;
   }
 }
 
-function tooMuchRead({ regionId }: Region): RheaError {
-  return new RheaError(
-    "PROPOSAL_DROPPED",
-    `region ${regionId}: too many large values are compared or returned at once; retry`,
-    { details: { regionId } },
-  );
+function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
+  const why = "too many large values are compared or returned at once; retry";
+  return new RheaError("PROPOSAL_DROPPED", `region ${regionId}: ${why}`, { details: { regionId, maybeApplied } });
 }
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
@@ -192,12 +193,23 @@ async function applyLongList(region: Region, entry: CommittedEntry, application:
   region.advance(entry.index, entry.term);
 }
 
-/** Answers a retry with the first attempt's result. */
-function answeredFromSession(region: Region, { command, user, pending }: Application): boolean {
-  const answer = answerToRepeat(region, command, user);
-  if (answer === undefined) return false;
-  if (answer instanceof RheaError) pending?.sink.error(pending.id, answer);
-  else pending?.sink.command(pending.id, answer);
+/** Answers a retry with the first attempt's result. `repeated`: what the entry has answered so; only the leader counts, as no state depends on it. */
+function answeredFromSession(
+  region: Region,
+  { command, user, pending }: Application,
+  repeated = { bytes: 0 },
+): boolean {
+  if (command.clientId.length === 0) return false;
+  const known = region.sessions.lookup(command, user);
+  if (known.kind === "new") return false;
+  if (pending === undefined) return true;
+  const answer =
+    repeated.bytes > REPEATED_BYTES ? tooMuchRead(region, true) : answerToRepeat(region, command, user, known);
+  if (answer instanceof RheaError) pending.sink.error(pending.id, answer);
+  else {
+    repeated.bytes += answer.length;
+    pending.sink.command(pending.id, answer);
+  }
   return true;
 }
 

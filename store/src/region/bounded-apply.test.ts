@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { CommandKind, FEATURE_LEVEL, LIMITS, ReadKind } from "@rhea/proto";
+import { Command, CommandKind, FEATURE_LEVEL, LIMITS, ReadKind, type CommandInit } from "@rhea/proto";
 import { REGION, bytes, execute, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
 import { RegionTime } from "./region-time.js";
 
@@ -132,15 +132,63 @@ describe("one entry", () => {
 });
 
 describe("a region", () => {
-  it("takes four of a user's deletions of ranges at a time", async () => {
-    const { env, region } = await openAt(FEATURE_LEVEL);
-    for (let round = 0; round < 2; round++) {
-      const calls = Array.from({ length: 100 }, () =>
-        region.execute({ kind: CommandKind.CMD_DELETE_RANGE, key: bytes("a") }),
-      );
-      const outcomes = await settled(env, Promise.allSettled(calls));
-      assert.equal(outcomes.filter(({ status }) => status === "fulfilled").length, 4);
-    }
+  /** Submits commands in one turn, each as its user, and says which were applied. */
+  function submit({ env, engine }: Subject, commands: readonly (readonly [number, CommandInit])[]): Promise<boolean[]> {
+    const calls = commands.map(
+      ([user, init]) =>
+        new Promise<boolean>((resolve) => {
+          const encoded = Command.encode(init).finish();
+          const sink = { command: () => resolve(true), read: () => undefined, error: () => resolve(false) };
+          engine
+            .internal(REGION)
+            ?.proposals.submit({ id: 0, sink, user, command: Command.decode(encoded), bytes: encoded }, undefined);
+        }),
+    );
+    return settled(env, Promise.all(calls));
+  }
+
+  for (const [what, command, most] of [
+    ["deletions of ranges", { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("a") }, 4],
+    [
+      "lists of 1,024 keys",
+      { kind: CommandKind.CMD_DELETE_LIST, entries: Array.from({ length: 1_024 }, () => ({ key: bytes("a") })) },
+      16,
+    ],
+  ] as const) {
+    it(`takes ${most} ${what} of one user at a time, and another's beside them`, async () => {
+      const subject = await openAt(FEATURE_LEVEL);
+      for (let round = 0; round < 2; round++) {
+        const applied = await submit(
+          subject,
+          Array.from({ length: 30 }, (_, i) => [i < 29 ? 7 : 8, command]),
+        );
+        assert.deepEqual([applied.filter(Boolean).length, applied.at(-1)], [most + 1, true]);
+      }
+    });
+  }
+
+  it("refuses nobody for the large values that another user looks at", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    await put(subject, "a", "x".repeat(3 << 20));
+    const look = (key: string) => ({ kind: CommandKind.CMD_PUT_IF_ABSENT, key: bytes(key), value: bytes("") });
+    assert.deepEqual(
+      await submit(subject, [
+        [7, look("a")],
+        [8, look("z")],
+        [7, look("a")],
+      ]),
+      [true, true, false],
+    );
+  });
+
+  it("repeats 2 MiB of remembered results for one entry", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    await put(subject, "k", "x".repeat(250_000));
+    const applied = await submit(
+      subject,
+      Array.from({ length: 100 }, () => [7, exchange(subject, 1)]),
+    );
+    assert.equal(applied.filter(Boolean).length, 10);
   });
 
   it("reads the keys of one request or entry in their order", async () => {

@@ -9,15 +9,19 @@ import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkCommand, levelOf } from "./limits.js";
 import type { Region } from "./region.js";
 import { refusalOfFuture } from "./repeats.js";
-import { ProposedEntry, afterEachAnswer, type PendingCommand } from "./reply-sink.js";
+import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
 const DISK_FULL_RETRY_MS = 250;
 /** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
 export const ENTRY_KEYS = 1_024;
-/** Deletions of ranges and long lists that one user has in a region's log, unapplied: each takes many turns, and all writes wait behind them. */
-const SLOW_AT_ONCE = 4;
+/**
+ * What one user may have in a region's log that is not applied yet, in keys: all other writes wait behind it. Single small writes may go up to twice as
+ * much. A KiB counts as a key, and the deletion of a range, which waits for the disk, as many.
+ */
+const BACKLOG = 16_384;
+const RANGE_WEIGHT = BACKLOG / 4;
 
 /**
  * Commands of one region that wait for the end of the turn. A split or a membership change may be applied before that end: what was checked
@@ -28,8 +32,8 @@ export class ProposalQueue implements TurnTask {
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
   #checkedFor: Epoch;
-  /** Slow commands without an answer since this peer leads, by user. */
-  #slow: Map<number, number> | undefined;
+  /** By user, since this peer leads. */
+  #backlogs: Map<number, number> | undefined;
 
   constructor(region: Region) {
     this.#region = region;
@@ -48,7 +52,10 @@ export class ProposalQueue implements TurnTask {
       this.runTurn();
       this.#checkedFor = present;
     }
-    this.#pending.push(isSlow(pending.command) ? this.#counted(pending) : pending);
+    const { user = 0 } = pending;
+    this.#backlogs ??= new Map();
+    this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weigh(pending));
+    this.#pending.push(pending);
     if (this.#pending.length === 1) this.#region.context.turns.schedule(this);
   }
 
@@ -57,6 +64,7 @@ export class ProposalQueue implements TurnTask {
     const all = this.#pending;
     this.#pending = [];
     if (this.#checkedFor.version !== this.#region.descriptor.epoch.version) {
+      this.settle(all);
       // Every replica would refuse them at apply: their callers need not wait for that.
       for (const { id, sink, command } of all) {
         sink.error(id, epochError(this.#region, this.#checkedFor, touchedKeys(command)));
@@ -68,17 +76,18 @@ export class ProposalQueue implements TurnTask {
 
   /** Answers everything that waits. */
   failAll(error: RheaError): void {
-    this.#slow = undefined;
+    this.#backlogs = undefined;
     const all = this.#pending;
     this.#pending = [];
     for (const { id, sink } of all) sink.error(id, error);
   }
 
-  #counted(pending: PendingCommand): PendingCommand {
-    const { user = 0, sink } = pending;
-    const slow = (this.#slow ??= new Map<number, number>());
-    slow.set(user, (slow.get(user) ?? 0) + 1);
-    return { ...pending, sink: afterEachAnswer(sink, () => slow.set(user, (slow.get(user) ?? 1) - 1)) };
+  /** Says that commands which were taken in are being applied, or never will be here. */
+  settle(commands: readonly PendingCommand[]): void {
+    for (const pending of commands) {
+      const { user = 0 } = pending;
+      this.#backlogs?.set(user, Math.max(0, (this.#backlogs.get(user) ?? 0) - weigh(pending)));
+    }
   }
 
   #propose(pending: readonly PendingCommand[]): void {
@@ -91,10 +100,11 @@ export class ProposalQueue implements TurnTask {
         ...context.epoch,
         featureLevel,
         commands: pending.map(({ bytes }) => bytes),
-        users: pending.some(({ user = 0 }) => user !== 0) ? pending.map(({ user = 0 }) => user) : undefined,
+        user: pending[0]?.user,
       });
       region.requireNode().apply({ data, context });
     } catch (error) {
+      this.settle(pending);
       const refusal = RheaError.from(error);
       const answer = refusal.code === "NOT_LEADER" ? notLeaderError(region) : refusal;
       for (const { id, sink } of pending) sink.error(id, answer);
@@ -139,8 +149,10 @@ export class ProposalQueue implements TurnTask {
         },
       );
     }
-    if (isSlow(command) && (this.#slow?.get(pending.user ?? 0) ?? 0) >= SLOW_AT_ONCE) {
-      const why = `${SLOW_AT_ONCE} long lists or deletions of ranges of this user are under way; retry`;
+    // The store's own commands have no user.
+    const backlog = pending.user === undefined ? 0 : (this.#backlogs?.get(pending.user) ?? 0);
+    if (backlog >= (weigh(pending) === 1 ? 2 : 1) * BACKLOG) {
+      const why = `writes of this user that count as ${backlog} keys are not applied yet; retry later`;
       return new RheaError("SERVER_BUSY", `region ${region.regionId}: ${why}`, {
         details: { regionId: region.regionId },
       });
@@ -149,20 +161,24 @@ export class ProposalQueue implements TurnTask {
   }
 }
 
-function isSlow({ kind, entries }: Command): boolean {
-  return kind === CommandKind.CMD_DELETE_RANGE || entries.length > ENTRY_KEYS;
+function weigh({ command, bytes }: PendingCommand): number {
+  return command.kind === CommandKind.CMD_DELETE_RANGE
+    ? RANGE_WEIGHT
+    : Math.max(1, command.entries.length, bytes.length >> 10);
 }
 
-/** Divides commands, in order, into those that share an entry. */
+/** Divides commands into those that share an entry, each user's in order. Users share none: what an entry may read is bounded. */
 function intoEntries(all: readonly PendingCommand[], entryBytes: number): PendingCommand[][] {
   const entries: PendingCommand[][] = [];
   let keys = Infinity;
   let bytes = 0;
-  for (const pending of all) {
+  let user = 0;
+  for (const pending of all.toSorted((a, b) => (a.user ?? 0) - (b.user ?? 0))) {
     const ownKeys = standsAlone(pending.command) ? Infinity : Math.max(1, pending.command.entries.length);
-    if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes) {
+    if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || (pending.user ?? 0) !== user) {
       entries.push([]);
       keys = bytes = 0;
+      user = pending.user ?? 0;
     }
     entries.at(-1)?.push(pending);
     keys += ownKeys;

@@ -95,6 +95,7 @@ function roleOf(confState: ConfState, peerId: number): PeerRole {
 
 function answerDropped(region: Region, proposed: unknown, error: RheaError): void {
   if (!(proposed instanceof ProposedEntry)) return;
+  region.proposals.settle(proposed.pending);
   const isHintless = error.code === "NOT_LEADER" && error.details.leader === undefined;
   const answer = isHintless ? withHint(region, error) : peerError(region, error);
   for (const { id, sink } of proposed.pending) sink.error(id, answer);

@@ -1,20 +1,22 @@
 /** What a region answers to a command that it has applied before, or of which it could not tell later. */
-import { RheaError } from "@rhea/common";
+import { RheaError, fromLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
+import type { SessionLookup } from "../sessions/session-table.js";
 import type { Region } from "./region.js";
 
 /** How far a client's clock may be ahead. Its sessions stay for so much longer. */
 const MAX_AHEAD_MS = 86_400_000;
 
-/** The first result of a repeated command, or why there is none; undefined for a command that is to be applied. */
-export function answerToRepeat(region: Region, command: Command, user: number): Uint8Array | RheaError | undefined {
-  if (command.clientId.length === 0) return undefined;
-  const known = region.sessions.lookup(command, user);
+/** The first result of a repeated command, or why there is none. */
+export function answerToRepeat(
+  region: Region,
+  command: Command,
+  user: number,
+  known: Exclude<SessionLookup, { kind: "new" }>,
+): Uint8Array | RheaError {
   switch (known.kind) {
-    case "new":
-      return undefined;
     case "duplicate":
-      return known.result;
+      return fromLatin1(known.result);
     case "applied":
       return (
         region.context.largeResults.get(command) ??

@@ -45,7 +45,7 @@ export interface PendingCommand {
   readonly command: Command;
   /** The command as it came: reused for log, peers and apply. */
   readonly bytes: Uint8Array;
-  /** Whose sessions it counts among; 0 or absent: an administrator's. */
+  /** Who sent it; 0: an administrator, absent: the store itself. */
   readonly user?: number;
 }
 

@@ -20,9 +20,12 @@ const ALLOWANCE_MS = 1_000;
 /** Operations without an answer: from so many of a stream it waits, from so many of a user they are refused. */
 const STREAM_OPEN = 10_000;
 const USER_OPEN = 131_072;
-/** An operation keeps its whole message in memory. Bytes of a user's messages with open operations; the shortest are not counted. */
+/** An operation keeps its whole message in memory. Bytes of a user's messages with open operations; beyond them only single short ones are taken. */
 const USER_OPEN_BYTES = 128 << 20;
-const SHORT_BYTES = 1 << 10;
+const SHORT_BYTES = 256;
+const FEW_OPEN = 2;
+/** What a key of a list takes once it is decoded. */
+const KEY_BYTES = 160;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
 /** Less than a client waits for a sign of life. */
@@ -40,6 +43,8 @@ interface Store {
 /** Where the operations of a message are answered. `count` hears of each that begins (1) and ends (-1). */
 interface CountingSink extends ReplySink {
   count(change: 1 | -1): void;
+  /** The message holds so many bytes more. */
+  grow?(bytes: number): void;
 }
 
 /** See the file's header. */
@@ -153,7 +158,8 @@ export class ClientStream implements Worker {
     const isLarge = bytes.length > LARGE_BYTES;
     if (isLarge && !this.#share.largeMessages.take(bytes.length, this.#wake)) return undefined;
     this.#messages.shift();
-    const sink = bytes.length > SHORT_BYTES ? this.#sinkOfMessage(bytes.length, isLarge) : this.#sink;
+    const sink =
+      bytes.length > SHORT_BYTES || this.#open > FEW_OPEN ? this.#sinkOfMessage(bytes.length, isLarge) : this.#sink;
     sink.count(1);
     return { parts: requestParts(bytes), sink };
   }
@@ -161,6 +167,8 @@ export class ClientStream implements Worker {
   #take(part: RequestPart, sink: CountingSink): void {
     switch (part.kind) {
       case "hello": {
+        // A later one asks for a sign of life, and what is on its way is one.
+        if (this.#state === "open" && this.#answers.unsentBytes > 0) return;
         const hello = answerHello(part.hello, this.#store.options);
         this.#answers.send({ hello });
         if (hello.error === undefined) this.#state = "open";
@@ -180,18 +188,23 @@ export class ClientStream implements Worker {
     }
   }
 
-  #submit({ region: asked, operation }: RequestPart & { kind: "operation" }, sink: ReplySink): RheaError | undefined {
+  #submit(
+    { region: asked, operation }: RequestPart & { kind: "operation" },
+    sink: CountingSink,
+  ): RheaError | undefined {
     const { id, read, command: bytes } = operation;
     const region = this.#regionOf(asked.regionId);
     if (region instanceof RheaError) return region;
     const epoch = { confVer: asked.confVer, version: asked.version };
     if (read !== null) {
+      sink.grow?.(KEY_BYTES * read.keys.length);
       const refusal = refusalOfRead(read, this.#stream.caller, this.#store.options);
       if (refusal === undefined) region.reads.submit({ id, sink, read, epoch });
       return refusal;
     }
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
+    sink.grow?.(KEY_BYTES * command.entries.length);
     region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes), user: this.#user }, epoch);
     return undefined;
   }
@@ -214,14 +227,19 @@ export class ClientStream implements Worker {
 
   #sinkOfMessage(bytes: number, isLarge: boolean): CountingSink {
     const onDone = isLarge ? this.#lend(bytes) : undefined;
-    let open = 0;
-    this.#share.openBytes += bytes;
-    return this.#sinkFor((change) => {
+    let [open, held] = [0, 0];
+    const grow = (more: number): void => {
+      held += more;
+      this.#share.openBytes += more;
+    };
+    grow(bytes);
+    const sink = this.#sinkFor((change) => {
       this.#sink.count(change);
       if ((open += change) > 0) return;
-      this.#share.openBytes -= bytes;
+      grow(-held);
       onDone?.();
     });
+    return { ...sink, grow };
   }
 
   /** Sees to it that a large message's allowance goes back; the function says that it has its last answer. */

@@ -5,7 +5,7 @@
  * Invariant: an applied command is in its client's session, or below that one's floor, or was issued before its user's watermark. Only these comparisons
  * decide, so no clock can have a command applied twice.
  */
-import { fromLatin1, toLatin1 } from "@rhea/common";
+import { toLatin1 } from "@rhea/common";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 
 /** The feature level from which sessions are bounded and expire. */
@@ -35,8 +35,8 @@ const CLIENT_ID_BYTES = 16;
 /** What the table knows of a command. */
 export type SessionLookup =
   | { readonly kind: "new" }
-  /** Applied before; answer with the result of then. */
-  | { readonly kind: "duplicate"; readonly result: Uint8Array }
+  /** Applied before; answer with the result of then, which is Latin-1. */
+  | { readonly kind: "duplicate"; readonly result: string }
   /** Applied before, but its result was too large for the table. */
   | { readonly kind: "applied" }
   /** Below the floor: its client has said that it needs no answer. */
@@ -114,7 +114,7 @@ export class SessionTable {
       return command.issuedAt < oldest ? { kind: "expired" } : NEW;
     }
     const result = session.results.get(command.seq);
-    return result === undefined ? { kind: "applied" } : { kind: "duplicate", result: fromLatin1(result) };
+    return result === undefined ? { kind: "applied" } : { kind: "duplicate", result };
   }
 
   /**

@@ -91,6 +91,20 @@ describe("survey of what stores know", () => {
     assert.match(makeSurvey(words, [], 2).conflicts.join(), /s1 holds region 7, which has no leader/);
   });
 
+  it("does not mix a cluster with one that an empty PD began under the same ids", () => {
+    const twin = identity(1, { uuid: "new", name: "newcomer" });
+    const words = [
+      says(twin, [region(7, "", "", 1, 1)], { knows: [twin] }),
+      says(identity(2), [region(7, "", "", 1)]),
+      says(identity(3), []),
+    ];
+    assert.match(
+      makeSurvey(words, [], 2).conflicts.join(),
+      /newcomer and s2, s3 hold data and have never heard of each other/,
+    );
+    assert.deepEqual(makeSurvey(words.slice(1), [], 2).conflicts, []);
+  });
+
   it("does not take an empty store whose id was given out twice, and lets a person decide between two with data", () => {
     const twin = identity(1, { uuid: "new", name: "newcomer", address: "n:1" });
     const empty = makeSurvey([says(identity(1), [region(7, "", "")]), says(twin, [], { held: [] })], [], 2);

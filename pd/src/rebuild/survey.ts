@@ -65,7 +65,12 @@ export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly
       .map((one) => ({ ...one, isTaken: one.isTaken || (one.problem === "" && used.has(one.store.storeId)) })),
     regions: chosen.regions,
     gaps,
-    conflicts: [...conflicts, ...chosen.conflicts, ...(gaps.length === 0 ? coveredRegions(believed) : [])],
+    conflicts: [
+      ...conflicts,
+      ...chosen.conflicts,
+      ...strangers(believed),
+      ...(gaps.length === 0 ? coveredRegions(believed) : []),
+    ],
     nextId: hasBegun ? Math.max(highestId(testimonies, stores), nextId) + ID_MARGIN : nextId,
     hasBegun,
     replicas: usualReplicas(chosen.regions),
@@ -190,6 +195,26 @@ function chooseRegions(testimonies: readonly Testimony[]): { regions: RegionDesc
     );
   }
   return { regions: map.scan("", "", map.size).flatMap(({ regionId }) => newest.get(regionId) ?? []), conflicts };
+}
+
+/**
+ * Stores with data that nobody knows to be of one cluster. An empty PD gives the same ids again, so a store that began a cluster with it may have
+ * the ids of a real store and of its region: only uuids tell them apart.
+ */
+function strangers(testimonies: readonly Testimony[]): string[] {
+  const holders = testimonies.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
+  const books = holders.map(({ store, knows }) => new Set([store, ...knows].map(({ uuid }) => uuid)));
+  // A version that does not tell whom it knows proves nothing.
+  const stores = holders.filter(({ knows }) => knows.length > 0).map(({ store }) => store);
+  for (const one of stores) {
+    const others = stores.filter(({ uuid }) => !books.some((book) => book.has(uuid) && book.has(one.uuid)));
+    if (others.length === 0) continue;
+    const names = others.map(({ name }) => name).join(", ");
+    return [
+      `${one.name} and ${names} hold data and have never heard of each other: stop those that do not belong here`,
+    ];
+  }
+  return [];
 }
 
 /** Where leaders cover all keys, a region that stores hold and nobody leads lies under one of theirs: it may be the one with the data. */

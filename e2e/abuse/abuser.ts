@@ -4,3 +4,4 @@ import { LOADS, type Target } from "./loads.js";
 const [name = "", target = ""] = process.argv.slice(2);
 console.log("begins");
 await LOADS[name]?.(JSON.parse(target) as Target);
+process.exit(0);

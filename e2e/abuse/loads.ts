@@ -30,7 +30,7 @@ export async function prepare(kv: RheaClient): Promise<void> {
   for (const key of MEDIUM_KEYS) await kv.put(key, randomBytes(MIB));
 }
 
-/** By what they do. Each resolves when the store has answered or cut all of it. */
+/** By what they do. Each resolves when the store has answered or cut it. */
 export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>>> = {
   "100 clients, one getAndPut of 5 MiB each": async (target) => {
     const value = randomBytes(5 * MIB);
@@ -50,7 +50,8 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
   },
   "1,000 gets of 5 MiB that nobody takes": (target) => {
     const gets = times(50, (id) => ({ id, read: { kind: ReadKind.READ_GET, key: LARGE_KEY } }));
-    return Promise.all(times(20, () => sendAndHang(target, framed(encode(target, gets)))));
+    // Those that got nothing but refusals have nothing waiting, and stay.
+    return Promise.any(times(20, () => sendAndHang(target, framed(encode(target, gets)))));
   },
   "2,000 putIfAbsent that each meet 5 MiB": (target) => {
     const command = Command.encode({

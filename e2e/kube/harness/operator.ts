@@ -31,7 +31,7 @@ export async function installOperator(values: Readonly<Record<string, string>> =
     const ended = await runProgram("helm", command, { timeoutMs: 150_000 });
     if (ended.code === 0) return;
     // A story beside this one is at it.
-    const isBusy = ended.err.includes("another operation");
+    const isBusy = /another operation|already exists/.test(ended.err);
     if (!isBusy || performance.now() - started > INSTALL_MS) throw new CommandError("helm upgrade --install", ended);
     await sleep(1_000);
   }

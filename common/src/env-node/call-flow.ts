@@ -41,7 +41,6 @@ class Account {
   /** Streams that wait because too many messages came, in order. */
   readonly slowed = new Set<Duplex>();
   #sinceMs = performance.now();
-  #timer: NodeJS.Timeout | undefined;
 
   /** Whether more of a stream may be read now; else it is resumed when. */
   admits(stream: Duplex): boolean {
@@ -53,8 +52,8 @@ class Account {
       return this.admits(stream);
     }
     this.slowed.add(stream);
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
+    if (this.slowed.size > 1) return false;
+    setTimeout(() => {
       // The first goes last, so that each is first in its turn.
       const [first, ...others] = this.slowed;
       this.slowed.clear();

@@ -20,6 +20,7 @@ export interface Target {
 }
 
 const MIB = 1 << 20;
+const CALL = { ":method": "POST", ":path": KvMethods.Operations.path, "content-type": "application/grpc" };
 const LARGE_KEY = Buffer.from("open/large");
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
 const MEDIUM_KEYS = times(14, (i) => `open/medium/${i}`);
@@ -77,6 +78,14 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
     }));
     return exchange(target, encode(target, deletes), deletes.length);
   },
+  "250 calls with headers full of commas": async (target) => {
+    const session = await openSession(target);
+    const headers = { ...CALL, "a-bin": times(20, () => ",".repeat(2_900)) };
+    const hello = framed(encode(target, []));
+    const calls = times(250, () => session.request(headers));
+    for (const call of calls) call.write(hello);
+    await Promise.all(calls.map((call) => once(call, "data")));
+  },
   "ten lists of the greatest length": (target) => {
     const entries = times(LIMITS.writtenKeys, (i) => ({ key: `open/list/${i}`, value: "x".repeat(100) }));
     return withClient(target, (kv) => Promise.all(times(10, () => kv.putAll(entries))));
@@ -118,16 +127,17 @@ function framed(message: Uint8Array): Buffer {
   return Buffer.concat([header, message]);
 }
 
-/** Sends bytes on a connection of its own and reads nothing, until the store ends the call. */
-async function sendAndHang({ store, tls }: Target, bytes: Buffer): Promise<void> {
+async function openSession({ store, tls }: Target) {
   const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((file) => readFileSync(file));
-  const session = connectHttp2(`https://${store}`, { ca, cert, key, servername: "" }).on("error", () => undefined);
+  const session = connectHttp2(`https://${store}`, { ca, cert, key, servername: "", maxSessionMemory: 100 });
   await once(session, "remoteSettings");
-  const call = session.request({
-    ":method": "POST",
-    ":path": KvMethods.Operations.path,
-    "content-type": "application/grpc",
-  });
+  return session.on("error", () => undefined);
+}
+
+/** Sends bytes on a connection of its own and reads nothing, until the store ends the call. */
+async function sendAndHang(target: Target, bytes: Buffer): Promise<void> {
+  const session = await openSession(target);
+  const call = session.request(CALL);
   call.on("error", () => undefined).write(bytes);
   await once(call, "aborted", { signal: AbortSignal.timeout(90_000) });
   session.destroy();

@@ -1,5 +1,5 @@
 /** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
-import type { ServerHttp2Stream } from "node:http2";
+import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
@@ -25,6 +25,9 @@ type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "caller
 const CALLS_PER_CONNECTION = 256;
 const CONNECTIONS = 4_096;
 const UNPROVEN_CONNECTIONS = 384;
+/** All that anybody here reads. */
+const HEADERS: ReadonlySet<string> = new Set([":path", ":authority", "content-type", "grpc-timeout", PROOF_HEADER]);
+const HEADER_BYTES = 1_024;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -42,6 +45,14 @@ function streamOf(call: Call): ServerHttp2Stream {
 /** Nor does it tell of connections. */
 function listenersOf(server: grpc.Server): Iterable<Server> {
   return (server as unknown as { http2Servers: Map<Server, unknown> }).http2Servers.keys();
+}
+
+/** Before gRPC sees them: it would make a Buffer for every comma in a binary header, of anybody's call. */
+function dropOtherHeaders(_stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  for (const [name, value] of Object.entries(headers)) {
+    if (!HEADERS.has(name)) Reflect.deleteProperty(headers, name);
+    else if (typeof value === "string") headers[name] = value.slice(0, HEADER_BYTES);
+  }
 }
 
 function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
@@ -175,7 +186,10 @@ export class GrpcServer implements RpcServer {
   listen(address: string): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
-        for (const listener of listenersOf(this.#server)) this.#connections.watch(listener);
+        for (const listener of listenersOf(this.#server)) {
+          this.#connections.watch(listener);
+          listener.prependListener("stream", dropOtherHeaders);
+        }
         if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);
         else reject(new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${error.message}`, { cause: error }));
       });

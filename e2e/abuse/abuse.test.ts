@@ -38,7 +38,7 @@ describe("a cluster that is abused", function () {
     const subject = { region: choose(regions), to, from: choose(stores.filter((store) => store !== to)) };
     const address = method.path.startsWith("/rhea.Pd/")
       ? cluster.address(PD)
-      : method.isForPeers === true
+      : method.isForPeers
         ? to.raftAddress
         : to.address;
     return caller.send(address, method, make(method, subject, choose));

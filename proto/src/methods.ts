@@ -20,6 +20,9 @@ export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
   readonly kind: "unary" | "stream";
   /** Roles whose certificates may call it; "same role": that of who serves it. */
   readonly callers: readonly Role[];
+  /** Whether it is served on raft's port alone. */
+  readonly isForPeers: boolean;
+  readonly maxRequestBytes: number;
   encodeRequest(message: Req): Uint8Array;
   decodeRequest(bytes: Uint8Array): ReqMessage;
   encodeResponse(message: Res): Uint8Array;

@@ -44,6 +44,7 @@ export function notLeaderError(region: Region): RheaError {
  * well serve them. Those that they act on by themselves pass.
  */
 export function peerError(region: Region, failure: RheaError): RheaError {
+  if (failure.code === "NOT_LEADER") return withHint(region, failure);
   if (failure.retryable || failure.code === "CORRUPTION" || failure.code === "DISK_FAILED") return failure;
   const { maybeApplied } = failure.details;
   return new RheaError(
@@ -54,6 +55,16 @@ export function peerError(region: Region, failure: RheaError): RheaError {
       cause: failure,
     },
   );
+}
+
+/** Raft names a leader by its raft port, which clients may not reach, or names none. */
+function withHint(region: Region, failure: RheaError): RheaError {
+  const { leader = notLeaderError(region).details.leader } = failure.details;
+  if (leader === undefined) return failure;
+  const { peerId, storeId } = leader;
+  const address = region.context.clientAddress(storeId);
+  const details = { ...failure.details, leader: { peerId, storeId, ...(address === undefined ? {} : { address }) } };
+  return new RheaError("NOT_LEADER", failure.message, { details, cause: failure });
 }
 
 function currentRegions(region: Region, keys: readonly string[]): ReturnType<typeof descriptorToDetail>[] {

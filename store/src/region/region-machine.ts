@@ -96,12 +96,6 @@ function roleOf(confState: ConfState, peerId: number): PeerRole {
 function answerDropped(region: Region, proposed: unknown, error: RheaError): void {
   if (!(proposed instanceof ProposedEntry)) return;
   region.proposals.settle(proposed.pending);
-  const isHintless = error.code === "NOT_LEADER" && error.details.leader === undefined;
-  const answer = isHintless ? withHint(region, error) : peerError(region, error);
+  const answer = peerError(region, error);
   for (const { id, sink } of proposed.pending) sink.error(id, answer);
-}
-
-function withHint(region: Region, error: RheaError): RheaError {
-  const hint = notLeaderError(region);
-  return new RheaError("NOT_LEADER", error.message, { details: { ...hint.details, ...error.details }, cause: error });
 }

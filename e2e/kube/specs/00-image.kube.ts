@@ -4,7 +4,7 @@ import { note, timed, useLane } from "../harness/index.js";
 
 describe("image", () => {
   const lane = useLane();
-  const pd = ["rhea-pd", "--name", "pd", "--data-dir", "/var/lib/rhea/pd", "--address", "0.0.0.0:7400"];
+  const pd = ["rhea-pd", "--name", "pd", "--data-dir", "/var/lib/rhea/pd", "--address", "0.0.0.0:7400", "--insecure"];
 
   for (const program of ["rheactl", "rhea-store", "rhea-pd", "rhea-operator"]) {
     it(`${program} tells its version`, async () => {

@@ -166,6 +166,30 @@ describe("a site whose stores all restart", function () {
     assert.equal((await (await reconnect()).getSequence("numbers", 1)).start, next);
   });
 
+  it("loses nothing to a running disk that was copied just after PD and another store had died", async () => {
+    const [a, b, c] = stores as [Part, Part, Part];
+    await kill(c, pd);
+    a.process.kill("SIGSTOP");
+    cpSync(directoryOf(a), join(folder, "copy"), { recursive: true });
+    a.process.kill("SIGCONT");
+    await fill("acknowledged");
+    await kill(a, b);
+    rmSync(directoryOf(a), { recursive: true });
+    renameSync(join(folder, "copy"), directoryOf(a));
+    await Promise.all([pd, a, c].map(start));
+    await a.process.says(/its files are copies, so start all of these stores/);
+    await assert.rejects(reconnect(3_000).then((kv) => kv.put("forked", "x", { timeoutMs: 3_000 })));
+    await start(b);
+    await check("first", "acknowledged");
+  });
+
+  it("comes back by itself, with PD, after a power cut that one store did not survive", async () => {
+    await kill(pd, ...stores);
+    await Promise.all([pd, ...stores.slice(1)].map(start));
+    await fill("second");
+    await check("first", "second");
+  });
+
   it("finds the log of an older disk no longer, however often it is started", async () => {
     await bringBackOlderDisk("running");
     const [a, b] = stores as [Part, Part, Part];

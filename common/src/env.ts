@@ -58,6 +58,8 @@ export interface DiskStat {
   readonly size: number;
   /** Identifies the file on its device: changes when a path is replaced by another file. */
   readonly inode: number;
+  /** When the file was made, in ms: a copy of it has another time. Absent where the file system does not say. */
+  readonly bornMs?: number;
 }
 
 /** A file system at the level the log, snapshots and identity need. Paths are absolute or relative to the process. */
@@ -94,14 +96,19 @@ export async function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
 
 /**
  * Replaces a file durably: temporary file, fsync, rename, fsync of the directory. After a crash the path holds the old
- * or the new content, never a mix.
+ * or the new content, never a mix. `content` may be made from what is known of the new file.
  */
-export async function replaceFile(disk: Disk, directory: string, name: string, content: Uint8Array): Promise<void> {
+export async function replaceFile(
+  disk: Disk,
+  directory: string,
+  name: string,
+  content: Uint8Array | ((file: DiskStat | undefined) => Uint8Array),
+): Promise<void> {
   const temporary = `${directory}/${name}.tmp`;
   await disk.remove(temporary);
   const file = await disk.open(temporary, { create: true, exclusive: true });
   try {
-    await file.write(0, [content]);
+    await file.write(0, [typeof content === "function" ? content(await disk.stat(temporary)) : content]);
     await file.datasync();
   } finally {
     await file.close();

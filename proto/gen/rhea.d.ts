@@ -454,6 +454,7 @@ export interface Store {
   version: string;
   featureLevel: number;
   raftAddress: string;
+  diskLost: boolean;
 }
 export interface StoreInit {
   readonly storeId?: number | undefined;
@@ -468,6 +469,7 @@ export interface StoreInit {
   readonly version?: string | undefined;
   readonly featureLevel?: number | undefined;
   readonly raftAddress?: string | undefined;
+  readonly diskLost?: boolean | undefined;
 }
 export declare const Store: MessageCodec<Store, StoreInit>;
 export interface Error {
@@ -1659,21 +1661,36 @@ export declare const RaftBatchReply: MessageCodec<RaftBatchReply, RaftBatchReply
 export interface AdmissionRequest {
   handshake: Handshake | null;
   groups: KnownMembers[];
+  wantsLogEnds: boolean;
 }
 export interface AdmissionRequestInit {
   readonly handshake?: HandshakeInit | null | undefined;
   readonly groups?: readonly KnownMembersInit[] | undefined;
+  readonly wantsLogEnds?: boolean | undefined;
 }
 export declare const AdmissionRequest: MessageCodec<AdmissionRequest, AdmissionRequestInit>;
 export interface AdmissionResponse {
   handshake: Handshake | null;
   later: KnownMembers[];
+  logEnds: GroupLogEnd[];
 }
 export interface AdmissionResponseInit {
   readonly handshake?: HandshakeInit | null | undefined;
   readonly later?: readonly KnownMembersInit[] | undefined;
+  readonly logEnds?: readonly GroupLogEndInit[] | undefined;
 }
 export declare const AdmissionResponse: MessageCodec<AdmissionResponse, AdmissionResponseInit>;
+export interface GroupLogEnd {
+  groupId: number;
+  term: number;
+  index: number;
+}
+export interface GroupLogEndInit {
+  readonly groupId?: number | undefined;
+  readonly term?: number | undefined;
+  readonly index?: number | undefined;
+}
+export declare const GroupLogEnd: MessageCodec<GroupLogEnd, GroupLogEndInit>;
 export interface KnownMembers {
   groupId: number;
   confVer: number;

@@ -3705,6 +3705,7 @@ export const rhea = $root.rhea = (() => {
         Store.prototype.version = "";
         Store.prototype.featureLevel = 0;
         Store.prototype.raftAddress = "";
+        Store.prototype.diskLost = false;
 
         Store.create = function(properties) {
             return new Store(properties);
@@ -3742,6 +3743,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(88).uint32(message.featureLevel);
             if (message.raftAddress != null && $Object.hasOwnProperty.call(message, "raftAddress") && message.raftAddress !== "")
                 writer.uint32(98).string(message.raftAddress);
+            if (message.diskLost != null && $Object.hasOwnProperty.call(message, "diskLost") && message.diskLost !== false)
+                writer.uint32(104).bool(message.diskLost);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -3908,6 +3911,15 @@ export const rhea = $root.rhea = (() => {
                             message.raftAddress = value;
                         else
                             delete message.raftAddress;
+                        continue;
+                    }
+                case 13: {
+                        if (wireType !== 0)
+                            break;
+                        if (value = reader.bool())
+                            message.diskLost = value;
+                        else
+                            delete message.diskLost;
                         continue;
                     }
                 }
@@ -14602,6 +14614,7 @@ export const rhea = $root.rhea = (() => {
 
         AdmissionRequest.prototype.handshake = null;
         AdmissionRequest.prototype.groups = $util.emptyArray;
+        AdmissionRequest.prototype.wantsLogEnds = false;
 
         AdmissionRequest.create = function(properties) {
             return new AdmissionRequest(properties);
@@ -14619,6 +14632,8 @@ export const rhea = $root.rhea = (() => {
             if (message.groups != null && message.groups.length)
                 for (let i = 0; i < message.groups.length; ++i)
                     $root.rhea.KnownMembers.encode(message.groups[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+            if (message.wantsLogEnds != null && $Object.hasOwnProperty.call(message, "wantsLogEnds") && message.wantsLogEnds !== false)
+                writer.uint32(24).bool(message.wantsLogEnds);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -14666,6 +14681,15 @@ export const rhea = $root.rhea = (() => {
                         message.groups.push($root.rhea.KnownMembers.decode(reader, reader.size(), $undefined, _depth + 1));
                         continue;
                     }
+                case 3: {
+                        if (wireType !== 0)
+                            break;
+                        if (value = reader.bool())
+                            message.wantsLogEnds = value;
+                        else
+                            delete message.wantsLogEnds;
+                        continue;
+                    }
                 }
                 reader.skipType(wireType, _depth, tag);
                 if (!reader.discardUnknown) {
@@ -14690,6 +14714,7 @@ export const rhea = $root.rhea = (() => {
 
         const AdmissionResponse = function (properties) {
             this.later = [];
+            this.logEnds = [];
             if (properties)
                 for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                     if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -14698,6 +14723,7 @@ export const rhea = $root.rhea = (() => {
 
         AdmissionResponse.prototype.handshake = null;
         AdmissionResponse.prototype.later = $util.emptyArray;
+        AdmissionResponse.prototype.logEnds = $util.emptyArray;
 
         AdmissionResponse.create = function(properties) {
             return new AdmissionResponse(properties);
@@ -14715,6 +14741,9 @@ export const rhea = $root.rhea = (() => {
             if (message.later != null && message.later.length)
                 for (let i = 0; i < message.later.length; ++i)
                     $root.rhea.KnownMembers.encode(message.later[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+            if (message.logEnds != null && message.logEnds.length)
+                for (let i = 0; i < message.logEnds.length; ++i)
+                    $root.rhea.GroupLogEnd.encode(message.logEnds[i], writer.uint32(26).fork(), _depth + 1).ldelim();
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -14762,6 +14791,14 @@ export const rhea = $root.rhea = (() => {
                         message.later.push($root.rhea.KnownMembers.decode(reader, reader.size(), $undefined, _depth + 1));
                         continue;
                     }
+                case 3: {
+                        if (wireType !== 2)
+                            break;
+                        if (!(message.logEnds && message.logEnds.length))
+                            message.logEnds = [];
+                        message.logEnds.push($root.rhea.GroupLogEnd.decode(reader, reader.size(), $undefined, _depth + 1));
+                        continue;
+                    }
                 }
                 reader.skipType(wireType, _depth, tag);
                 if (!reader.discardUnknown) {
@@ -14780,6 +14817,116 @@ export const rhea = $root.rhea = (() => {
         };
 
         return AdmissionResponse;
+    })();
+
+    rhea.GroupLogEnd = (function() {
+
+        const GroupLogEnd = function (properties) {
+            if (properties)
+                for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                    if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                        this[keys[i]] = properties[keys[i]];
+        };
+
+        GroupLogEnd.prototype.groupId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+        GroupLogEnd.prototype.term = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+        GroupLogEnd.prototype.index = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+        GroupLogEnd.create = function(properties) {
+            return new GroupLogEnd(properties);
+        };
+
+        GroupLogEnd.encode = function (message, writer, _depth) {
+            if (!writer)
+                writer = $Writer.create();
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $util.recursionLimit)
+                throw $Error("max depth exceeded");
+            if (message.groupId != null && $Object.hasOwnProperty.call(message, "groupId") && (typeof message.groupId === "object" ? message.groupId.low || message.groupId.high : message.groupId !== 0))
+                writer.uint32(8).uint64(message.groupId);
+            if (message.term != null && $Object.hasOwnProperty.call(message, "term") && (typeof message.term === "object" ? message.term.low || message.term.high : message.term !== 0))
+                writer.uint32(16).uint64(message.term);
+            if (message.index != null && $Object.hasOwnProperty.call(message, "index") && (typeof message.index === "object" ? message.index.low || message.index.high : message.index !== 0))
+                writer.uint32(24).uint64(message.index);
+            if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                for (let i = 0; i < message.$unknowns.length; ++i)
+                    writer.raw(message.$unknowns[i]);
+            return writer;
+        };
+
+        GroupLogEnd.decode = function (reader, length, _end, _depth, _target) {
+            if (!(reader instanceof $Reader))
+                reader = $Reader.create(reader);
+            if (_depth === $undefined)
+                _depth = 0;
+            if (_depth > $Reader.recursionLimit)
+                throw $Error("max depth exceeded");
+            let end, message, value;
+            if (length === $undefined)
+                end = reader.len;
+            else {
+                end = reader.pos + length;
+                if (end > reader.len)
+                    throw $RangeError("index out of range");
+                length = reader.len;
+                reader.len = end;
+            }
+            message = _target || new $root.rhea.GroupLogEnd();
+            while (reader.pos < end) {
+                let start = reader.pos;
+                let tag = reader.tag();
+                if (tag === _end) {
+                    _end = $undefined;
+                    break;
+                }
+                let wireType = tag & 7;
+                switch (tag >>>= 3) {
+                case 1: {
+                        if (wireType !== 0)
+                            break;
+                        if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                            message.groupId = value;
+                        else
+                            delete message.groupId;
+                        continue;
+                    }
+                case 2: {
+                        if (wireType !== 0)
+                            break;
+                        if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                            message.term = value;
+                        else
+                            delete message.term;
+                        continue;
+                    }
+                case 3: {
+                        if (wireType !== 0)
+                            break;
+                        if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                            message.index = value;
+                        else
+                            delete message.index;
+                        continue;
+                    }
+                }
+                reader.skipType(wireType, _depth, tag);
+                if (!reader.discardUnknown) {
+                    $util.makeProp(message, "$unknowns", false);
+                    (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                }
+            }
+            if (length !== $undefined) {
+                if (reader.pos !== end)
+                    throw $RangeError("index out of range");
+                reader.len = length;
+            }
+            if (_end !== $undefined)
+                throw $Error("missing end group");
+            return message;
+        };
+
+        return GroupLogEnd;
     })();
 
     rhea.KnownMembers = (function() {
@@ -16790,4 +16937,4 @@ export {
   $root as default
 };
 
-export const { CommandKind, KeyValue, Command, SplitCommand, VerifyCommand, QuarantineCommand, OddReplica, EntryPayload, CommandResult, ReadKind, Read, KvOperation, RegionOperations, KvRequests, ClientHello, ReadResult, KvResult, KvResponses, StoreHello, StoreRoutesRequest, StoreRoutesResponse, RegionRoute, KeptRequest, KeptResponse, KeptRange, KeptRowsRequest, KeptRows, KeptRow, RegionEpoch, PeerRole, Peer, Region, StoreState, Store, Error, PdHeader, PdMember, ClusterInfoRequest, ClusterInfoResponse, PdLoss, RebuildRecordsRequest, RebuildRecordsResponse, PdSurvey, SurveyedStore, SurveyedGap, ClusterConfig, Users, User, Grant, SetClusterConfigRequest, SetClusterConfigResponse, AddMemberRequest, AddMemberResponse, AnnounceMemberRequest, AnnounceMemberResponse, GetMembersRequest, GetMembersResponse, MemberRequest, MemberResponse, BootstrapRequest, BootstrapResponse, AllocIdRequest, AllocIdResponse, PutStoreRequest, PutStoreResponse, StoreStats, PeerCount, RegionDispute, PeerFault, RegionStats, PeerDown, PeerProgress, StoreToPd, HeldPeer, StepResult, PdToStore, DestroyPeer, StepKind, OperationStep, GetRegionRequest, GetRegionResponse, ScanRegionsRequest, ScanRegionsResponse, RegionHealth, GetStoresRequest, GetStoresResponse, StoreInfo, StoreRequest, StoreResponse, EvictLeadersRequest, SetStoreLabelsRequest, BeginAnewRequest, BeginAnewResponse, ReportDiskLostRequest, Operation, AddOperationRequest, AddOperationResponse, ListOperationsRequest, ListOperationsResponse, CancelOperationRequest, PdStoreRecord, PdBootstrapRecord, PdIdWindow, PdMemberRecord, PdFeatureLevel, RaftEntry, RaftConfState, RaftSnapshotMeta, RaftMessage, HeartbeatItem, HeartbeatAckItem, ProcessHeartbeat, ProcessHeartbeatAck, Handshake, ProcessCondition, RaftBatch, RaftBatchReply, AdmissionRequest, AdmissionResponse, KnownMembers, EndWaitRequest, EndWaitResponse, SnapshotChunk, SnapshotFile, SnapshotReply, CliPeer, CliRequest, CliResponse, RegionDigest, DigestRequest, DigestStatus, DigestResponse, CompareRequest, CompareResponse, ReplicaVerdict } = $root.rhea;
+export const { CommandKind, KeyValue, Command, SplitCommand, VerifyCommand, QuarantineCommand, OddReplica, EntryPayload, CommandResult, ReadKind, Read, KvOperation, RegionOperations, KvRequests, ClientHello, ReadResult, KvResult, KvResponses, StoreHello, StoreRoutesRequest, StoreRoutesResponse, RegionRoute, KeptRequest, KeptResponse, KeptRange, KeptRowsRequest, KeptRows, KeptRow, RegionEpoch, PeerRole, Peer, Region, StoreState, Store, Error, PdHeader, PdMember, ClusterInfoRequest, ClusterInfoResponse, PdLoss, RebuildRecordsRequest, RebuildRecordsResponse, PdSurvey, SurveyedStore, SurveyedGap, ClusterConfig, Users, User, Grant, SetClusterConfigRequest, SetClusterConfigResponse, AddMemberRequest, AddMemberResponse, AnnounceMemberRequest, AnnounceMemberResponse, GetMembersRequest, GetMembersResponse, MemberRequest, MemberResponse, BootstrapRequest, BootstrapResponse, AllocIdRequest, AllocIdResponse, PutStoreRequest, PutStoreResponse, StoreStats, PeerCount, RegionDispute, PeerFault, RegionStats, PeerDown, PeerProgress, StoreToPd, HeldPeer, StepResult, PdToStore, DestroyPeer, StepKind, OperationStep, GetRegionRequest, GetRegionResponse, ScanRegionsRequest, ScanRegionsResponse, RegionHealth, GetStoresRequest, GetStoresResponse, StoreInfo, StoreRequest, StoreResponse, EvictLeadersRequest, SetStoreLabelsRequest, BeginAnewRequest, BeginAnewResponse, ReportDiskLostRequest, Operation, AddOperationRequest, AddOperationResponse, ListOperationsRequest, ListOperationsResponse, CancelOperationRequest, PdStoreRecord, PdBootstrapRecord, PdIdWindow, PdMemberRecord, PdFeatureLevel, RaftEntry, RaftConfState, RaftSnapshotMeta, RaftMessage, HeartbeatItem, HeartbeatAckItem, ProcessHeartbeat, ProcessHeartbeatAck, Handshake, ProcessCondition, RaftBatch, RaftBatchReply, AdmissionRequest, AdmissionResponse, GroupLogEnd, KnownMembers, EndWaitRequest, EndWaitResponse, SnapshotChunk, SnapshotFile, SnapshotReply, CliPeer, CliRequest, CliResponse, RegionDigest, DigestRequest, DigestStatus, DigestResponse, CompareRequest, CompareResponse, ReplicaVerdict } = $root.rhea;

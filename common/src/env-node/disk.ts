@@ -1,5 +1,5 @@
 /** The file system of Node. */
-import { constants, readSync } from "node:fs";
+import { constants, readSync, statSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, statfs, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Disk, DiskFile } from "../env.js";
@@ -117,6 +117,13 @@ function ignoreDirectory(path: string): (error: unknown) => Promise<void> {
   };
 }
 
+let hasStatx: boolean | undefined;
+
+/** Without the system call `statx`, Node gives a file's last change as its birth. It shows at /proc, which has no births. */
+function tellsBirths(): boolean {
+  return (hasStatx ??= statSync("/proc/self", { throwIfNoEntry: false })?.birthtimeMs === 0);
+}
+
 /** The machine's file system. */
 export const nodeDisk: Disk = {
   async open(path, options) {
@@ -131,6 +138,7 @@ export const nodeDisk: Disk = {
         kind: found.isFile() ? "file" : found.isDirectory() ? "directory" : "other",
         size: found.size,
         inode: found.ino,
+        ...(found.birthtimeMs > 0 && tellsBirths() && { bornMs: found.birthtimeMs }),
       };
     } catch (error) {
       if (isAbsent(error)) return undefined;

@@ -380,7 +380,8 @@ export class Coordinator {
 
   /** A store as other stores know it, with its present state. */
   storeForWire(store: StoreView): StoreInit {
-    return storeToProto(store, stateForWire(store, this.nowMs(), this.cluster.settings));
+    const state = stateForWire(store, this.nowMs(), this.cluster.settings);
+    return { ...storeToProto(store, state), diskLost: store.diskLost };
   }
 
   /** Tells all stores of one store's change. */

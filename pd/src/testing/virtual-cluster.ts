@@ -67,6 +67,7 @@ export interface VirtualStore {
 /** A store as it registers, and as others know it. */
 function wireOf({ storeId, name = `s${storeId}`, incarnation, labels }: VirtualStore): Store {
   return {
+    diskLost: false,
     ...{ storeId, name, address: `${name}:1`, statusAddress: "", raftAddress: "" },
     ...{ uuid: Buffer.alloc(16, storeId), incarnation, bootNonce: Buffer.alloc(8, incarnation) },
     ...{ state: 0, labels, version: "0", featureLevel: 1 },

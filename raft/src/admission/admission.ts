@@ -18,8 +18,12 @@ import {
   type EndWaitRequest,
   type EndWaitResponseInit,
 } from "@rhea/proto";
+import type { GroupLog } from "../log/api.js";
+import type { Life } from "../identity/boots.js";
+import { NO_DOUBT, type Doubt, type LifeBook } from "../identity/life-book.js";
 import type { IdentityBook } from "../transport/identity.js";
 import { isLater, judgeAdmission, type Authority, type KnownMembers, type StoreAnswer } from "./judge.js";
+import { VoteFloors, type LogEnd } from "./vote-floors.js";
 
 const CALL_MS = 2_000;
 const MIN_PAUSE_MS = 100;
@@ -33,7 +37,12 @@ const QUIET_MS = 2_000;
 export interface AdmissionOptions {
   /** Undefined: nothing is held back. `noteTakingPart`: makes durable that this process takes part in something. */
   readonly settings:
-    { readonly authority: Authority; readonly noteTakingPart?: (isPartly: boolean) => Promise<void> } | undefined;
+    | {
+        readonly authority: Authority;
+        readonly lives: LifeBook;
+        readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
+      }
+    | undefined;
   readonly identities: IdentityBook;
   readonly net: Net;
   readonly scheduler: Scheduler;
@@ -41,6 +50,7 @@ export interface AdmissionOptions {
   readonly resolve: (storeId: number) => string | undefined;
   /** A group's members as known here, with whether `storeId` has one; undefined: never heard of it. */
   readonly membersOf: (groupId: number, storeId: number) => KnownMembers | undefined;
+  readonly groups: ReadonlyMap<number, { readonly log: GroupLog }>;
   /** Somebody has met a newer life of this process, or its disk failed: it must stop. */
   onFatal(error: RheaError): void;
 }
@@ -61,11 +71,17 @@ interface Inquiry {
 
 /** The admission of one process. */
 export class Admission {
+  /** Empty unless this disk is a copy. */
+  readonly floors = new VoteFloors((groupId) => {
+    const group = this.#options.groups.get(groupId);
+    return group && endOf(group.log);
+  });
   readonly #options: AdmissionOptions;
   readonly #storeId: number;
   /** What begins the peers that wait, by group. */
   readonly #waiting = new Map<number, () => void>();
   readonly #answers = new Map<number, StoreAnswer>();
+  readonly #lost = new Set<number>();
   readonly #told = new Map<number, KnownMembers>();
   readonly #inquiries = new Map<number, Inquiry>();
   readonly #timers: TimerHandle[] = [];
@@ -123,8 +139,21 @@ export class Admission {
     this.#look();
   }
 
+  /** What the placement driver says of a store. */
+  meet(storeId: number, life: Life, isDiskLost: boolean): void {
+    if (storeId === this.#storeId) return;
+    this.#options.settings?.lives.meet(storeId, life);
+    if (isDiskLost) this.#writeOff(storeId);
+  }
+
+  #writeOff(storeId: number): void {
+    this.#lost.add(storeId);
+    this.#look();
+  }
+
   /** Another store showed signs of life: it can answer now. */
   onSign(storeId: number): void {
+    this.#lost.delete(storeId);
     const inquiry = this.#inquiries.get(storeId);
     if (inquiry === undefined || inquiry.isUnderWay || this.#answers.get(storeId) === "fine") return;
     // One that could not answer may have been upgraded.
@@ -136,14 +165,19 @@ export class Admission {
   }
 
   waiting(): WaitingGroup[] {
-    return [...this.#waiting.keys()].map((groupId) => {
+    const held = [...this.#waiting.keys()].map((groupId) => {
       const verdict = this.#judge(groupId);
       return { groupId, stores: verdict.kind === "waits" ? verdict.stores : [] };
     });
+    return [...held, ...this.#catchingUp()];
   }
 
   get waitingCount(): number {
-    return this.#waiting.size;
+    return this.#waiting.size + this.#catchingUp().length;
+  }
+
+  #catchingUp(): WaitingGroup[] {
+    return this.floors.behind().filter(({ groupId }) => !this.#waiting.has(groupId));
   }
 
   addTo(server: RpcServer): void {
@@ -168,7 +202,22 @@ export class Admission {
     const told = this.#told.get(groupId);
     const answers = this.#answers;
     const [isAccepted, isPatienceOver] = [this.#isAccepted, this.#isPatienceOver];
-    return judgeAdmission({ storeId, authority, own, told, answers, isAccepted, isPatienceOver });
+    return judgeAdmission({
+      storeId,
+      authority,
+      own,
+      told,
+      answers,
+      isAccepted,
+      isPatienceOver,
+      doubt: this.#doubt,
+      lost: this.#lost,
+    });
+  }
+
+  get #doubt(): Doubt {
+    const { settings } = this.#options;
+    return settings?.authority === "pd" ? settings.lives.doubt : NO_DOUBT;
   }
 
   /** Begins whoever may take part and asks whom the others wait for. */
@@ -271,12 +320,14 @@ export class Admission {
         groupId,
         confVer: membersOf(groupId, this.#storeId)?.confVer ?? 0,
       }));
-      const request = { handshake: identities.handshake(storeId), groups };
-      const { handshake, later } = await channel.unary(RaftMethods.Admission, request, { timeoutMs: CALL_MS });
+      const request = { handshake: identities.handshake(storeId), groups, wantsLogEnds: this.#doubt.isCopy };
+      const { handshake, later, logEnds } = await channel.unary(RaftMethods.Admission, request, { timeoutMs: CALL_MS });
       if (handshake === null) return new RheaError("INTERNAL", `store ${storeId} answered without a handshake`);
       // The word of an older image counts for nothing; that process hears of it by its own questions.
       const doubt = identities.checkReply(handshake, storeId);
+      if (doubt?.code === "STALE_IDENTITY") this.#writeOff(storeId);
       if (doubt !== undefined) return new RheaError("UNAVAILABLE", doubt.message, { cause: doubt });
+      if (this.#state === "asking") for (const end of logEnds) this.floors.raise(end.groupId, storeId, end);
       return later.map(({ groupId, confVer, voterStores, hasAsker }) => ({
         ...{ groupId, confVer, voterStores },
         hasSelf: hasAsker,
@@ -291,8 +342,7 @@ export class Admission {
   #complain(): void {
     if (this.#state !== "asking" || this.#waiting.size === 0) return;
     this.#hasComplained = true;
-    const advice =
-      "start PD or these stores; if they are gone for good, `rheactl end-wait HOST:PORT` of this store ends it";
+    const advice = `${whomToStart(this.#doubt, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
     this.#options.logger.log("warn", `groups wait until it is sure that this disk is no older image: ${advice}`, {
       groups: this.#waiting.size,
       stores: this.#missingStores().join(","),
@@ -311,7 +361,10 @@ export class Admission {
 
   // --- answering ---
 
-  async #answer({ handshake, groups }: AdmissionRequest, caller: Caller | undefined): Promise<AdmissionResponseInit> {
+  async #answer(
+    { handshake, groups, wantsLogEnds }: AdmissionRequest,
+    caller: Caller | undefined,
+  ): Promise<AdmissionResponseInit> {
     const { identities, logger, membersOf } = this.#options;
     if (handshake === null) throw new RheaError("INVALID_ARGUMENT", "a question without a handshake");
     this.#requireOpen();
@@ -319,6 +372,7 @@ export class Admission {
     const refusal = identities.check(handshake, caller);
     if (refusal !== undefined) {
       logger.log("error", "refused a process", { storeId, code: refusal.code, why: refusal.message });
+      if (refusal.code === "STALE_IDENTITY") this.#writeOff(storeId);
       throw refusal;
     }
     await identities.whenNoted(storeId);
@@ -329,7 +383,16 @@ export class Admission {
       if (known === undefined || known.confVer <= confVer) return [];
       return [{ groupId, confVer: known.confVer, voterStores: [...known.voterStores], hasAsker: known.hasSelf }];
     });
-    return { handshake: identities.handshake(storeId), later };
+    return { handshake: identities.handshake(storeId), later, logEnds: wantsLogEnds ? this.#logEndsFor(storeId) : [] };
+  }
+
+  /** Of all groups that the two share, not only those asked about: an older disk does not know the children of later splits. */
+  #logEndsFor(storeId: number): (LogEnd & { readonly groupId: number })[] {
+    const { groups, membersOf } = this.#options;
+    return [...groups].flatMap(([groupId, { log }]) => {
+      const known = membersOf(groupId, storeId);
+      return known?.hasSelf === true && known.voterStores.includes(this.#storeId) ? [{ groupId, ...endOf(log) }] : [];
+    });
   }
 
   async #endWait({ clusterId, storeId, origin }: EndWaitRequest): Promise<EndWaitResponseInit> {
@@ -341,7 +404,7 @@ export class Admission {
       const here = `store ${local.storeId} of cluster ${local.clusterId}`;
       throw new RheaError("NOT_FOUND", `${wanted} was asked for, this is ${here}: check the address`);
     }
-    const waiting = { storeId: local.storeId, regions: this.#waiting.size, missingStores: this.#missingStores() };
+    const waiting = { storeId: local.storeId, regions: this.waitingCount, missingStores: this.#missingStores() };
     if (storeId === 0) return waiting;
     const what = "the wait for others ends by a person's word: the groups here take part from now on";
     this.#options.logger.log("warn", what, { origin, groups: waiting.regions });
@@ -349,6 +412,7 @@ export class Admission {
     await this.#noting;
     this.#requireOpen();
     this.#state = "open";
+    this.floors.clear();
     this.#stopAsking();
     for (const [groupId, begin] of [...this.#waiting]) this.#begin(groupId, begin);
     if (this.#isPartly) this.#note(false);
@@ -359,4 +423,14 @@ export class Admission {
   #requireOpen(): void {
     if (this.#state === "closed") throw new RheaError("SHUTTING_DOWN", "the store is closing");
   }
+}
+
+function whomToStart({ isCopy, witnesses }: Doubt, isAccepted: boolean): string {
+  if (isCopy) return "its files are copies, so start all of these stores";
+  if (!isAccepted) return "start PD or these stores";
+  return witnesses.length > 0 ? "PD was away when it last ran, so start these stores" : "start one of these stores";
+}
+
+function endOf(log: GroupLog): LogEnd {
+  return { term: log.term(log.lastIndex), index: log.lastIndex };
 }

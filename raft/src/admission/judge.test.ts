@@ -1,4 +1,5 @@
 import { deepEqual } from "node:assert/strict";
+import { NO_DOUBT } from "../identity/life-book.js";
 import { judgeAdmission, type AdmissionCase, type KnownMembers, type StoreAnswer } from "./judge.js";
 
 /** A membership: its number, then the stores of its voters; 1 is the store that asks. */
@@ -8,6 +9,9 @@ const members = (confVer: number, ...voterStores: number[]): KnownMembers => ({
   hasSelf: voterStores.includes(1),
 });
 
+const COPY = { isAccepted: true, doubt: { isCopy: true, witnesses: [] } };
+const heardBy = (...witnesses: number[]) => ({ isAccepted: true, doubt: { isCopy: false, witnesses } });
+
 const CASES: readonly [what: string, facts: Partial<AdmissionCase>, waitsFor?: readonly number[]][] = [
   ["nobody has answered", {}, [2, 3]],
   ["one has answered", { answers: answers("2 fine") }, [3]],
@@ -16,6 +20,14 @@ const CASES: readonly [what: string, facts: Partial<AdmissionCase>, waitsFor?: r
   ["PD alone", { isAccepted: true }, [2, 3]],
   ["PD and one that answers", { isAccepted: true, answers: answers("3 fine") }],
   ["PD and one that is too old to know", { isAccepted: true, answers: answers("3 unable") }],
+  ["a copy, PD and one that answers", { ...COPY, answers: answers("3 fine") }, [2]],
+  ["a copy, PD and all others", { ...COPY, answers: answers("2 fine", "3 fine") }],
+  ["a copy whose silent voter has left", { ...COPY, told: members(7, 1, 3, 4), answers: answers("3 fine", "4 fine") }],
+  ["a copy of a lone voter", { ...COPY, own: members(1, 1) }],
+  ["PD and one that were both away at the end", { ...heardBy(2), answers: answers("3 fine") }, [2]],
+  ["PD and one that was there at the end", { ...heardBy(2, 3), answers: answers("3 fine") }],
+  ["the only one that was there has lost its disk", { ...heardBy(2), lost: new Set([2]), answers: answers("3 fine") }],
+  ["no voter was there at the end", { ...heardBy(9), answers: answers("3 fine") }],
   ["a lone voter without PD", { own: members(1, 1) }, []],
   ["a lone voter with PD", { own: members(1, 1), isAccepted: true }],
   ["a learner asks all voters", { own: { ...members(4, 2, 3), hasSelf: true }, answers: answers("2 fine") }, [3]],
@@ -50,7 +62,7 @@ describe("admission of a restarted peer", () => {
     it(`${what}: ${waitsFor === undefined ? "takes part" : `waits for ${waitsFor.join(" and ") || "PD"}`}`, () => {
       const verdict = judgeAdmission({
         ...{ storeId: 1, authority: "pd", own: members(5, 1, 2, 3), told: undefined, answers: new Map() },
-        ...{ isAccepted: false, isPatienceOver: false, ...facts },
+        ...{ isAccepted: false, isPatienceOver: false, doubt: NO_DOUBT, lost: new Set<number>(), ...facts },
       });
       deepEqual(verdict, waitsFor === undefined ? { kind: "admitted" } : { kind: "waits", stores: waitsFor });
     });

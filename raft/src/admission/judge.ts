@@ -1,4 +1,5 @@
 /** Whether a peer may take part again after a restart of its process, judged from what is known of its group. Pure. */
+import type { Doubt } from "../identity/life-book.js";
 
 /** Who has a vote in a group, as far as somebody knows. */
 export interface KnownMembers {
@@ -35,6 +36,10 @@ export interface AdmissionCase {
   readonly answers: ReadonlyMap<number, StoreAnswer>;
   /** With `pd`: it has accepted this life, durably, and knew no newer one. */
   readonly isAccepted: boolean;
+  /** With `pd`: what the disk says of itself. */
+  readonly doubt: Doubt;
+  /** Stores whose disks are lost, or older images: what only they knew is gone, and waiting does not bring it back. */
+  readonly lost: ReadonlySet<number>;
   /** With `members`: the time for answers is over. */
   readonly isPatienceOver: boolean;
 }
@@ -56,11 +61,25 @@ export function judgeAdmission(facts: AdmissionCase): Verdict {
     const isMajority = voters.size - silent.length > voters.size / 2;
     return verdict(silent.length === 0 || (facts.isPatienceOver && isMajority), silent);
   }
-  // A life that took part without PD is known to every other voter: any one of them is enough, and without one there is no quorum anyway.
-  if (facts.isAccepted) return verdict(others.length === 0 || others.some((id) => answers.has(id)), others);
+  if (facts.isAccepted) return judgeBesidePd(facts, others, latest);
   const doubtful = others.filter((id) => answers.get(id) !== "fine");
   const isKnown = others.length > 0 && latest.voterStores.length > 0 && latest.hasSelf;
   return verdict(doubtful.length === 0 && isKnown, doubtful);
+}
+
+/** PD's word stands for the silent stores only as far as PD can know. */
+function judgeBesidePd(
+  { answers, doubt, lost }: AdmissionCase,
+  others: readonly number[],
+  latest: KnownMembers,
+): Verdict {
+  const present = others.filter((id) => latest.voterStores.includes(id));
+  const silent = others.filter((id) => !answers.has(id));
+  if (doubt.isCopy && present.some((id) => !answers.has(id))) return verdict(false, silent);
+  // A life that took part without PD is known to every other voter, but how far it went only to those that were there.
+  const witnesses = present.filter((id) => doubt.witnesses.includes(id) && !lost.has(id));
+  const oneOf = witnesses.length > 0 ? witnesses : others;
+  return verdict(oneOf.length === 0 || oneOf.some((id) => answers.has(id)), silent);
 }
 
 function verdict(isAdmitted: boolean, stores: readonly number[]): Verdict {

@@ -86,6 +86,23 @@ export class RaftLog {
     return term > lastTerm || (term === lastTerm && index >= this.lastIndex());
   }
 
+  /** The first committed index at which a leader's log has another term; 0: none shows. Only a voter that forgot can have elected such a leader. */
+  findFork(previousIndex: number, previousTerm: number, entries: readonly Entry[]): number {
+    if (previousIndex > this.committed) return 0;
+    if (this.#differsAt(previousIndex, previousTerm)) return previousIndex;
+    for (const { index, term } of entries) {
+      if (index > this.committed) break;
+      if (this.#differsAt(index, term)) return index;
+    }
+    return 0;
+  }
+
+  #differsAt(index: number, term: number): boolean {
+    const own = this.term(index);
+    // Of what is compacted only this is known: terms never fall.
+    return own < 0 ? term > this.term(this.firstIndex() - 1) : own !== term;
+  }
+
   /** Appends a leader's entries after (previousIndex, previousTerm) and returns the last index covered, or -1 when the logs do not match there. */
   maybeAppend(previousIndex: number, previousTerm: number, commit: number, entries: readonly Entry[]): number {
     if (!this.matchesTerm(previousIndex, previousTerm)) return -1;

@@ -304,6 +304,11 @@ export class RawNode {
     this.#raft.becomeFollower(this.#raft.term, NO_PEER);
   }
 
+  /** Returns the first committed index that an append of a present leader contradicts; 0: none. Such a message must not be stepped. */
+  findFork({ type, term, index, logTerm, entries }: Message): number {
+    return type === "app" && term >= this.#raft.term ? this.#raft.log.findFork(index, logTerm, entries) : 0;
+  }
+
   /** Returns the cheap part of the status in an object that the next call overwrites. */
   basicStatus(): BasicStatus {
     const status = this.#status;

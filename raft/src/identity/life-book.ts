@@ -16,6 +16,17 @@ interface HeardLog {
   readonly boot: string | undefined;
 }
 
+/** Why the word of PD and any one store is not enough for this disk. */
+export interface Doubt {
+  /** Its files are copies: nobody knows how long the originals went on. */
+  readonly isCopy: boolean;
+  /** When it was last written, PD was away and only these stores heard how far its log went. Empty: PD did. */
+  readonly witnesses: readonly number[];
+}
+
+/** Of a disk that is the original, and that PD heard of to the end. */
+export const NO_DOUBT: Doubt = { isCopy: false, witnesses: [] };
+
 /** Where a book is kept. */
 export interface LifeBookPlace {
   /** Where the directory is. */
@@ -32,6 +43,8 @@ export class LifeBook {
   readonly #newest = new Map<number, Life>();
   readonly #logs = new Map<number, HeardLog>();
   #hasNewsOfLogs = false;
+  #doubt = NO_DOUBT;
+  #doubtAtNextStart = NO_DOUBT;
   /** Stores whose newest life is not durable yet. */
   readonly #unsaved = new Set<number>();
   #writing: Promise<void> = Promise.resolve();
@@ -50,12 +63,30 @@ export class LifeBook {
   static async open(place: LifeBookPlace): Promise<LifeBook> {
     const path = `${place.directory}/${FILE}`;
     const book = new LifeBook(place);
-    if ((await place.disk.stat(path)) === undefined) return book;
-    for (const [id, incarnation, nonce, heardIn, frame, boot] of decode(path, await readWholeFile(place.disk, path))) {
+    const file = await place.disk.stat(path);
+    if (file === undefined) return book;
+    const { lives, bornMs, doubt = NO_DOUBT } = decode(path, await readWholeFile(place.disk, path));
+    const isCopy = doubt.isCopy || (bornMs !== undefined && bornMs !== file.bornMs);
+    book.#doubt = book.#doubtAtNextStart = { ...doubt, isCopy };
+    for (const [id, incarnation, nonce, heardIn, frame, boot] of lives) {
       book.#newest.set(id, { incarnation, bootNonce: Buffer.from(nonce, "hex") });
       if (heardIn !== undefined && frame !== undefined) book.#logs.set(id, { incarnation: heardIn, frame, boot });
     }
     return book;
+  }
+
+  /** As found at this start. It is handed on from start to start until {@link LifeBook.noteWitnesses}. */
+  get doubt(): Doubt {
+    return this.#doubt;
+  }
+
+  /** For a process whose groups all take part: ends the doubt about this start, and writes down whom the next one has to ask. */
+  noteWitnesses(witnesses: readonly number[]): void {
+    const written = this.#doubtAtNextStart;
+    this.#doubt = NO_DOUBT;
+    if (!written.isCopy && written.witnesses.join() === witnesses.join()) return;
+    this.#doubtAtNextStart = { isCopy: false, witnesses };
+    void this.#save();
   }
 
   /**
@@ -136,8 +167,9 @@ export class LifeBook {
     const saved = [...this.#unsaved];
     const written = new Map(this.#newest);
     this.#hasNewsOfLogs = false;
+    const content = { version: VERSION, lives: rowsOf(written, this.#logs), doubt: this.#doubtAtNextStart };
     try {
-      await replaceFile(place.disk, place.directory, FILE, encode(written, this.#logs));
+      await replaceFile(place.disk, place.directory, FILE, (file) => seal({ ...content, bornMs: file?.bornMs }));
     } catch (cause) {
       const { message } = RheaError.from(cause);
       const file = `${place.directory}/${FILE}`;
@@ -164,8 +196,16 @@ function stale(storeId: number, why: string): RheaError {
 /** Store, incarnation, boot nonce in hex; then, where its log was heard of: in which incarnation, its newest durable frame, and the boot's mark. */
 type Row = [number, number, string, number?, number?, string?];
 
-function encode(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, HeardLog>): Buffer {
-  const rows = [...newest].map(([id, { incarnation, bootNonce }]): Row => {
+interface Content {
+  readonly version: number;
+  readonly lives: readonly Row[];
+  readonly doubt?: Doubt;
+  /** Of the very file that this was written to. */
+  readonly bornMs?: number | undefined;
+}
+
+function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, HeardLog>): Row[] {
+  return [...newest].map(([id, { incarnation, bootNonce }]): Row => {
     const log = logs.get(id);
     const nonce = Buffer.from(bootNonce).toString("hex");
     if (log === undefined) return [id, incarnation, nonce];
@@ -174,21 +214,24 @@ function encode(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, Hea
       ? [id, incarnation, nonce, heardIn, frame]
       : [id, incarnation, nonce, heardIn, frame, boot];
   });
-  const body = JSON.stringify({ version: VERSION, lives: rows });
+}
+
+function seal(content: Content): Buffer {
+  const body = JSON.stringify(content);
   return Buffer.from(`${JSON.stringify({ crc: crc32(Buffer.from(body)), body })}\n`);
 }
 
-function decode(path: string, content: Buffer): readonly Row[] {
-  const { version, lives } = openSealed(path, content);
-  if (version !== VERSION)
-    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is unknown here`);
-  return lives;
+function decode(path: string, bytes: Buffer): Content {
+  const content = openSealed(path, bytes);
+  if (content.version !== VERSION)
+    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${content.version} is unknown here`);
+  return content;
 }
 
-function openSealed(path: string, content: Buffer): { version: number; lives: Row[] } {
+function openSealed(path: string, content: Buffer): Content {
   try {
     const { crc, body } = JSON.parse(content.toString()) as { crc: number; body: string };
-    if (crc === crc32(Buffer.from(body))) return JSON.parse(body) as ReturnType<typeof openSealed>;
+    if (crc === crc32(Buffer.from(body))) return JSON.parse(body) as Content;
   } catch {
     // Said below.
   }

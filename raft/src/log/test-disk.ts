@@ -17,6 +17,8 @@ export class TestDisk implements Disk {
   /** Called before a call takes effect; may throw or wait. */
   intercept: ((call: DiskCall, path: string) => Promise<void> | void) | undefined;
   openFiles = 0;
+  /** When all its files were made, as far as anybody can tell. */
+  bornMs = 1;
   #inodes = 0;
 
   async open(path: string, options: { create: boolean; exclusive?: boolean }): Promise<DiskFile> {
@@ -31,7 +33,9 @@ export class TestDisk implements Disk {
 
   async stat(path: string): Promise<DiskStat | undefined> {
     const stored = this.files.get(path);
-    return stored === undefined ? undefined : { kind: "file", size: stored.bytes.length, inode: stored.inode };
+    return stored === undefined
+      ? undefined
+      : { kind: "file", size: stored.bytes.length, inode: stored.inode, bornMs: this.bornMs };
   }
 
   async list(path: string): Promise<string[]> {
@@ -81,6 +85,7 @@ export class TestDisk implements Disk {
   /** An independent disk with the same files. */
   clone(): TestDisk {
     const copy = new TestDisk();
+    copy.bornMs = this.bornMs;
     for (const [path, { bytes }] of this.files) copy.put(path, bytes);
     return copy;
   }

@@ -203,6 +203,91 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     deepEqual(other.texts(), ["first", "later", "acknowledged", "last"]);
   });
 
+  async function openWithPd(...stores: TestStore[]): Promise<void> {
+    world.isPdAway = false;
+    for (const store of stores) {
+      await store.open();
+      store.host.admit();
+    }
+  }
+
+  /** An image of the running A comes back, after A and B alone have acknowledged a write and run on for `ms`. */
+  async function setBack(how: "files" | "blocks", ms: number): Promise<void> {
+    await world.elected();
+    const bringBack = a.image();
+    await world.write("acknowledged", [a, b]);
+    await world.time.run(ms);
+    a.kill();
+    b.kill();
+    bringBack();
+    if (how === "files") a.disk.bornMs++;
+  }
+
+  for (const how of ["files", "blocks"] as const) {
+    it(`takes neither PD's word nor that of a store that was away for an image of its ${how}, however often it starts`, async () => {
+      c.kill();
+      world.isPdAway = true;
+      if (how === "blocks") await world.time.run(3_000);
+      await setBack(how, 4_000);
+      for (let starts = 0; starts < 2; starts++) {
+        await openWithPd(a, c);
+        await world.time.run(8_000);
+        deepEqual(waitsFor(a), [2]);
+        for (const store of [a, c]) store.kill();
+      }
+      await openWithPd(a, b, c);
+      await world.write("later", [b, c]);
+      deepEqual(c.texts(), ["first", "acknowledged", "later"]);
+    });
+  }
+
+  it("helps nobody to lead who lacks what another voter has, where its files are copies too young to be known", async () => {
+    c.kill();
+    await setBack("files", 0);
+    await openWithPd(b, a);
+    await world.time.run(50);
+    b.kill();
+    await openWithPd(c);
+    await world.time.run(10_000);
+    deepEqual([a.fatal, world.leader()?.name, waitsFor(a)], [[], undefined, [2]]);
+    await openWithPd(b);
+    await world.write("later");
+    deepEqual(a.texts(), ["first", "acknowledged", "later"]);
+  });
+
+  it("is a disk like any other once its copied files have been accepted", async () => {
+    a.kill();
+    a.disk.bornMs++;
+    await openWithPd(a);
+    await world.write("second");
+    await world.time.run(1_500);
+    for (const store of world.stores) store.kill();
+    await openWithPd(a, c);
+    await world.write("third", [a, c]);
+  });
+
+  it("goes on without a store that was lost while PD was away, once PD is back", async () => {
+    world.isPdAway = true;
+    for (const store of [b, c, a]) {
+      await world.time.run(5_000);
+      store.kill();
+    }
+    await openWithPd(a, c);
+    await world.write("second", [a, c]);
+  });
+
+  it("stops a peer, and says why, whose leader lacks what it has committed", async () => {
+    const leader = await world.elected();
+    await Promise.all([leader === b || leader.node().transferLeadershipTo(12), world.time.run(1_000)]);
+    c.kill();
+    await setBack("blocks", 1_000);
+    await openWithPd(a, c);
+    await world.write("another history", [a, c]);
+    await openWithPd(b);
+    await world.time.until("it says so", () => b.lines.some((line) => line.includes("has two histories")));
+    deepEqual([b.fatal, b.texts()], [[], ["first", "acknowledged"]]);
+  });
+
   it("waits for PD where one of three is gone, and says for whom", async () => {
     for (const store of world.stores) store.kill();
     await b.open();

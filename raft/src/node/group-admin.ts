@@ -1,5 +1,5 @@
 /** The administration of one group at one peer: changes of members, transfers of leadership, and the reset by force. */
-import type { RheaError } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { FIRST_RESET_TERM, type RawNode } from "../core/index.js";
 import type { ConfState, Entry, HardState, Message, PeerId } from "../core/types.js";
 import type { GroupLog, LogRecord } from "../log/api.js";
@@ -163,13 +163,17 @@ export class GroupAdmin {
   /** Whether a message may be taken in; "cutOff" comes with the error with which the peer has to stop. */
   judge(
     message: Message,
-    committed: number,
+    core: RawNode | undefined,
   ): { readonly kind: "fits" | "drop" } | { readonly kind: "cutOff"; readonly error: RheaError } {
-    if (message.term < FIRST_RESET_TERM) return FITS;
     const { groupId, log } = this.#group;
-    const verdict = judgeAfterReset(message, log, committed);
-    if (verdict !== "cutOff") return verdict === "fits" ? FITS : DROP;
-    return { kind: "cutOff", error: cutOffError(groupId, committed, message.term) };
+    if (message.term >= FIRST_RESET_TERM) {
+      const committed = core?.basicStatus().commit ?? 0;
+      const verdict = judgeAfterReset(message, log, committed);
+      if (verdict === "drop") return DROP;
+      if (verdict === "cutOff") return { kind: "cutOff", error: cutOffError(groupId, committed, message.term) };
+    }
+    const fork = core?.findFork(message) ?? 0;
+    return fork === 0 ? FITS : { kind: "cutOff", error: forkError(groupId, fork, message) };
   }
 
   onTick(): void {
@@ -230,3 +234,12 @@ export class GroupAdmin {
 
 const FITS = { kind: "fits" } as const;
 const DROP = { kind: "drop" } as const;
+
+function forkError(groupId: number, index: number, { from, term }: Message): RheaError {
+  return new RheaError(
+    "CORRUPTION",
+    `group ${groupId} has two histories: its leader (peer ${from}, term ${term}) lacks entry ${index}, which is committed here. ` +
+      "A voter came back with an older disk. This peer stops and may hold the only copy of acknowledged writes: save its data before you replace it",
+    { details: { regionId: groupId } },
+  );
+}

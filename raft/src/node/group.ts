@@ -267,7 +267,7 @@ export class Group extends NodeCalls implements RaftNode {
   /** Takes a message of another peer in. */
   receive(fromStore: number, message: Message): void {
     if (this.#state !== "running" || message.to !== this.peerId) return;
-    const judgement = this.admin.judge(message, this.#raw?.basicStatus().commit ?? 0);
+    const judgement = this.admin.judge(message, this.#raw);
     if (judgement.kind === "cutOff") this.fail(judgement.error);
     if (judgement.kind !== "fits") return;
     if (message.type === "timeoutNow" && !this.host.conditions.takesLeadership) return;

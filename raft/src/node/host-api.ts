@@ -86,6 +86,8 @@ export interface AdmissionSettings {
   readonly lives: LifeBook;
   /** Makes durable that this start takes part: called before the first group does, and again when PD has spoken and none waits, if that was not so then (`isPartly`). What it rejects with stops the process. */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
+  /** Whether the placement driver does not hear how far the log goes at present. Default: it does. */
+  readonly isPdAway?: (() => boolean) | undefined;
   /** Up to which frame others are told that the log is durable. Default: as the log says. */
   readonly durableFrame?: () => number | undefined;
 }
@@ -231,8 +233,8 @@ export interface RaftHost {
   destroyGroup(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void>;
   /** The placement driver knew no newer life of this process, and has noted this one durably. */
   admit(): void;
-  /** Takes note of another store's life that somebody told of. */
-  meet(storeId: number, life: Life): void;
+  /** Takes note of another store's life that somebody told of, and of whether its disk is lost. */
+  meet(storeId: number, life: Life, isDiskLost?: boolean): void;
   /** Returns the groups that are held back ({@link AdmissionSettings}), and for whom. */
   waitingGroups(): readonly WaitingGroup[];
   /**

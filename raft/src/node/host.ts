@@ -141,9 +141,8 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#admission = new Admission({
       ...{ settings: admission, identities, net, scheduler, logger, resolve },
       membersOf: knownMembers(options, this.#groups),
-      onFatal: (error) => {
-        this.#fatal(error);
-      },
+      groups: this.#groups,
+      onFatal: (error) => this.#fatal(error),
     });
     this.#quiet = new QuietGroups({ limits: this.limits, links: this.#links, tick: () => this.tick });
     this.#turn = new Turn({
@@ -162,7 +161,7 @@ class Host implements RaftHost, GroupHost<Group> {
     });
     const { tickMs, electionTicks, maxSnapshots } = this.limits;
     const groups = (): Iterable<Group> => this.#groups.values();
-    this.#logNews = new LogNews({ lives: admission?.lives, storeId, tickMs, links: this.#links, groups, durableFrame });
+    this.#logNews = new LogNews({ admission, storeId, tickMs, links: this.#links, groups, durableFrame });
     this.#disk = new DiskWatch(electionTicks, tickMs);
     this.#ticks = new Ticks({
       clock,
@@ -186,6 +185,7 @@ class Host implements RaftHost, GroupHost<Group> {
       host: options,
       groups: this.#groups,
       quiet: this.#quiet,
+      floors: this.#admission.floors,
       isRunning: () => this.#state === "running",
       onCondition: (from, life, condition) => {
         this.conditions.hear(from, life, condition);
@@ -328,8 +328,8 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#admission.accept();
   }
 
-  meet(storeId: number, life: Life): void {
-    if (storeId !== this.options.storeId) this.options.admission?.lives.meet(storeId, life);
+  meet(storeId: number, life: Life, isDiskLost = false): void {
+    this.#admission.meet(storeId, life, isDiskLost);
   }
 
   waitingGroups(): readonly WaitingGroup[] {
@@ -535,7 +535,7 @@ class Host implements RaftHost, GroupHost<Group> {
     if (this.tick % Math.max(1, Math.round(1_000 / tickMs)) === 0) {
       for (const group of this.#groups.values()) group.upkeep();
     }
-    this.#logNews.onTick(this.tick);
+    this.#logNews.onTick(this.tick, this.#admission.waitingCount);
   }
 
   /** Leases count ticks: they are worth nothing where time passed without. Resting groups hold none. */

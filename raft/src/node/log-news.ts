@@ -3,19 +3,20 @@
  * stores that a process leads groups with or follows; two followers have nothing else to say to each other, and may be the only ones left.
  * docs/design/0009-lives.md.
  */
-import type { LifeBook } from "../identity/life-book.js";
+import type { AdmissionSettings } from "./host-api.js";
 import type { Links } from "./links.js";
 import type { MemberList } from "./membership.js";
 
 const INTERVAL_MS = 3_000;
+const LOOK_MS = 1_000;
 
 /** What this needs of its host. */
 export interface LogNewsOptions {
   /** Undefined: nobody remembers anything for good. */
-  readonly lives: LifeBook | undefined;
+  readonly admission: AdmissionSettings | undefined;
   readonly storeId: number;
   readonly tickMs: number;
-  readonly links: Pick<Links, "greet">;
+  readonly links: Pick<Links, "greet" | "isUp">;
   readonly groups: () => Iterable<{ readonly members: MemberList }>;
   readonly durableFrame: () => number | undefined;
 }
@@ -24,27 +25,53 @@ export interface LogNewsOptions {
 export class LogNews {
   readonly #options: LogNewsOptions;
   #toldFrame: number | undefined;
+  /** The stores that were connected at the last look; undefined: PD was. */
+  #reached: readonly number[] | undefined;
 
   constructor(options: LogNewsOptions) {
     this.#options = options;
   }
 
-  /** After each tick; does something every 3 s, where there is news. */
-  onTick(tick: number): void {
-    const { lives, tickMs } = this.#options;
-    if (lives === undefined || tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
-    lives.keepLogs();
+  /** After each tick. `waitingGroups`: how many do not take part yet. */
+  onTick(tick: number, waitingGroups: number): void {
+    const { admission, tickMs } = this.#options;
+    if (admission === undefined) return;
+    if (waitingGroups === 0 && tick % Math.ceil(LOOK_MS / tickMs) === 0) this.#noteWitnesses(admission);
+    if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
+    admission.lives.keepLogs();
     this.#tell();
   }
 
+  /** While PD is away, the disk says who hears of its log: so an image of it knows whose word counts. */
+  #noteWitnesses({ lives, isPdAway }: AdmissionSettings): void {
+    const { links } = this.#options;
+    if (isPdAway?.() !== true) {
+      this.#reached = undefined;
+      lives.noteWitnesses([]);
+      return;
+    }
+    const others = this.#otherStores();
+    const before = this.#reached ?? others;
+    this.#reached = others.filter((id) => links.isUp(id));
+    for (const id of others) if (!links.isUp(id)) links.greet(id);
+    // One look is not enough to drop a store: a site that loses power does not go down in one moment.
+    const witnesses = others.filter((id) => links.isUp(id) || before.includes(id));
+    if (witnesses.length > 0) lives.noteWitnesses(witnesses);
+  }
+
   #tell(): void {
-    const { storeId: self, links, groups, durableFrame } = this.#options;
+    const { links, durableFrame } = this.#options;
     const frame = durableFrame();
     if (frame === this.#toldFrame) return;
     this.#toldFrame = frame;
+    // Whatever is said to a store says it.
+    for (const storeId of this.#otherStores()) links.greet(storeId);
+  }
+
+  #otherStores(): number[] {
+    const { storeId: self, groups } = this.#options;
     const storeIds = new Set<number>();
     for (const { members } of groups()) for (const { storeId } of members.all) storeIds.add(storeId);
-    // Whatever is said to a store says it.
-    for (const storeId of storeIds) if (storeId !== 0 && storeId !== self) links.greet(storeId);
+    return [...storeIds].filter((id) => id !== 0 && id !== self).sort((a, b) => a - b);
   }
 }

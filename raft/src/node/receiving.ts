@@ -1,6 +1,7 @@
 /** What comes from other stores, handed to the groups it is for: batches of messages, and snapshots once they are staged. */
 import { RheaError, seldomLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
+import type { VoteFloors } from "../admission/vote-floors.js";
 import { makeMessage } from "../core/index.js";
 import type { RaftHostOptions, UnknownPeerMessage } from "./api.js";
 import type { InstalledSnapshot } from "./apply.js";
@@ -21,6 +22,7 @@ export interface ReceivingOptions {
   readonly host: RaftHostOptions;
   readonly groups: ReadonlyMap<number, Group>;
   readonly quiet: QuietGroups;
+  readonly floors: VoteFloors;
   readonly isRunning: () => boolean;
   /** Hears what a store can take on. */
   readonly onCondition: (fromStore: number, incarnation: number, condition: ProcessCondition) => void;
@@ -85,14 +87,15 @@ export class Receiving {
   }
 
   #takeItems(fromStore: number, incarnation: number, batch: RaftBatch): void {
-    const { quiet } = this.#options;
+    const { quiet, floors } = this.#options;
     const { condition, heartbeat, heartbeatAck, acks, messages } = batch;
     if (condition !== null) this.#options.onCondition(fromStore, incarnation, condition);
     if (heartbeat !== null && quiet.beginHeartbeat(fromStore, incarnation, heartbeat)) {
       for (const item of heartbeat.items) {
         const group = this.#groupFor(fromStore, item);
-        if (group === undefined) continue;
-        group.receiveHeartbeat(fromStore, heartbeatFromWire(item), item.truncatedIndex);
+        const message = heartbeatFromWire(item);
+        if (group === undefined || floors.shuns(item.groupId, message)) continue;
+        group.receiveHeartbeat(fromStore, message, item.truncatedIndex);
         quiet.onItem(fromStore, incarnation, group, item);
       }
       quiet.endHeartbeat(fromStore, heartbeat);
@@ -107,7 +110,8 @@ export class Receiving {
       this.#messages++;
       const group = this.#groupFor(fromStore, wire);
       const message = group === undefined ? undefined : messageFromWire(wire);
-      if (message !== undefined && message.type !== "snap") group?.receive(fromStore, message);
+      if (message === undefined || message.type === "snap" || floors.shuns(wire.groupId, message)) continue;
+      group?.receive(fromStore, message);
     }
   }
 

@@ -214,7 +214,12 @@ export class TestStore {
     const admission =
       authority === undefined
         ? undefined
-        : { authority, lives: await LifeBook.open({ disk, directory: "log", onFailed }), ...noting };
+        : {
+            authority,
+            isPdAway: () => this.world.isPdAway,
+            lives: await LifeBook.open({ disk, directory: "log", onFailed }),
+            ...noting,
+          };
     const host = createRaftHost({
       ...(admission === undefined ? {} : { admission }),
       clusterId: this.clusterId,
@@ -337,6 +342,7 @@ export class TestWorld {
   readonly addresses = new Map<number, string>();
   /** Set: restarted stores opened from now on have to prove that their disk is no older image. */
   admission: AdmissionSettings["authority"] | undefined;
+  isPdAway = false;
   /** What all hosts opened from now on are given beside the usual. */
   hostOptions: Partial<RaftHostOptions> = {};
 

@@ -375,14 +375,11 @@ export function createRaftNemesis(setting: RaftNemesisSetting): RaftNemesis {
   };
   /** Two voters of which one is lost can never be mended, whichever came first. */
   const isHarmed = (): boolean => stores().some((store) => store.isDamaged || store.isLost);
-  /** A voter that has not applied the third one's promotion still counts on both of two. */
-  const knowsOfThree = (store: RaftProcess): boolean =>
-    [...(store.host?.groups() ?? [])].every((node) => node.status().confState.voters.length !== 2);
   const isWell = (): boolean =>
     // A removal that nobody knows the outcome of may still leave two voters, of which one must not lose its disk.
     walls.isClear &&
     queue.nowMs - shrunkAtMs > SHRINKING_MS &&
-    stores().every((store) => store.host !== undefined && !store.isDamaged && knowsOfThree(store)) &&
+    stores().every((store) => store.host !== undefined && !store.isDamaged) &&
     janitor.isTidy &&
     groups.every((groupId) => (janitor.members(groupId)?.conf.voters.length ?? 0) >= 3);
 

@@ -102,9 +102,13 @@ export function createAdminFaults({ queue, random, admin, stores, regions, rush,
       if (store.storeId === 0 || stores().some((other) => other.mayEnd)) return;
       store.mayEnd = true;
       const { storeId } = store;
-      store.wasDrained = true;
-      attempt("drain", admin.drainStore(storeId, CALL));
+      let isAnswered = false;
+      attempt(
+        "drain",
+        admin.drainStore(storeId, CALL).then(() => (isAnswered = true)),
+      );
       const cancel = (): void => {
+        store.hasStrayDrain ||= !isAnswered;
         admin.cancelDrain(storeId, CALL).then(
           () => (store.mayEnd = false),
           (error: unknown) => {

@@ -49,7 +49,7 @@ const OFTEN = [
   ...["crash", "crash", "kill", "partition", "partition", "oneWay", "reset", "pause", "slowDisk", "loss"],
   ...["transfer", "move", "move", "split", "busySplit", "busySplit", "clockJump", "drain"],
   ...["stormyLeader", "stormyLeader", "storm", "storm", "figureEight", "figureEight", "diskError"],
-  ...["siteRestart", "oldDisk", "emptyPd", "pdDown", "pdPause", "pdCut"],
+  ...["siteRestart", "oldDisk", "copiedDisk", "emptyPd", "pdDown", "pdPause", "pdCut"],
 ] as const;
 
 /** Makes a nemesis that is not started. */
@@ -59,7 +59,9 @@ export function createNemesis(options: NemesisOptions): Nemesis {
   let isActive = false;
   // An old disk needs a cluster that is whole but for it.
   const often =
-    focus === "oldDisks" || focus === "emptyPd" ? (["crash", "move", "transfer", "pdDown", "split"] as const) : OFTEN;
+    focus === "oldDisks" || focus === "copiedDisks" || focus === "emptyPd"
+      ? (["crash", "move", "transfer", "pdDown", "split"] as const)
+      : OFTEN;
   const isSplitting = focus === "splits" || random.chance(0.4);
   let stormUntilMs = 0;
   const walls = createWalls(net);
@@ -256,6 +258,7 @@ export function createNemesis(options: NemesisOptions): Nemesis {
       if (isSplitting) again(50, 500, act.busySplit);
       if (focus === "emptyPd") again(2_000, 5_000, act.emptyPd);
       if (focus === "oldDisks") again(300, 3_000, act.oldDisk);
+      if (focus === "copiedDisks") again(300, 3_000, act.copiedDisk);
     },
     stop: () => {
       isActive = false;

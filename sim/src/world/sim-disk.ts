@@ -39,8 +39,11 @@ export interface SimDisk extends Disk {
   crash(): void;
   /** Forgets everything. */
   wipe(): void;
-  /** Copies what is durable now; the returned call brings it back over whatever the disk holds then, as an older image. Only while nobody runs. */
-  image(): () => void;
+  /**
+   * Copies what is durable now; the returned call brings it back over whatever the disk holds then, as an older image. Only while nobody runs.
+   * Copied `files` are new files; of `blocks` nobody can tell.
+   */
+  image(of?: "files" | "blocks"): () => void;
   /** Makes the next `count` operations of the kind fail with `code`. */
   failNext(kind: "write" | "datasync", code: "EIO" | "ENOSPC", count: number): void;
   /** Adds to each write's and sync's time. */
@@ -209,7 +212,9 @@ export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
       later(access, 0.01, () => {
         if (directories.has(normal(path))) return { kind: "directory" as const, size: 0, inode: 0 };
         const found = lookup(path);
-        return found === undefined ? undefined : { kind: "file" as const, size: found.size, inode: found.id };
+        return found === undefined
+          ? undefined
+          : { kind: "file" as const, size: found.size, inode: found.id, bornMs: found.id };
       }),
     list: (path) =>
       later(access, 0.01, () => {
@@ -305,7 +310,7 @@ export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
       }
       forgetUnnamed();
     },
-    image: () => {
+    image: (of = "blocks") => {
       const names = [...durableDirectories].map(([path, files]) => [path, [...files]] as const);
       const contents = new Map<Inode, Buffer>();
       for (const [, files] of names)
@@ -318,7 +323,7 @@ export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
         for (const [inode, bytes] of contents) {
           const [data, durable] = [Buffer.from(bytes), Buffer.from(bytes)];
           const copy: Inode = {
-            id: inode.id,
+            id: of === "files" ? nextInode++ : inode.id,
             data,
             size: bytes.length,
             durable,

@@ -35,8 +35,8 @@ export interface SimProcess<Running> {
   readonly refusal: RheaError | undefined;
   /** Its disk was lost or set back, or its cluster let it go: it may end for good. */
   mayEnd: boolean;
-  /** It may be told that it was removed at any later time: a call to drain can arrive after the one that cancels it. */
-  wasDrained: boolean;
+  /** It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may still arrive. */
+  hasStrayDrain: boolean;
   start(): void;
   /** kill -9: what was written stays. */
   kill(): void;
@@ -74,7 +74,7 @@ export function createSimProcess<Running>(
   const fail = (thrown: unknown, own: ProcessTime): void => {
     if (time !== own) return;
     const error = RheaError.from(thrown);
-    const isLetGo = process.wasDrained && error.message.includes("removed from the cluster");
+    const isLetGo = process.hasStrayDrain && error.message.includes("removed from the cluster");
     if ((process.mayEnd || isLetGo) && FINAL.has(error.code)) refusal = error;
     else if (!isPlannedFault(thrown))
       onViolation(new RheaError(error.code, `${node}: ${error.message}`, { cause: error }));
@@ -92,7 +92,7 @@ export function createSimProcess<Running>(
     node,
     disk,
     mayEnd: false,
-    wasDrained: false,
+    hasStrayDrain: false,
     get running() {
       return running;
     },

@@ -27,8 +27,8 @@ export interface SimStore extends SimProcess<RunningStore> {
   readonly storeId: number;
   /** Undefined while down or starting. */
   readonly engine: RunningStore["engine"] | undefined;
-  /** It runs from an older image of its disk. */
-  isOld: boolean;
+  /** It runs from an older image of its disk, which somebody must know for older, or which may be too young for that. */
+  setBack: "known" | "maybeUnknown" | undefined;
   /** Regions in which it has voted or acknowledged something since that older image was made: what it says from the image may be wrong. */
   readonly vouchedIn: Set<number>;
 }
@@ -71,7 +71,7 @@ export function createSimStore(setting: StoreSetting, node: string): SimStore {
           },
           // What an older disk remembers regresses; it must keep quiet about it.
           onHardState: (groupId, peerId, { term, vote }) => {
-            if (!store.isOld) safety.onDurable(groupId, peerId, term, vote);
+            if (store.setBack === undefined) safety.onDurable(groupId, peerId, term, vote);
           },
         },
       },
@@ -82,7 +82,7 @@ export function createSimStore(setting: StoreSetting, node: string): SimStore {
   const store: SimStore = Object.defineProperties(process as SimStore, {
     storeId: { get: () => storeId },
     engine: { get: () => process.running?.engine },
-    isOld: { value: false, writable: true },
+    setBack: { value: undefined, writable: true },
     vouchedIn: { value: new Set() },
   });
   return store;

@@ -118,7 +118,7 @@ export async function runWorld(seed: number, options: WorldOptions = {}): Promis
     if (store?.mayEnd !== true) return;
     for (const { type, reject, groupId = 0, term = 0 } of (message as RaftBatchInit).messages ?? []) {
       if (reject === true || (type !== VOTE_RESPONSE && type !== APPEND_RESPONSE)) continue;
-      if (!store.isOld) store.vouchedIn.add(groupId);
+      if (store.setBack !== "known") store.vouchedIn.add(groupId);
       else if (store.vouchedIn.has(groupId)) {
         const what = type === VOTE_RESPONSE ? "votes" : "acknowledges";
         onViolation(

@@ -72,7 +72,7 @@ export function createSiteFaults({ queue, random, admin, walls, stores, members,
         const isPdAway = random.chance(0.5);
         old.kill();
         restore();
-        old.isOld = true;
+        old.setBack = "known";
         if (withSite) for (const store of rest) stop(store);
         if (isPdAway) for (const member of members) stop(member);
         for (const store of [old, behind]) store.start();
@@ -82,6 +82,23 @@ export function createSiteFaults({ queue, random, admin, walls, stores, members,
           });
         count(`oldDisk${withSite ? "AtSiteRestart" : ""}${isPdAway ? "WithoutPd" : ""}`);
         count("oldDisk");
+      });
+    },
+    /** The files of a running store are copied after PD and another store have died, and come back a moment or seconds later, with those two first. */
+    copiedDisk: (): void => {
+      if (!isWhole()) return;
+      const [copied, behind, ...rest] = shuffled(random, stores());
+      if (copied === undefined || behind === undefined) return;
+      copied.mayEnd = true;
+      for (const one of [behind, ...members]) stop(one);
+      const restore = copied.disk.image("files");
+      later(50, 4_000, () => {
+        for (const store of [copied, ...rest]) stop(store);
+        restore();
+        copied.setBack = "maybeUnknown";
+        for (const one of [copied, behind, ...members]) one.start();
+        for (const store of rest) later(10, 4_000, () => store.start());
+        count("copiedDisk");
       });
     },
     /** All members lose their disks; a person has PD learn everything from the stores again. */

@@ -64,6 +64,8 @@ export interface StoreEngineOptions {
   readonly admission?: AdmissionSettings["authority"];
   /** With `admission`: makes durable that this start takes part in a region, before it does. Default: every start has an incarnation of its own. */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
+  /** Whether PD does not hear of this store at present. */
+  readonly isPdAway?: () => boolean;
   /** With `noteTakingPart`: is told the log's newest frame, and gives the one before all starts in vain. Others hear of no later one until this start takes part. */
   readonly noteFoundFrame?: (frame: number) => Promise<number>;
   /** Open; the caller closes it after the engine. */

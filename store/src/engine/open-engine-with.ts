@@ -43,8 +43,8 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
   const { markers, check } = await openTurnMarkers(kv);
   const stored = await loadRegions(kv);
   const place = { disk: env.disk, directory: options.logDirectory, onFailed: fatal };
-  const { admission: authority, noteTakingPart } = options;
-  const book = authority === undefined ? undefined : { authority, lives: await LifeBook.open(place) };
+  const { admission: authority, noteTakingPart, isPdAway } = options;
+  const book = authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
   const log = await raft.openLog({
     disk: env.disk,
     directory: options.logDirectory,

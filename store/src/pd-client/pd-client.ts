@@ -77,6 +77,7 @@ export class PdClient {
   #owesFarewell = true;
   /** Up to here PD knows this store's log: an image that is younger passes there for the newest disk. */
   #toldFrame = 0;
+  #isHeard = false;
   #hasJoined = false;
 
   constructor(options: PdClientOptions) {
@@ -152,6 +153,11 @@ export class PdClient {
     }
   }
 
+  /** Whether a PD that has its records takes the heartbeats. */
+  get isHeard(): boolean {
+    return this.#isHeard;
+  }
+
   #isOpen(): boolean {
     return !this.#isClosed;
   }
@@ -170,10 +176,12 @@ export class PdClient {
             stream.close();
             return;
           }
+          this.#isHeard = isRecorded;
           this.#take(message, isRecorded);
         },
         onClose: (error) => {
           this.#stream = undefined;
+          this.#isHeard = false;
           this.#roundTimer?.cancel();
           reject(refusal ?? error ?? new RheaError("UNAVAILABLE", "PD ended the heartbeat stream"));
         },
@@ -195,7 +203,7 @@ export class PdClient {
     // It fails only if the key-value engine does, which stops the process.
     engine.raiseFeatureLevel(message.featureLevel).catch(() => undefined);
     // So that an older disk of a store is known here too, though the two have never spoken.
-    if (isRecorded) for (const store of message.stores) engine.host.meet(store.storeId, store);
+    if (isRecorded) for (const store of message.stores) engine.host.meet(store.storeId, store, store.diskLost);
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
     if (message.config !== null) this.#takeConfig(message.config);
     for (const step of message.steps) this.#steps.start(step);

@@ -139,6 +139,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       newestLogIncarnation: identity.previousIncarnation,
       bootNonce,
       admission: fakePd === undefined ? "pd" : "members",
+      isPdAway: () => pdClient?.isHeard === false,
       noteFoundFrame: (frame) => noteFoundFrame(places, identity, frame),
       noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly),
       kv,
@@ -303,6 +304,7 @@ function initialRegions(fakePd: FakePd | undefined, storeId: number): InitialReg
 
 function fullStore(store: StoreInit): Parameters<AddressBook["update"]>[0][number] {
   return {
+    diskLost: false,
     storeId: store.storeId ?? 0,
     name: store.name ?? "",
     address: store.address ?? "",

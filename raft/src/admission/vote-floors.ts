@@ -1,0 +1,59 @@
+/**
+ * A copied disk may lack the last entries that it acknowledged, and nobody may know. But whoever counted on them has them. So until its own log has
+ * come as far, a copy votes as if it had the longest log of the other voters. docs/design/0009-lives.md.
+ */
+import type { Message } from "../core/types.js";
+
+/** The last entry of a log. */
+export interface LogEnd {
+  readonly term: number;
+  readonly index: number;
+}
+
+/** The longest log that was told of each group. */
+export class VoteFloors {
+  readonly #floors = new Map<number, LogEnd & { readonly storeId: number }>();
+  readonly #ownEnd: (groupId: number) => LogEnd | undefined;
+
+  /** `ownEnd`: undefined for a group that does not run here; a split may still make it. */
+  constructor(ownEnd: (groupId: number) => LogEnd | undefined) {
+    this.#ownEnd = ownEnd;
+  }
+
+  raise(groupId: number, storeId: number, { term, index }: LogEnd): void {
+    const floor = this.#floors.get(groupId);
+    if (floor === undefined || isBefore(floor, { term, index })) this.#floors.set(groupId, { storeId, term, index });
+  }
+
+  /** Whether a message would make this peer help a leader that may lack what the original disk acknowledged. */
+  shuns(groupId: number, { type, term, index, logTerm, reject }: Message): boolean {
+    const floor = this.#floors.get(groupId);
+    if (floor === undefined || !this.#isBehind(groupId, floor)) return false;
+    if (type === "vote" || type === "preVote") return isBefore({ term: logTerm, index }, floor);
+    if (type === "voteResp" || type === "preVoteResp") return !reject;
+    return term < floor.term;
+  }
+
+  /** The groups here that have not caught up, each with the store of the longest log. */
+  behind(): { readonly groupId: number; readonly stores: readonly number[] }[] {
+    return [...this.#floors].flatMap(([groupId, floor]) =>
+      this.#isBehind(groupId, floor) ? [{ groupId, stores: [floor.storeId] }] : [],
+    );
+  }
+
+  clear(): void {
+    this.#floors.clear();
+  }
+
+  #isBehind(groupId: number, floor: LogEnd): boolean {
+    const own = this.#ownEnd(groupId);
+    if (own === undefined) return false;
+    if (isBefore(own, floor)) return true;
+    this.#floors.delete(groupId);
+    return false;
+  }
+}
+
+function isBefore(a: LogEnd, b: LogEnd): boolean {
+  return a.term < b.term || (a.term === b.term && a.index < b.index);
+}

@@ -116,7 +116,10 @@ export function storeForAll(store: StoreIdentity, state: StoreState): StoreInit 
 }
 
 /** Writes a store for the wire, with a state as seen by {@link stateForWire}. */
-export function storeToProto(store: StoreIdentity, state: StoreState): StoreInit {
+export function storeToProto(
+  store: StoreIdentity & Partial<Pick<StoreView, "diskLost">>,
+  state: StoreState,
+): StoreInit {
   return {
     storeId: store.storeId,
     name: store.name,
@@ -129,6 +132,7 @@ export function storeToProto(store: StoreIdentity, state: StoreState): StoreInit
     labels: store.labels,
     version: store.version,
     featureLevel: store.featureLevel,
+    diskLost: store.diskLost ?? false,
     state,
   };
 }

@@ -380,8 +380,7 @@ export class Coordinator {
 
   /** A store as other stores know it, with its present state. */
   storeForWire(store: StoreView): StoreInit {
-    const state = stateForWire(store, this.nowMs(), this.cluster.settings);
-    return { ...storeToProto(store, state), diskLost: store.diskLost };
+    return storeToProto(store, stateForWire(store, this.nowMs(), this.cluster.settings));
   }
 
   /** Tells all stores of one store's change. */

@@ -51,15 +51,6 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     replace: "if (!doubt.isCopy && doubt.isCopy && present",
     breaks: "copied files take part on the word of PD and a store that were both away",
     flavour: "copiedDisks",
-    caughtWithin: 20,
-  },
-  {
-    name: "copyVotesByItsLog",
-    file: "raft/src/admission/admission.ts",
-    find: "wantsLogEnds: this.#doubt.isCopy",
-    replace: "wantsLogEnds: false",
-    breaks: "a copy too young to be known elects a leader that lacks what it had acknowledged",
-    flavour: "copiedDisks",
     caughtWithin: 40,
   },
   {

@@ -1,4 +1,4 @@
-/** Planted bugs that break no invariant of a world: they are about real processes and folders, about time, or about what an error says. */
+/** Planted bugs that worlds meet seldom or never: most are about real processes and folders, about time, or about what an error says. */
 import type { TestedMutant } from "./mutant.js";
 
 /** Each was found from outside once. */
@@ -18,6 +18,22 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     replace: "return here;",
     breaks: "a moved or copied data directory passes for the original",
     test: ["operator/src/platforms/process/place.test.ts", "has changed after a move"],
+  },
+  {
+    name: "copyVotesByItsLog",
+    file: "raft/src/admission/admission.ts",
+    find: "wantsLogEnds: this.#doubt.isCopy",
+    replace: "wantsLogEnds: false",
+    breaks: "a copy too young to be known elects a leader that lacks what it had acknowledged",
+    test: ["raft/src/node/admission.test.ts", "copies too young to be known"],
+  },
+  {
+    name: "forkIsFollowed",
+    file: "raft/src/node/group-admin.ts",
+    find: "core?.findFork(message) ?? 0",
+    replace: "0",
+    breaks: "a follower acknowledges a log that contradicts what it has committed",
+    test: ["raft/src/node/admission.test.ts", "whose leader lacks what it has committed"],
   },
   {
     name: "fullStoreLeads",

@@ -284,6 +284,7 @@ function storeInfo(placement: Placement, store: SimStore): StoreInfo {
         labels: store.labels ?? {},
         version: "0.1.0",
         featureLevel: 1,
+        diskLost: store.diskLost,
         raftAddress: "",
       },
     },

@@ -99,6 +99,27 @@ describe("a cluster that is abused", function () {
     await checkWhole();
   });
 
+  it("tells no client and no administrator a store's uuid or boot nonce", async () => {
+    const told: string[] = [];
+    const note = (key: string, value: unknown) => {
+      if (/^(uuid|bootNonce)$/.test(key)) assert.doesNotMatch(JSON.stringify(value), /\d/, `${key} is told`);
+      if (key === "raftAddress") told.push(key);
+      return value;
+    };
+    const caller = await callerAs("admin", "root");
+    for (const method of METHODS.filter(({ path }) => /\/(Get|Scan|List|Routes|ClusterInfo)/.test(path))) {
+      const answers: unknown[] = [];
+      const decodeResponse = (bytes: Uint8Array) => {
+        const answer = method.decodeResponse(bytes);
+        answers.push(answer);
+        return answer;
+      };
+      await send(caller, { ...method, decodeResponse }, validRequest);
+      JSON.stringify(answers, note);
+    }
+    assert.ok(told.length > STORES.length);
+  });
+
   it("lets no store speak raft in the name of another", async () => {
     const rogue = await callerAs("store", "store-9");
     for (const method of [RaftMethods.Admission, RaftMethods.Messages, RaftMethods.Snapshot])

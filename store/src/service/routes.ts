@@ -43,5 +43,7 @@ export function listRoutes(
     // Whoever asks may give up its vote or its data on that word.
     if (engine.internal(region.regionId)?.isRecordDurable === false) unsureRegions.push(region.regionId);
   }
-  return { routes, stores: options.storeBook?.() ?? [], clusterId: options.clusterId, unsureRegions };
+  // Every client may ask: what a store proves its identity with stays here.
+  const stores = (options.storeBook?.() ?? []).map(({ uuid: _uuid, bootNonce: _bootNonce, ...shown }) => shown);
+  return { routes, stores, clusterId: options.clusterId, unsureRegions };
 }

@@ -39,6 +39,22 @@ describe("the calls of a server", () => {
     return { stream, flow, seen };
   }
 
+  it("keep no more than their bytes alive, and few objects while they are held", async () => {
+    const { stream, flow } = call("mallory", 60_000, 0);
+    const chunks: Buffer[] = [];
+    await settle();
+    stream.on("data", (chunk: Buffer) => chunks.push(chunk));
+    for (let i = 0; i < 1_000; i++) {
+      flow.hold(i >= 10);
+      stream.push(Buffer.alloc(16 << 10, 7).subarray(0, 1));
+    }
+    flow.hold(false);
+    await settle();
+    assert.deepEqual(Buffer.concat(chunks), Buffer.alloc(1_000, 7));
+    assert.ok(chunks.length <= 12);
+    assert.ok(chunks.reduce((sum, { buffer }) => sum + buffer.byteLength, 0) <= 2_000);
+  });
+
   it("read one of an owner's 100 unfinished large messages, and meanwhile its small ones and all of others", async () => {
     const unfinished = Array.from({ length: 100 }, () => call("mallory", 16 * MIB, 1_000));
     const [small, other] = [call("mallory", 100), call("alice", MIB)];

@@ -4,6 +4,7 @@
  */
 import type { Duplex } from "node:stream";
 import { RheaError } from "../errors.js";
+import { compactChunks } from "./compact-chunks.js";
 
 const HEADER_BYTES = 5;
 /** Messages up to this size never wait, and so many bytes of a larger one count as progress. */
@@ -110,6 +111,7 @@ export class CallFlow {
   readonly #facts: CallFacts;
   readonly #room: Room;
   readonly #account: Account;
+  readonly #afterChunk: () => void;
   /** Of the message on its way in: its header as far as it is here, its size, what is missing of it, and in how many pieces the rest came. */
   #headerBytes = 0;
   #size = 0;
@@ -130,6 +132,7 @@ export class CallFlow {
     this.#facts = facts;
     this.#room = room;
     this.#account = account;
+    this.#afterChunk = compactChunks(stream);
     const readers = stream.listeners("data") as ((chunk: Buffer) => void)[];
     stream.removeAllListeners("data").on("data", (chunk: Buffer) => {
       if (!account.admits(stream)) {
@@ -138,6 +141,7 @@ export class CallFlow {
       }
       this.#take(chunk);
       if (!this.#isOver) for (const read of readers) read(chunk);
+      this.#afterChunk();
     });
     // gRPC resumes the stream after every message.
     stream.on("resume", () => {
@@ -167,7 +171,7 @@ export class CallFlow {
     this.#leave();
     this.#looksOut = 0;
     this.#facts.onCut(error);
-    this.#stream.removeAllListeners("data").resume();
+    this.#stream.removeAllListeners("data").on("data", this.#afterChunk).resume();
   }
 
   /** See {@link CallFlows.look}. */

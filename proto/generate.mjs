@@ -106,7 +106,7 @@ schema.resolveAll();
 const types = `${HEADER}
 /** Encodes and decodes one message. \`encode\` accepts any subset of the fields; \`decode\` fills in proto3 defaults. */
 export interface MessageCodec<T, Init> {
-  encode(message: Init): { finish(): Uint8Array };
+  encode(message: Init, writer?: object): { finish(): Uint8Array };
   decode(bytes: Uint8Array): T;
 }
 ${declarations(schema.lookup("rhea"))}

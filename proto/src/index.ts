@@ -7,6 +7,7 @@ export type { Method } from "./methods.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
 export { LIMITS } from "./limits.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
+export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { plain } from "./plain.js";
 export { STORE_REPORT_MS } from "./report-interval.js";

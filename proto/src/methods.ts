@@ -1,5 +1,6 @@
 /** The remote methods: paths and codecs. Structurally the `RpcMethod` of common. */
 import * as pb from "../gen/rhea.js";
+import { toBytes } from "./to-bytes.js";
 
 /** What a certificate can name its owner as. SECURITY.md says who holds which. */
 export type Role = "store" | "pd" | "operator" | "admin" | "client" | "same role";
@@ -44,9 +45,9 @@ function method<Req, ReqInit, Res, ResInit>(
     isForPeers: callers === EQUALS || path.startsWith("/rhea.Cli/"),
     // Decoding takes time, and what users may ask outside of their stream has two keys at most.
     maxRequestBytes: kind === "unary" && callers.includes("client") ? 16 << 10 : 16 << 20,
-    encodeRequest: (message: ReqInit) => request.encode(message).finish(),
+    encodeRequest: (message: ReqInit) => toBytes(request, message),
     decodeRequest: (bytes: Uint8Array) => request.decode(bytes),
-    encodeResponse: (message: ResInit) => response.encode(message).finish(),
+    encodeResponse: (message: ResInit) => toBytes(response, message),
     decodeResponse: (bytes: Uint8Array) => response.decode(bytes),
   };
 }

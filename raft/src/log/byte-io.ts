@@ -34,7 +34,8 @@ export class ByteWriter {
   reserve(bytes: number): void {
     const needed = this.length + bytes;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2));
+    // With room for what follows a large entry, which would be copied once more for it.
+    const grown = Buffer.allocUnsafeSlow(Math.max(needed + 4_096, this.#buffer.length * 2));
     this.#buffer.copy(grown, 0, 0, this.length);
     this.#buffer = grown;
     this.#view = viewOf(grown);

@@ -1,5 +1,5 @@
 /** Encodes results of commands. Most are `{applied, revision}`: those bytes are written by hand, at a tenth of the general encoder's cost. */
-import { CommandResult, type CommandResultInit } from "@rhea/proto";
+import { CommandResult, toBytes, type CommandResultInit } from "@rhea/proto";
 
 const TAG_APPLIED = 0x18;
 const TAG_REVISION = 0x30;
@@ -25,5 +25,5 @@ export function encodeApplied(revision: number): Buffer {
 
 /** Encodes any result. */
 export function encodeResult(result: CommandResultInit): Uint8Array {
-  return CommandResult.encode(result).finish();
+  return toBytes(CommandResult, result);
 }

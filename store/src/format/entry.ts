@@ -1,6 +1,6 @@
 /** The payload of a raft entry: a format version byte, then an EntryPayload. */
-import { RheaError } from "@rhea/common";
-import { EntryPayload, FEATURE_LEVEL, type EntryPayloadInit } from "@rhea/proto";
+import { RheaError, asBuffer } from "@rhea/common";
+import { EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rhea/proto";
 
 /** Version of entries of feature level 1, and of all above: who speaks only level 1 does not look at the level, but at this. */
 const FIRST_VERSION = 1;
@@ -8,11 +8,8 @@ const LEVELLED_VERSION = 2;
 
 /** Encodes what one region accepted in one turn. `featureLevel`: the level in force, by which every replica judges the entry. */
 export function encodeEntry(payload: EntryPayloadInit): Buffer {
-  const bytes = EntryPayload.encode(payload).finish();
-  const entry = Buffer.allocUnsafe(1 + bytes.length);
-  entry[0] = (payload.featureLevel ?? 1) > 1 ? LEVELLED_VERSION : FIRST_VERSION;
-  entry.set(bytes, 1);
-  return entry;
+  const version = (payload.featureLevel ?? 1) > 1 ? LEVELLED_VERSION : FIRST_VERSION;
+  return asBuffer(toBytes(EntryPayload, payload, version));
 }
 
 /** Decodes; throws VERSION_UNSUPPORTED, which takes the peer to `error`, on a version or feature level that this build does not know. */

@@ -20,7 +20,7 @@ async function openStore() {
   let looks = 0;
   const turns = new FairTurns({ ...env, clock: { ...env.clock, monotonicMs: () => 0.1 * looks++ } });
   const options = { env, clusterId: 1, storeId: 1, incarnation: 1 } as unknown as StoreEngineOptions;
-  const store = { engine, options, turns, replies: new TurnQueue(env.scheduler), shares: new UserShares(env.clock) };
+  const store = { engine, options, turns, replies: new TurnQueue(env.scheduler), shares: new UserShares(env) };
   /** Who was answered, in order. */
   const order: string[] = [];
   const ask = (name: string, operations: readonly KvOperationInit[], isDeaf = false) => {
@@ -121,13 +121,30 @@ describe("clients' streams", () => {
     assert.deepEqual([share.open, share.openBytes], [0, 0]);
   });
 
+  for (const other of ["another user", "a"]) {
+    it(`have all of user a's large reads rest together beside a light client of ${other}`, async () => {
+      const { ask, pass } = await openStore();
+      ask(other, gets(1, "k"));
+      await pass(0);
+      const heavy = Array.from({ length: 4 }, () => ask("a", gets(5, "large")).wire);
+      const answered = () => heavy.reduce((sum, { answers }) => sum + answers, 0);
+      await pass(20);
+      assert.ok(answered() <= heavy.length, `${answered()} answers`);
+      const { wire } = ask(other, gets(1, "k"));
+      await pass(0);
+      assert.equal(wire.answers, 1);
+      await pass(1_000);
+      assert.equal(answered(), 20);
+    });
+  }
+
   it("have heavy work rest only while another user is at work", async () => {
     const { ask, pass, shares } = await openStore();
     const share = shares.of(ask("heavy", []).wire.caller);
-    assert.equal(shares.restAfter(share, 100, 1_000), 0);
+    assert.equal(share.restAfter(100), 0);
     ask("light", []);
-    assert.ok(shares.restAfter(share, 100, 1_000) > 200);
+    assert.ok(share.restAfter(100) > 200);
     await pass(1_000);
-    assert.equal(shares.restAfter(share, 100, 1_000), 0);
+    assert.equal(share.restAfter(100), 0);
   });
 });

@@ -28,8 +28,10 @@ const FEW_OPEN = 2;
 const KEY_BYTES = 160;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
-/** Less than a client waits for a sign of life. */
-const LONGEST_REST_MS = 250;
+/** A stream is heavy with so many open operations, with a large message or answer, or after so many ms of work at a stretch; and for a while after. */
+const HEAVY = { open: 256, workedMs: 4, forMs: 1_000 } as const;
+/** Work that follows a step, in ms: sending a byte of an answer; replicating and applying a command, or a key of a list. */
+const LATER_MS = { byte: 4 / 2 ** 20, command: 0.02, key: 0.005 } as const;
 
 /** What the streams of a store share. */
 interface Store {
@@ -63,6 +65,10 @@ export class ClientStream implements Worker {
   #served = 0;
   /** Its part of the user's open operations. */
   #open = 0;
+  /** When it was last seen to be heavy; undefined: it is light. */
+  #heavyAtMs: number | undefined;
+  /** Work that its commands will cause, and that its user has not been charged yet. */
+  #owedMs = 0;
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
   readonly #wake = (): void => this.#store.turns.offer(this);
@@ -72,7 +78,14 @@ export class ClientStream implements Worker {
     this.#store = store;
     this.#share = store.shares.of(stream.caller);
     this.#user = stream.caller?.role === "client" ? crc32(Buffer.from(stream.caller.name)) : 0;
-    this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
+    this.#answers = new Answers(
+      stream,
+      this.#share,
+      store.replies,
+      store.engine.counters,
+      store.options.env.scheduler,
+      (bytes) => this.#chargeHeavy(bytes * LATER_MS.byte),
+    );
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
       this.#share.open += change;
@@ -82,7 +95,9 @@ export class ClientStream implements Worker {
 
   onMessage(bytes: Uint8Array): void {
     if (this.#state === "closed") return;
-    this.#share.heardMs = this.#store.options.env.clock.monotonicMs();
+    const nowMs = (this.#share.heardMs = this.#store.options.env.clock.monotonicMs());
+    if (bytes.length > LARGE_BYTES) this.#heavyAtMs = nowMs;
+    else if (nowMs - (this.#heavyAtMs ?? nowMs) > HEAVY.forMs) this.#heavyAtMs = undefined;
     this.#messages.push(bytes);
     this.#wake();
     if (this.#current !== undefined || this.#messages.length > 0) this.#stream.hold?.(true);
@@ -107,7 +122,8 @@ export class ClientStream implements Worker {
     const hasRoom = this.#answers.hasRoom && (read !== undefined || this.#open < STREAM_OPEN);
     if (!hasRoom) this.#share.scans.leave(this.#wake);
     if (!hasRoom || read?.isScan === true) this.#share.largeMessages.leave(this.#wake);
-    if (hasRoom && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
+    const mayWork = hasRoom && (this.#heavyAtMs === undefined || !this.#share.rests(this.#wake));
+    if (mayWork && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
     this.#retry ??= this.#store.options.env.scheduler.setTimer(RETRY_MS, () => {
       this.#retry = undefined;
       if (this.#state === "open" && this.#answers.unsentBytes === 0) this.#answers.send({});
@@ -116,8 +132,25 @@ export class ClientStream implements Worker {
     return false;
   }
 
-  restAfter(workedMs: number): number {
-    return this.#store.shares.restAfter(this.#share, workedMs, LONGEST_REST_MS);
+  onWorked(ms: number): void {
+    // One operation that took long may have met a pause of the process.
+    if (ms >= HEAVY.workedMs && this.#open > FEW_OPEN) this.#chargeHeavy(ms);
+    else if (this.#heavyAtMs !== undefined) this.#share.charge(ms);
+  }
+
+  #chargeHeavy(ms: number): void {
+    this.#heavyAtMs = this.#store.options.env.clock.monotonicMs();
+    this.#share.charge(ms);
+  }
+
+  /** Charges for a command of a stream that has much under way, a millisecond at a time. */
+  #chargeCommand(keys: number): void {
+    if (this.#heavyAtMs === undefined && this.#open + keys < HEAVY.open) return;
+    this.#owedMs += LATER_MS.command + keys * LATER_MS.key;
+    if (this.#owedMs < 1) return;
+    if (this.#open + keys >= HEAVY.open) this.#chargeHeavy(this.#owedMs);
+    else this.#share.charge(this.#owedMs);
+    this.#owedMs = 0;
   }
 
   #serve(read: ReadyRead): boolean {
@@ -205,6 +238,7 @@ export class ClientStream implements Worker {
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
     sink.grow?.(KEY_BYTES * command.entries.length);
+    this.#chargeCommand(command.entries.length);
     region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes), user: this.#user }, epoch);
     return undefined;
   }
@@ -255,15 +289,15 @@ export class ClientStream implements Worker {
     };
     const timer = scheduler.setTimer(ALLOWANCE_MS, giveBack);
     return () =>
-      scheduler.setTimer(
-        this.#store.shares.restAfter(this.#share, clock.monotonicMs() - beganMs, ALLOWANCE_MS),
-        giveBack,
-      );
+      scheduler.setTimer(Math.min(this.#share.restAfter(clock.monotonicMs() - beganMs), ALLOWANCE_MS), giveBack);
   }
 
   #sinkFor(count: CountingSink["count"]): CountingSink {
     const sink: CountingSink = {
-      ...afterEachAnswer(this.#answers, () => count(-1)),
+      ...afterEachAnswer(this.#answers, () => {
+        count(-1);
+        if (this.#open === 0 && this.#heavyAtMs === undefined) this.#share.heardLightMs = this.#share.heardMs;
+      }),
       count,
       whenReady: (read) => {
         if (this.#state === "closed") count(-1);

@@ -9,8 +9,8 @@ const LINE_MS = 1;
 export interface Worker {
   /** Does one small piece. False: there is none, or none that can be done now; it offers itself again then. */
   step(): boolean;
-  /** How long it is to rest after it has used up its time with `workedMs` of work; 0: until its next turn. */
-  restAfter(workedMs: number): number;
+  /** Its steps have just taken so long, which is more than a little. */
+  onWorked(ms: number): void;
 }
 
 /** See the file's header. */
@@ -20,7 +20,6 @@ export class FairTurns {
   /** Who came when the turn's time was used up goes before who has had some. */
   readonly #unserved = new Set<Worker>();
   readonly #line = new Set<Worker>();
-  readonly #resting = new Set<Worker>();
   #running: Worker | undefined;
   #freshMs = 0;
   #isScheduled = false;
@@ -32,8 +31,7 @@ export class FairTurns {
 
   /** Has the worker's steps done, now or in its turn. */
   offer(worker: Worker): void {
-    if (worker === this.#running || this.#line.has(worker) || this.#unserved.has(worker) || this.#resting.has(worker))
-      return;
+    if (worker === this.#running || this.#line.has(worker) || this.#unserved.has(worker)) return;
     if (this.#running !== undefined || this.#freshMs >= FRESH_MS) this.#unserved.add(worker);
     else this.#freshMs += this.#run(worker, FRESH_MS - this.#freshMs);
     this.#schedule();
@@ -46,18 +44,9 @@ export class FairTurns {
     this.#running = worker;
     while (tookMs < forMs && worker.step()) tookMs = this.#clock.monotonicMs() - beganMs;
     this.#running = undefined;
-    if (tookMs >= forMs) this.#lineUp(worker, tookMs < LINE_MS ? 0 : worker.restAfter(tookMs));
+    if (tookMs >= LINE_MS) worker.onWorked(tookMs);
+    if (tookMs >= forMs) this.#line.add(worker);
     return tookMs;
-  }
-
-  #lineUp(worker: Worker, restMs: number): void {
-    (restMs === 0 ? this.#line : this.#resting).add(worker);
-    if (restMs === 0) return;
-    this.#scheduler.setTimer(restMs, () => {
-      this.#resting.delete(worker);
-      this.#line.add(worker);
-      this.#schedule();
-    });
   }
 
   /** A store with little to do adds its times up over many turns, and saves itself a callback in each. */

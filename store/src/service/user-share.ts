@@ -1,15 +1,20 @@
 /** What all streams of one user have in common, so that more connections bring no more of the store's memory or time. */
-import type { Clock } from "@rhea/common";
+import type { Clock, Scheduler } from "@rhea/common";
 
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
 const SCANS = 16;
-/** While other users are at work, heavy work rests so many times as long as it took. */
+/** While others are at work, heavy work rests so many times as long as it took. */
 const REST_PER_WORK = 3;
-/** A user is at work for so long after its last message. */
-const AT_WORK_MS = 100;
-/** Heavy work of so many ms at a time is anybody's: a pause of the garbage collector looks the same. */
-const FREE_MS = 20;
+/** Somebody is at work for so long after its last message: it may be waiting behind the heavy work. */
+const AT_WORK_MS = 500;
+/** Less than a client waits for a sign of life. */
+const LONGEST_REST_MS = 250;
+
+interface Time {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+}
 
 /** Something of which there is only so much, given out in order of asking. Who finds some left gets all that it asks for. */
 class Allowance {
@@ -51,10 +56,59 @@ export class UserShare {
   /** Operations without an answer, and the bytes of their messages. */
   open = 0;
   openBytes = 0;
-  /** When its last message came, and until when its heavy work so far is paid for by rest; monotonic ms. */
+  /** When its last message came, and the last of a stream that asks for little; monotonic ms. */
   heardMs = -Infinity;
-  paidUntilMs = -Infinity;
+  heardLightMs = -Infinity;
+  #restsUntilMs = -Infinity;
+  /** Its heavy streams that wait for the end of the rest, in order. A timer runs while there are any. */
+  readonly #resting = new Set<() => void>();
   readonly #behind = new Set<{ readonly unsentBytes: number }>();
+  readonly #time: Time;
+  readonly #all: ReadonlyMap<string, UserShare>;
+
+  constructor(time: Time, all: ReadonlyMap<string, UserShare>) {
+    this.#time = time;
+    this.#all = all;
+  }
+
+  /** The rest that `workedMs` of heavy work owe to other users, and to light streams of this one. Alone, it has the whole store. */
+  restAfter(workedMs: number): number {
+    const sinceMs = this.#time.clock.monotonicMs() - workedMs - AT_WORK_MS;
+    for (const share of this.#all.values())
+      if ((share === this ? share.heardLightMs : share.heardMs) > sinceMs) return REST_PER_WORK * workedMs;
+    return 0;
+  }
+
+  /** Has all heavy streams of this user rest for the work of one. */
+  charge(workedMs: number): void {
+    const nowMs = this.#time.clock.monotonicMs();
+    const untilMs = Math.max(this.#restsUntilMs, nowMs) + this.restAfter(workedMs);
+    this.#restsUntilMs = Math.min(untilMs, nowMs + LONGEST_REST_MS);
+  }
+
+  /** Whether a heavy stream has to rest now; `wake` is called afterwards. */
+  rests(wake: () => void): boolean {
+    const leftMs = this.#restsUntilMs - this.#time.clock.monotonicMs();
+    if (leftMs <= 0) return false;
+    if (this.#resting.size === 0) this.#time.scheduler.setTimer(Math.ceil(leftMs), () => this.#endRest());
+    this.#resting.add(wake);
+    return true;
+  }
+
+  /** Who has worked lines up behind the others. */
+  #endRest(): void {
+    for (const wake of this.#resting) {
+      const leftMs = this.#restsUntilMs - this.#time.clock.monotonicMs();
+      if (leftMs > 0) {
+        this.#time.scheduler.setTimer(Math.ceil(leftMs), () => this.#endRest());
+        return;
+      }
+      this.#resting.delete(wake);
+      const wasLast = this.#resting.size === 0;
+      wake();
+      if (wasLast) return;
+    }
+  }
 
   /** Bytes of answers that wait in all streams which have asked this: those that hold more than a little. */
   unsentWith(stream: { readonly unsentBytes: number }): number {
@@ -71,24 +125,14 @@ export class UserShare {
 /** Those of one store, by the name in the certificate. Without TLS all callers are one user. */
 export class UserShares {
   readonly #shares = new Map<string, UserShare>();
-  readonly #clock: Clock;
+  readonly #time: Time;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /** How long a user's next heavy work waits after `workedMs` of it. A user who is alone has the whole store. */
-  restAfter(share: UserShare, workedMs: number, mostMs: number): number {
-    const nowMs = this.#clock.monotonicMs();
-    const sinceMs = nowMs - workedMs - AT_WORK_MS;
-    if (![...this.#shares.values()].some((other) => other !== share && other.heardMs > sinceMs)) return 0;
-    const fromMs = Math.max(share.paidUntilMs, nowMs - workedMs - REST_PER_WORK * FREE_MS);
-    share.paidUntilMs = Math.min(fromMs + (1 + REST_PER_WORK) * workedMs, nowMs + mostMs);
-    return Math.max(0, share.paidUntilMs - nowMs);
+  constructor(time: Time) {
+    this.#time = time;
   }
 
   of({ role, name } = { role: "", name: "" }): UserShare {
-    const share = this.#shares.get(`${role}/${name}`) ?? new UserShare();
+    const share = this.#shares.get(`${role}/${name}`) ?? new UserShare(this.#time, this.#shares);
     this.#shares.set(`${role}/${name}`, share);
     return share;
   }

@@ -1,6 +1,6 @@
 /** Whole sites that restart, with an older disk among them, without PD, or without one store for good. Runs the built programs. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
@@ -166,16 +166,42 @@ describe("a site whose stores all restart", function () {
     assert.equal((await (await reconnect()).getSequence("numbers", 1)).start, next);
   });
 
+  /** Copies the files of a running store. The result puts them back. */
+  function copyRunning(store: Part): () => void {
+    store.process.kill("SIGSTOP");
+    cpSync(directoryOf(store), join(folder, "copy"), { recursive: true });
+    store.process.kill("SIGCONT");
+    return () => {
+      rmSync(directoryOf(store), { recursive: true });
+      renameSync(join(folder, "copy"), directoryOf(store));
+    };
+  }
+
+  it("comes back by itself where the only witness of a store is an older disk that PD refuses", async () => {
+    const [a, b, c] = stores as [Part, Part, Part];
+    const restore = copyRunning(a);
+    await kill(a);
+    await start(a);
+    await replicated();
+    await kill(c, pd);
+    await fill("acknowledged");
+    const book = join(directoryOf(b), "log/lives.json");
+    await until("B has one witness", async () => /witnesses..:\[\d+\]/.exec(readFileSync(book, "utf8")) ?? undefined);
+    await kill(a, b);
+    restore();
+    await Promise.all([pd, a].map(start));
+    await a.process.says(/this disk is an older image: waits/, 60_000);
+    await Promise.all([b, c].map(start));
+    await check("first", "acknowledged");
+  });
+
   it("loses nothing to a running disk that was copied just after PD and another store had died", async () => {
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(c, pd);
-    a.process.kill("SIGSTOP");
-    cpSync(directoryOf(a), join(folder, "copy"), { recursive: true });
-    a.process.kill("SIGCONT");
+    const restore = copyRunning(a);
     await fill("acknowledged");
     await kill(a, b);
-    rmSync(directoryOf(a), { recursive: true });
-    renameSync(join(folder, "copy"), directoryOf(a));
+    restore();
     await Promise.all([pd, a, c].map(start));
     await a.process.says(/its files are copies, so start all of these stores/);
     await assert.rejects(reconnect(3_000).then((kv) => kv.put("forked", "x", { timeoutMs: 3_000 })));

@@ -101,7 +101,7 @@ describe("rheactl", () => {
     for (const input of ["", "2\n", "yes\n"]) {
       const { code, err } = await rheactl(["end-wait", "127.0.0.1:7410"], input);
       assert.equal(code, 2);
-      assert.match(err, /wait for PD or stores 1, 2 .*WARNING.*can lose acknowledged writes/s);
+      assert.match(err, /wait for stores 1, 2 .*WARNING.*can lose acknowledged writes/s);
     }
     assert.deepEqual(ended, []);
     assert.equal((await rheactl(["end-wait", "127.0.0.1:7410"], "3\n")).code, 0);

@@ -169,6 +169,8 @@ export interface ErrorDetails {
   /** File and byte offset, for CORRUPTION. */
   readonly file?: string;
   readonly offset?: number;
+  /** For CORRUPTION: the replica that has stopped may hold acknowledged writes that no other has. */
+  readonly isOnlyCopy?: boolean;
   /** Position in a configuration file, 1-based. */
   readonly line?: number;
   readonly column?: number;

@@ -14,11 +14,11 @@ export async function endWait(
   const address = await storeAddressOf(context, store);
   const { storeId, regions, missingStores } = await admin.storeWait(address);
   if (regions > 0) {
-    const whom = missingStores.length === 0 ? "PD" : `PD or stores ${missingStores.join(", ")}`;
+    const whom = missingStores.length === 0 ? "PD" : `stores ${missingStores.join(", ")}`;
     cli.stderr.write(
       `${regions} regions of store ${storeId} wait for ${whom} to say that its disk is the newest.\n` +
         "WARNING: if this disk was restored from a backup, a snapshot or a copy, ending the wait can lose acknowledged writes.\n" +
-        "Start PD or those stores instead if you can.\n",
+        "Have PD and those stores run instead if you can.\n",
     );
     const typed = options.confirm ?? (await ask(cli, `Type the store's id (${storeId}) to end the wait: `));
     if (typed === undefined) {

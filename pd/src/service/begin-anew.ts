@@ -35,7 +35,8 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
     return leftBehind(cluster.regions.usage(storeId).regionIds.size);
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");
-  coordinator.broadcastStore(storeId);
+  // Also while it waits: the stores that it waits for may be waiting for its word.
+  coordinator.broadcastStore(storeId, { diskLost: true });
   coordinator.requestPlanning();
   return { waitsFor };
 }

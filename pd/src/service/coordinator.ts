@@ -384,9 +384,9 @@ export class Coordinator {
   }
 
   /** Tells all stores of one store's change. */
-  broadcastStore(storeId: number): void {
+  broadcastStore(storeId: number, news: StoreInit = {}): void {
     const store = this.cluster.stores.get(storeId);
-    if (store !== undefined) this.sessions.broadcastStores([this.storeForWire(store)]);
+    if (store !== undefined) this.sessions.broadcastStores([{ ...this.storeForWire(store), ...news }]);
   }
 
   /** Looks for work soon: something changed that gives room or reason. */

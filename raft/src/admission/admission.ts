@@ -63,6 +63,13 @@ export interface WaitingGroup {
   readonly stores: readonly number[];
 }
 
+/** A store as the placement driver lists it. */
+export interface ListedStore extends Life {
+  readonly storeId: number;
+  /** It was removed for good, or its disk is lost or an older image. */
+  readonly isLost: boolean;
+}
+
 interface Inquiry {
   isUnderWay: boolean;
   pauseMs: number;
@@ -81,6 +88,7 @@ export class Admission {
   /** What begins the peers that wait, by group. */
   readonly #waiting = new Map<number, () => void>();
   readonly #answers = new Map<number, StoreAnswer>();
+  readonly #listed = new Set<number>();
   readonly #lost = new Set<number>();
   readonly #told = new Map<number, KnownMembers>();
   readonly #inquiries = new Map<number, Inquiry>();
@@ -122,6 +130,7 @@ export class Admission {
   start(): void {
     if (this.#state !== "new") return;
     this.#state = "asking";
+    this.#options.settings?.lives.stamp();
     const { scheduler } = this.#options;
     this.#timers.push(
       scheduler.setTimer(QUIET_MS, () => this.#complain()),
@@ -139,11 +148,31 @@ export class Admission {
     this.#look();
   }
 
-  /** What the placement driver says of a store. */
-  meet(storeId: number, life: Life, isDiskLost: boolean): void {
-    if (storeId === this.#storeId) return;
-    this.#options.settings?.lives.meet(storeId, life);
-    if (isDiskLost) this.#writeOff(storeId);
+  /** What the placement driver says of stores: of all at first, then of those that change. */
+  meet(stores: readonly ListedStore[]): void {
+    for (const store of stores) {
+      const { storeId } = store;
+      this.#listed.add(storeId);
+      if (storeId !== this.#storeId) this.#options.settings?.lives.meet(storeId, store);
+      if (store.isLost) this.#lost.add(storeId);
+    }
+    if (stores.length > 0) this.#look();
+  }
+
+  /** Whether nothing is left to find out about this disk. */
+  get isSettled(): boolean {
+    if (this.#waiting.size > 0 || !this.floors.areReached()) return false;
+    return this.#state === "open" || !this.#doubt.isCopy || this.#hasPdsWord;
+  }
+
+  /** A copy does not know the groups and members that came after it was made: for it, PD's word counts only when all stores have answered. */
+  get #hasPdsWord(): boolean {
+    return this.#isAccepted && (!this.#doubt.isCopy || (this.#listed.size > 0 && this.#unheard().length === 0));
+  }
+
+  #unheard(): number[] {
+    if (!this.#doubt.isCopy) return [];
+    return [...this.#listed].filter((id) => id !== this.#storeId && !this.#lost.has(id) && !this.#answers.has(id));
   }
 
   #writeOff(storeId: number): void {
@@ -167,7 +196,8 @@ export class Admission {
   waiting(): WaitingGroup[] {
     const held = [...this.#waiting.keys()].map((groupId) => {
       const verdict = this.#judge(groupId);
-      return { groupId, stores: verdict.kind === "waits" ? verdict.stores : [] };
+      const stores = verdict.kind === "waits" ? verdict.stores : [];
+      return { groupId, stores: stores.length > 0 ? stores : this.#unheard() };
     });
     return [...held, ...this.#catchingUp()];
   }
@@ -201,7 +231,7 @@ export class Admission {
     const own = membersOf(groupId, storeId) ?? { confVer: 0, voterStores: [], hasSelf: true };
     const told = this.#told.get(groupId);
     const answers = this.#answers;
-    const [isAccepted, isPatienceOver] = [this.#isAccepted, this.#isPatienceOver];
+    const [isAccepted, isPatienceOver] = [this.#hasPdsWord, this.#isPatienceOver];
     return judgeAdmission({
       storeId,
       authority,
@@ -226,6 +256,13 @@ export class Admission {
     const asked = new Map<number, number[]>();
     for (const [groupId, begin] of [...this.#waiting]) {
       const verdict = this.#judge(groupId);
+      if (verdict.kind === "older") {
+        const why = `it is the only voter of group ${groupId} there, which has others by now; replace the store under a new name`;
+        this.#options.onFatal(
+          new RheaError("STALE_IDENTITY", `the disk of store ${this.#storeId} is an older image: ${why}`),
+        );
+        return;
+      }
       if (verdict.kind === "admitted") {
         if (this.#takesPart()) this.#begin(groupId, begin);
       } else {
@@ -236,6 +273,7 @@ export class Admission {
         }
       }
     }
+    for (const storeId of this.#unheard()) asked.set(storeId, []);
     if (this.#isNoted && this.#isPartly && this.#isProven()) this.#note(false);
     for (const [storeId, groupIds] of asked) {
       let inquiry = this.#inquiries.get(storeId);
@@ -254,7 +292,7 @@ export class Admission {
 
   /** Whether all have answered who have to. PD is among them: an older disk does not know the groups that it was given since. */
   #isProven(): boolean {
-    if (this.#options.settings?.authority === "pd" && !this.#isAccepted) return false;
+    if (this.#options.settings?.authority === "pd" && !this.#hasPdsWord) return false;
     return [...this.#waiting.keys()].every((groupId) => this.#judge(groupId).kind === "admitted");
   }
 
@@ -316,7 +354,7 @@ export class Admission {
     if (address === undefined) return new RheaError("UNAVAILABLE", `store ${storeId} has no known address`);
     const channel = net.connect(address);
     try {
-      const groups = groupIds.map((groupId) => ({
+      const groups = (this.#doubt.isCopy ? [...this.#waiting.keys()] : groupIds).map((groupId) => ({
         groupId,
         confVer: membersOf(groupId, this.#storeId)?.confVer ?? 0,
       }));
@@ -340,11 +378,11 @@ export class Admission {
   }
 
   #complain(): void {
-    if (this.#state !== "asking" || this.#waiting.size === 0) return;
+    if (this.#state !== "asking" || this.waitingCount === 0) return;
     this.#hasComplained = true;
     const advice = `${whomToStart(this.#doubt, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
     this.#options.logger.log("warn", `groups wait until it is sure that this disk is no older image: ${advice}`, {
-      groups: this.#waiting.size,
+      groups: this.waitingCount,
       stores: this.#missingStores().join(","),
     });
   }
@@ -426,7 +464,7 @@ export class Admission {
 }
 
 function whomToStart({ isCopy, witnesses }: Doubt, isAccepted: boolean): string {
-  if (isCopy) return "its files are copies, so start all of these stores";
+  if (isCopy) return "its files are copies, so start all of these stores, and PD";
   if (!isAccepted) return "start PD or these stores";
   return witnesses.length > 0 ? "PD was away when it last ran, so start these stores" : "start one of these stores";
 }

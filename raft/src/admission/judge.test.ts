@@ -58,6 +58,19 @@ function answers(...given: string[]): ReadonlyMap<number, StoreAnswer> {
 }
 
 describe("admission of a restarted peer", () => {
+  it("knows a copy for older in which it is the only voter of a group that has grown", () => {
+    const group = { own: members(1, 1), told: members(5, 1, 2, 3), answers: answers("2 fine", "3 fine") };
+    const verdict = judgeAdmission({
+      storeId: 1,
+      authority: "pd",
+      isPatienceOver: false,
+      lost: new Set(),
+      ...COPY,
+      ...group,
+    });
+    deepEqual(verdict, { kind: "older" });
+  });
+
   for (const [what, facts, waitsFor] of CASES) {
     it(`${what}: ${waitsFor === undefined ? "takes part" : `waits for ${waitsFor.join(" and ") || "PD"}`}`, () => {
       const verdict = judgeAdmission({

@@ -47,6 +47,8 @@ export interface AdmissionCase {
 /** The judgement. */
 export type Verdict =
   | { readonly kind: "admitted" }
+  /** It would decide alone in a group that has other voters by now. */
+  | { readonly kind: "older" }
   /** `stores` have not answered yet, or cannot; none: only PD can know. */
   | { readonly kind: "waits"; readonly stores: readonly number[] };
 
@@ -61,6 +63,8 @@ export function judgeAdmission(facts: AdmissionCase): Verdict {
     const isMajority = voters.size - silent.length > voters.size / 2;
     return verdict(silent.length === 0 || (facts.isPatienceOver && isMajority), silent);
   }
+  const isAlone = own.voterStores.length === 1 && own.voterStores[0] === storeId;
+  if (facts.doubt.isCopy && isAlone && others.length > 0) return { kind: "older" };
   if (facts.isAccepted) return judgeBesidePd(facts, others, latest);
   const doubtful = others.filter((id) => answers.get(id) !== "fine");
   const isKnown = others.length > 0 && latest.voterStores.length > 0 && latest.hasSelf;

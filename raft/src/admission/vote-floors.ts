@@ -41,6 +41,11 @@ export class VoteFloors {
     );
   }
 
+  /** Also those of groups that are still to come here. */
+  areReached(): boolean {
+    return this.behind().length === 0 && this.#floors.size === 0;
+  }
+
   clear(): void {
     this.#floors.clear();
   }

@@ -43,6 +43,7 @@ export class LifeBook {
   readonly #newest = new Map<number, Life>();
   readonly #logs = new Map<number, HeardLog>();
   #hasNewsOfLogs = false;
+  #isStamped = false;
   #doubt = NO_DOUBT;
   #doubtAtNextStart = NO_DOUBT;
   /** Stores whose newest life is not durable yet. */
@@ -67,6 +68,7 @@ export class LifeBook {
     if (file === undefined) return book;
     const { lives, bornMs, doubt = NO_DOUBT } = decode(path, await readWholeFile(place.disk, path));
     const isCopy = doubt.isCopy || (bornMs !== undefined && bornMs !== file.bornMs);
+    book.#isStamped = bornMs !== undefined;
     book.#doubt = book.#doubtAtNextStart = { ...doubt, isCopy };
     for (const [id, incarnation, nonce, heardIn, frame, boot] of lives) {
       book.#newest.set(id, { incarnation, bootNonce: Buffer.from(nonce, "hex") });
@@ -78,6 +80,11 @@ export class LifeBook {
   /** As found at this start. It is handed on from start to start until {@link LifeBook.noteWitnesses}. */
   get doubt(): Doubt {
     return this.#doubt;
+  }
+
+  /** Sees to it that there is a file by which a copy shows, also where nobody has been met. */
+  stamp(): void {
+    if (!this.#isStamped) void this.#save();
   }
 
   /** For a process whose groups all take part: ends the doubt about this start, and writes down whom the next one has to ask. */

@@ -208,6 +208,9 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of stores) {
       await store.open();
       store.host.admit();
+      store.host.meet(
+        world.stores.map(({ storeId }) => ({ storeId, incarnation: 0, bootNonce: Buffer.alloc(0), isLost: false })),
+      );
     }
   }
 
@@ -253,6 +256,18 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await openWithPd(b);
     await world.write("later");
     deepEqual(a.texts(), ["first", "acknowledged", "later"]);
+  });
+
+  it("asks all stores before copied files decide alone: the group may have grown since", async () => {
+    a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
+    await world.write("alone", [a], 8);
+    for (const store of [a, b]) store.kill();
+    a.disk.bornMs++;
+    await openWithPd(a);
+    await world.time.run(5_000);
+    deepEqual(a.host.waitingGroups().find(({ groupId }) => groupId === 8)?.stores, [2]);
+    await openWithPd(b);
+    await world.write("again", [a], 8);
   });
 
   it("is a disk like any other once its copied files have been accepted", async () => {

@@ -240,6 +240,6 @@ function forkError(groupId: number, index: number, { from, term }: Message): Rhe
     "CORRUPTION",
     `group ${groupId} has two histories: its leader (peer ${from}, term ${term}) lacks entry ${index}, which is committed here. ` +
       "A voter came back with an older disk. This peer stops and may hold the only copy of acknowledged writes: save its data before you replace it",
-    { details: { regionId: groupId } },
+    { details: { regionId: groupId, isOnlyCopy: true } },
   );
 }

@@ -1,7 +1,6 @@
 /** The host of many groups as its owner sees it: what it needs, its limits, its figures. */
 import type { Authority } from "../admission/judge.js";
-import type { WaitingGroup } from "../admission/admission.js";
-import type { Life } from "../identity/boots.js";
+import type { ListedStore, WaitingGroup } from "../admission/admission.js";
 import type { LifeBook } from "../identity/life-book.js";
 import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
 import type { Entry, HardState, PeerId } from "../core/types.js";
@@ -233,8 +232,8 @@ export interface RaftHost {
   destroyGroup(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void>;
   /** The placement driver knew no newer life of this process, and has noted this one durably. */
   admit(): void;
-  /** Takes note of another store's life that somebody told of, and of whether its disk is lost. */
-  meet(storeId: number, life: Life, isDiskLost?: boolean): void;
+  /** Takes note of the stores that the placement driver lists: all at first, then those that change. */
+  meet(stores: readonly ListedStore[]): void;
   /** Returns the groups that are held back ({@link AdmissionSettings}), and for whom. */
   waitingGroups(): readonly WaitingGroup[];
   /**

@@ -1,8 +1,7 @@
 /** The host: puts together the turn that serves all groups of a process, time, and the ways to other processes. */
 import { InvariantError, RheaError, seldomLogger, type Logger, type RpcServer } from "@rhea/common";
 import type { Message } from "../core/types.js";
-import { Admission, type WaitingGroup } from "../admission/admission.js";
-import type { Life } from "../identity/boots.js";
+import { Admission, type ListedStore, type WaitingGroup } from "../admission/admission.js";
 import { IdentityBook } from "../transport/identity.js";
 import { Inbound } from "../transport/inbound.js";
 import { addressBook } from "./addresses.js";
@@ -328,8 +327,8 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#admission.accept();
   }
 
-  meet(storeId: number, life: Life, isDiskLost = false): void {
-    this.#admission.meet(storeId, life, isDiskLost);
+  meet(stores: readonly ListedStore[]): void {
+    this.#admission.meet(stores);
   }
 
   waitingGroups(): readonly WaitingGroup[] {
@@ -535,7 +534,7 @@ class Host implements RaftHost, GroupHost<Group> {
     if (this.tick % Math.max(1, Math.round(1_000 / tickMs)) === 0) {
       for (const group of this.#groups.values()) group.upkeep();
     }
-    this.#logNews.onTick(this.tick, this.#admission.waitingCount);
+    this.#logNews.onTick(this.tick, this.#admission);
   }
 
   /** Leases count ticks: they are worth nothing where time passed without. Resting groups hold none. */

@@ -32,11 +32,11 @@ export class LogNews {
     this.#options = options;
   }
 
-  /** After each tick. `waitingGroups`: how many do not take part yet. */
-  onTick(tick: number, waitingGroups: number): void {
+  /** After each tick. */
+  onTick(tick: number, start: { readonly isSettled: boolean }): void {
     const { admission, tickMs } = this.#options;
     if (admission === undefined) return;
-    if (waitingGroups === 0 && tick % Math.ceil(LOOK_MS / tickMs) === 0) this.#noteWitnesses(admission);
+    if (tick % Math.ceil(LOOK_MS / tickMs) === 0 && start.isSettled) this.#noteWitnesses(admission);
     if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
     admission.lives.keepLogs();
     this.#tell();

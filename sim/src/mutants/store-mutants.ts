@@ -46,9 +46,9 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "pdVouchesForCopy",
-    file: "raft/src/admission/judge.ts",
-    find: "if (doubt.isCopy && present",
-    replace: "if (!doubt.isCopy && doubt.isCopy && present",
+    file: "raft/src/identity/life-book.ts",
+    find: "bornMs !== file.bornMs",
+    replace: "bornMs < 0",
     breaks: "copied files take part on the word of PD and a store that were both away",
     flavour: "copiedDisks",
     caughtWithin: 40,

@@ -12,6 +12,7 @@ import type { RangeIndex } from "./range-index.js";
 
 /** Why a peer ended whose data are kept. */
 const REMOVED = "it was removed from the region";
+const FORKED = "it has acknowledged writes that the region went on without";
 const REMOVED_HALFWAY = `${REMOVED} while its data were replaced or deleted: a part of them may be missing`;
 
 /** A member that is only behind has applied the split by then. */
@@ -140,7 +141,9 @@ export class PeerEnds {
     overlay.forget(region);
     overlay.put(regionKey(regionId), undefined);
     overlay.put(applyStateKey(regionId), undefined);
-    if (data === "own" && region.revision > 0)
+    if (data === "own" && region.fault?.details.isOnlyCopy === true)
+      this.#store.givenUp.kept.keep(region.stored(), FORKED, true);
+    else if (data === "own" && region.revision > 0)
       this.#store.givenUp.kept.keep(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : REMOVED);
     else if (data === "landed" || region.isIncomplete) this.#store.givenUp.clears.add(region.descriptor);
     this.#store.ranges.delete(region);

@@ -99,11 +99,11 @@ export class KeptData {
   }
 
   /** Keeps the data of a peer that ends. The records go with the overlay's next batch, the one that ends the region. */
-  keep({ record, applied, sessions }: StoredRegion, reason: string): void {
+  keep({ record, applied, sessions }: StoredRegion, reason: string, untilDropped = false): void {
     const { env, keepMs, overlay } = this.#options;
     const { descriptor, confState, peerId } = record;
     const id = ++this.#lastId;
-    const dueMs = this.#time.now() + keepMs;
+    const dueMs = untilDropped ? null : this.#time.now() + keepMs;
     const sinceMs = Math.floor(env.clock.wallMs());
     const { record: kept } = this.#add(id, {
       ...{ descriptor, confState, applied, peerId, reason, sinceMs, dueMs, place: "engine" },

@@ -11,6 +11,7 @@ import {
 } from "@rhea/common";
 import {
   STORE_REPORT_MS,
+  StoreState,
   type ClusterConfig,
   type PdToStore,
   type StepResultInit,
@@ -203,7 +204,13 @@ export class PdClient {
     // It fails only if the key-value engine does, which stops the process.
     engine.raiseFeatureLevel(message.featureLevel).catch(() => undefined);
     // So that an older disk of a store is known here too, though the two have never spoken.
-    if (isRecorded) for (const store of message.stores) engine.host.meet(store.storeId, store, store.diskLost);
+    if (isRecorded)
+      engine.host.meet(
+        message.stores.map((store) => ({
+          ...store,
+          isLost: store.diskLost || store.state === StoreState.STORE_TOMBSTONE,
+        })),
+      );
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
     if (message.config !== null) this.#takeConfig(message.config);
     for (const step of message.steps) this.#steps.start(step);

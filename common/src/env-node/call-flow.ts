@@ -100,6 +100,11 @@ export class CallFlows {
     for (const flow of this.#flows) flow.look();
   }
 
+  /** Ends all calls. */
+  cut(error: RheaError): void {
+    for (const flow of this.#flows) flow.cut(error);
+  }
+
   close(): void {
     clearInterval(this.#timer);
   }

@@ -80,6 +80,7 @@ export class GrpcServer implements RpcServer {
   readonly #flows = new CallFlows();
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNPROVEN_CONNECTIONS);
   #openCalls = 0;
+  /** Set while it closes. */
   #onIdle: (() => void) | undefined;
 
   constructor(options: Options) {
@@ -101,12 +102,15 @@ export class GrpcServer implements RpcServer {
     };
     const answer = async (call: Call, bytes: Buffer, context: RpcContext): Promise<void> => {
       this.#openCalls++;
+      const stream = streamOf(call);
       try {
         const response = asBuffer(method.encodeResponse(await handler(decode(bytes), context)));
         if (call.writable) call.write(response, () => call.end());
       } catch (error) {
         fail(call, error);
       }
+      // Answer and status leave in later turns, and `close` must not cut them.
+      if (!stream.destroyed) await new Promise((resolve) => stream.once("close", resolve));
       if (--this.#openCalls === 0) this.#onIdle?.();
     };
     this.#register(method, (call, context) => {
@@ -147,7 +151,8 @@ export class GrpcServer implements RpcServer {
         owner: caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`,
         judgeAgain: verdict === undefined ? () => this.#judgeUnproven(call, method) : undefined,
         onCut: (error) => {
-          this.#options.logger.log("warn", "refused a call", { remote, why: error.message });
+          if (this.#onIdle === undefined)
+            this.#options.logger.log("warn", "refused a call", { remote, why: error.message });
           fail(call, error);
         },
       });
@@ -206,8 +211,12 @@ export class GrpcServer implements RpcServer {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, graceMs);
         this.#onIdle = () => {
-          clearTimeout(timer);
-          resolve();
+          // A caller drops what it has just received if its connection is reset right after. One without calls ends in good order.
+          this.#flows.cut(new RheaError("UNAVAILABLE", "the server closes"));
+          void Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]).then(() => {
+            clearTimeout(timer);
+            resolve();
+          });
         };
       });
     }

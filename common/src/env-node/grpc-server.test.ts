@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { RheaError } from "../errors.js";
+import type { RpcChannel, RpcMethod, RpcServer } from "../net.js";
+import { grpcNet } from "./grpc-net.js";
+
+const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Array) => Buffer.from(bytes).toString()];
+const codec = { encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode };
+const Ask: RpcMethod<string, string, string, string> = { path: "/test.T/Ask", kind: "unary", ...codec };
+const Talk: typeof Ask = { path: "/test.T/Talk", kind: "stream", ...codec };
+/** Longer than a test may take. */
+const FOR_EVER_MS = 600_000;
+
+describe("a gRPC server", () => {
+  const sockets: Socket[] = [];
+  let server: RpcServer;
+  let channel: RpcChannel;
+  let address: string;
+  let answer: (remote: string) => Promise<string>;
+  const ask = () =>
+    channel.unary(Ask, "", { timeoutMs: FOR_EVER_MS }).catch((error: unknown) => RheaError.from(error).code);
+
+  beforeEach(async () => {
+    server = grpcNet().createServer();
+    server.unary(Ask, (_, { remote }) => answer(remote));
+    server.stream(Talk, () => undefined);
+    address = await server.listen("127.0.0.1:0");
+    channel = grpcNet().connect(address);
+  });
+  afterEach(async () => {
+    for (const socket of sockets.splice(0)) socket.destroy();
+    channel.close();
+    await server.close(0);
+  });
+
+  for (const [what, outcome] of [
+    ["an answer", "done"],
+    ["a long answer", "x".repeat(1 << 20)],
+    ["a refusal", new RheaError("NOT_LEADER", "ask another")],
+  ] as const) {
+    it(`delivers ${what} that is given while it closes, and waits for no stream`, async () => {
+      channel.stream(Talk).listen({ onMessage: () => undefined, onClose: () => undefined });
+      let closed: Promise<void> | undefined;
+      answer = () => {
+        closed = server.close(FOR_EVER_MS);
+        return outcome instanceof RheaError ? Promise.reject(outcome) : Promise.resolve(outcome);
+      };
+      const got = await ask();
+      assert.ok(got === (outcome instanceof RheaError ? outcome.code : outcome), got.slice(0, 40));
+      await closed;
+    });
+  }
+
+  it("keeps 384 connections without a call, ends the oldest beyond them, and none that has carried a call", async () => {
+    answer = (remote) => Promise.resolve(remote);
+    const remote = await ask();
+    const events = new EventEmitter();
+    const ended: number[] = [];
+    for (let i = 0; i < 384 + 2; i++) {
+      const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+      sockets.push(socket.on("close", () => events.emit("ended", ended.push(i))));
+      await once(socket, "data");
+    }
+    while (ended.length < 2) await once(events, "ended");
+    assert.equal(await ask(), remote);
+    assert.deepEqual(ended, [0, 1]);
+  }).timeout(9_000); // before keepalive would end them
+});

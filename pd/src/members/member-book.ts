@@ -96,13 +96,26 @@ export class MemberBook {
 
 function merge(known: MemberView | undefined, told: MemberView): MemberView {
   if (known !== undefined && (known.state === "removed" || told.incarnation < known.incarnation)) {
-    return told.state === "removed" && known.state !== "removed" ? { ...known, state: "removed" } : known;
+    if (known.state === "removed") return known;
+    if (told.state === "removed") return { ...known, state: "removed" };
+    // The records stay at an earlier start for as long as nothing else changes, so no later word may ever come.
+    return omitsRaft(known, told) ? { ...known, raftAddress: told.raftAddress } : known;
   }
   const { memberId, name, incarnation, version, featureLevel, state } = told;
   const address = told.address === "" ? (known?.address ?? "") : told.address;
-  // A member of an earlier version passes the word on without it.
-  const isOmitted = (told.raftAddress ?? "") === "" && told.incarnation === known?.incarnation;
-  const { raftAddress = "" } = isOmitted ? known : told;
+  const { raftAddress = "" } = known !== undefined && omitsRaft({ ...told, address }, known) ? known : told;
   const merged: MemberView = { memberId, name, address, raftAddress, incarnation, version, featureLevel, state };
   return JSON.stringify(merged) === JSON.stringify(known) ? (known ?? merged) : merged;
+}
+
+/**
+ * Whether `word` only leaves out the address of raft that `other` has: a member of an earlier version passes words on without it, and a member does not
+ * know its own before it listens. Not so if the member has moved, or gone back to a version with one port.
+ */
+function omitsRaft(word: MemberView, other: MemberView): boolean {
+  if ((word.raftAddress ?? "") !== "" || (other.raftAddress ?? "") === "") return false;
+  return (
+    word.incarnation === other.incarnation ||
+    (word.address === other.address && word.featureLevel >= other.featureLevel)
+  );
 }

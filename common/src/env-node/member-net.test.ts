@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -76,5 +77,39 @@ describe("a member without TLS", () => {
 
   it("refuses a message that is too long for its method", async () => {
     assert.equal(await vote(grpcNet(), (await serve(2)).address, "x".repeat(101)), "BATCH_TOO_LARGE");
+  });
+
+  it("cuts an open stream of a caller without the key once roles are required, and no store's", async () => {
+    const Talk: typeof Vote = { ...Vote, kind: "stream" };
+    let level = 2;
+    ports = await openMemberPorts(CONFIG, {
+      ...{ net: netOf(key("ours")), logger: silentLogger, hadData: false, featureLevel: () => level },
+      addTo: (server) =>
+        server.stream(Talk, (stream) =>
+          stream.listen({ onMessage: (text) => void stream.send(text), onClose: () => undefined }),
+        ),
+    });
+    const { raftAddress } = ports.advertised;
+    const talk = (net: Net) => {
+      const channel = net.connect(raftAddress);
+      const stream = channel.stream(Talk);
+      const events = new EventEmitter();
+      stream.listen({
+        onMessage: (text) => void events.emit("heard", text),
+        onClose: (error) => {
+          events.emit("heard", error && RheaError.from(error).code);
+          channel.close();
+        },
+      });
+      return (text?: string) => {
+        if (text !== undefined) stream.send(text);
+        return once(events, "heard");
+      };
+    };
+    const [store, stranger] = [talk(netOf(key("ours"))), talk(grpcNet())];
+    assert.deepEqual([await store("a"), await stranger("b")], [["a"], ["b"]]);
+    level = 3;
+    assert.deepEqual(await stranger(), ["PERMISSION_DENIED"]);
+    assert.deepEqual(await store("c"), ["c"]);
   });
 });

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { RheaError, openMemberPorts, silentLogger } from "@rhea/common";
+import { grpcNet } from "@rhea/common/env-node";
+import { PdMethods } from "@rhea/proto";
+import { PD, TlsCluster } from "./harness/tls-cluster.js";
+
+describe("a member with TLS that has not heard of a level with roles", () => {
+  let authority: TlsCluster;
+  before(() => (authority = new TlsCluster()));
+  after(() => authority.close());
+
+  for (const [what, hadData, isAllowed, expected] of [
+    ["refuses a certificate without a role at its first start", false, false, "PERMISSION_DENIED"],
+    ["serves one when it is told to", false, true, "served"],
+    ["serves one when it is upgraded", true, false, "served"],
+  ] as const) {
+    it(what, async () => {
+      const tls = await authority.certificate("pd", PD);
+      const stranger = grpcNet({ tls: await authority.certificate("", "old") });
+      const ports = await openMemberPorts(
+        {
+          address: "127.0.0.1:0",
+          advertiseAddress: undefined,
+          "tls.certFile": tls.certFile,
+          "tls.allowWithoutRole": isAllowed,
+        },
+        {
+          ...{ net: grpcNet({ tls }), logger: silentLogger, hadData, featureLevel: () => 1 },
+          addTo: (server) => server.unary(PdMethods.AllocId, () => Promise.resolve({})),
+        },
+      );
+      const channel = stranger.connect(ports.bound);
+      const outcome = await channel.unary(PdMethods.AllocId, {}, { timeoutMs: 10_000 }).then(
+        () => "served",
+        (error: unknown) => RheaError.from(error).code,
+      );
+      channel.close();
+      await ports.close(0);
+      assert.equal(outcome, expected);
+    });
+  }
+});

@@ -182,3 +182,17 @@ describe("pod of a PD member", () => {
     assert.ok(args.includes("--initial-state=existing"));
   });
 });
+
+describe("pods of both kinds", () => {
+  it("are told that they are insecure where TLS is off, and only there", () => {
+    for (const enabled of [true, false]) {
+      const input = { ...inputOf(rheaCluster({ tls: { enabled } })), name: "demo-0" };
+      const pd = buildPdPod({ ...input, isFirst: true, isInitialised: false, hasServed: false, others: [] });
+      for (const { spec } of [buildStorePod(input), pd])
+        assert.deepEqual(
+          spec?.containers[0]?.env?.filter(({ name }) => name === "RHEA_INSECURE"),
+          enabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }],
+        );
+    }
+  });
+});

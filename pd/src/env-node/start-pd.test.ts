@@ -19,15 +19,18 @@ describe("startPd", () => {
   let pd: RunningPd | undefined;
   let channel: RpcChannel | undefined;
   let warnings: string[];
+  let orders: unknown[];
   const logger: Logger = {
     ...silentLogger,
-    log: (level, message) => {
+    log: (level, message, fields) => {
+      if (message === "a store is told that its peer is no member") orders.push({ level, ...fields });
       if (level === "warn") warnings.push(message);
     },
   };
 
   beforeEach(() => {
     warnings = [];
+    orders = [];
     directory = mkdtempSync(join(tmpdir(), "rhea-pd-"));
   });
 
@@ -67,6 +70,24 @@ describe("startPd", () => {
     await pd?.close();
     pd = undefined;
   }
+
+  it("logs the proof when it tells a store that its peer is no member", async () => {
+    const rpc = await start("--replicas", "1");
+    const { firstId: storeId } = await rpc.unary(PdMethods.AllocId, { header, count: 4 }, deadline);
+    const [regionId, peerId, leader] = [storeId + 1, storeId + 2, { peerId: storeId + 3, storeId }];
+    const life = { uuid: Buffer.alloc(16, 7), incarnation: 1, bootNonce: Buffer.alloc(16) };
+    const store = { storeId, name: "s1", address: "127.0.0.1:1", ...life };
+    const region = { regionId, epoch: { confVer: 1, version: 1 }, peers: [{ peerId, storeId }] };
+    await rpc.unary(PdMethods.PutStore, { header, store }, deadline);
+    await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline);
+    const epoch = { confVer: 7, version: 2 };
+    const stream = rpc.stream(PdMethods.Heartbeats);
+    await new Promise((resolve) => {
+      stream.listen({ onMessage: ({ destroy }) => destroy.forEach(resolve), onClose: resolve });
+      stream.send({ header, store, regions: [{ region: { regionId, epoch, peers: [leader] }, leader, term: 6 }] });
+    });
+    assert.deepEqual(orders, [{ level: "info", storeId, regionId, peerId, ...epoch, members: `${leader.peerId}` }]);
+  });
 
   it("bootstraps a cluster over the network and knows it after a restart", async () => {
     let rpc = await start("--replicas", "1");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, silentLogger, type Logger } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { PeerRole, ReadKind } from "@rhea/proto";
 import type { SnapshotWriter } from "@rhea/raft";
@@ -118,6 +118,31 @@ describe("peers that come and go", () => {
     assert.equal(await settled(env, engine.destroyPeer(REGION, 11, proof)), true);
     assert.equal(engine.region(REGION), undefined);
     assert.equal(engine.kept.list().length, 1);
+  });
+
+  it("say in the log by which proof they end", async () => {
+    const lines: unknown[] = [];
+    const logger: Logger = {
+      ...silentLogger,
+      log: (level, text, fields) => {
+        if (text.startsWith("a peer ends")) lines.push({ level, ...fields });
+      },
+    };
+    const answers = new Map<number, RegionDescriptor[]>();
+    const { engine, env, raft, region } = await open(createFakeKv({}), {
+      ...createVirtualEnv(undefined, storesThatHold(answers)),
+      logger,
+    });
+    const epoch = { confVer: 9, version: 5 };
+    const proof = { ...region.descriptor, epoch, peers: [{ peerId: 12, storeId: 2, role: PeerRole.VOTER }] };
+    answers.set(2, [proof]);
+    await settled(env, engine.destroyPeer(REGION, 11, proof));
+    raft.options?.onUnknownPeer?.(message(50, 51, "", ""));
+    await settled(env, engine.destroyPeer(50, 51, { ...proof, regionId: 50 }));
+    assert.deepEqual(lines, [
+      { level: "info", regionId: REGION, peerId: 11, ...epoch, proof: "the committed membership of this epoch" },
+      { level: "info", regionId: 50, peerId: 51, ...epoch, proof: "it holds nothing" },
+    ]);
   });
 
   it("end when a message for a newer peer comes and a quorum confirms that they were removed", async () => {

@@ -19,20 +19,29 @@ function collect(): void {
   (runInNewContext("gc") as () => void)();
 }
 
-/** Collects when the process has grown and is idle. Keeps no process alive. */
-export function collectWhenIdle(): void {
-  let use = performance.eventLoopUtilization();
+/** Makes one look at this process, which takes the share of time (0 to 1) that it has worked since the last, and says whether it has collected. */
+export function idleCollector(): (utilization: number) => boolean {
   let leastBytes = heldBytes();
   let looksLeft = Infinity;
-  setInterval(() => {
-    const { utilization } = performance.eventLoopUtilization(use);
-    use = performance.eventLoopUtilization();
+  return (utilization) => {
     const bytes = heldBytes();
     leastBytes = Math.min(leastBytes, bytes);
     const hasGrown = bytes > leastBytes + GROWTH_BYTES;
-    if (utilization > IDLE_RATIO || (!hasGrown && --looksLeft > 0)) return;
+    if (utilization > IDLE_RATIO || (!hasGrown && --looksLeft > 0)) return false;
     collect();
     leastBytes = heldBytes();
     looksLeft = hasGrown ? AGAIN_AFTER : Infinity;
+    return true;
+  };
+}
+
+/** Collects when the process has grown and is idle. Keeps no process alive. */
+export function collectWhenIdle(): void {
+  const look = idleCollector();
+  let use = performance.eventLoopUtilization();
+  setInterval(() => {
+    const { utilization } = performance.eventLoopUtilization(use);
+    use = performance.eventLoopUtilization();
+    look(utilization);
   }, LOOK_MS).unref();
 }

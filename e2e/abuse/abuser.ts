@@ -2,6 +2,8 @@
 import { LOADS, type Target } from "./loads.js";
 
 const [name = "", target = ""] = process.argv.slice(2);
+const load = Object.hasOwn(LOADS, name) ? LOADS[name] : undefined;
+if (load === undefined) throw new Error(`there is no load "${name}", only: ${Object.keys(LOADS).join("; ")}`);
 console.log("begins");
-await LOADS[name]?.(JSON.parse(target) as Target);
+await load(JSON.parse(target) as Target);
 process.exit(0);

@@ -5,7 +5,7 @@
 export { CliMethods, KvMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
 export type { Method } from "./methods.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
-export { LIMITS } from "./limits.js";
+export { LIMITS, maxKeysOf } from "./limits.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";

@@ -1,4 +1,5 @@
 /** How large a request may be. Clients and stores take their numbers from here, so that both refuse the same. */
+import { CommandKind } from "../gen/rhea.js";
 
 /** See the file's header. All are the most that is allowed. */
 export const LIMITS = {
@@ -13,3 +14,8 @@ export const LIMITS = {
   /** Commands that a session has open, counted from its lowest outstanding one. */
   sessionWindow: 4_096,
 } as const;
+
+/** The most keys that one command of a kind may list. */
+export function maxKeysOf(kind: CommandKind | null | undefined): number {
+  return kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys;
+}

@@ -2,9 +2,9 @@
 import { RheaError, type Clock, errorFromWire } from "@rhea/common";
 import {
   Command,
-  CommandKind,
   CommandResult,
   LIMITS,
+  maxKeysOf,
   type CommandInit,
   type KvResult,
   type ReadResult,
@@ -33,7 +33,7 @@ export function submit(kit: Kit, operation: Operation, options: CallOptions | un
 /** Encodes a command with the operation's identity, giving it a fresh one if it has none. Throws BATCH_TOO_LARGE. */
 export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): void {
   const keys = body.entries?.length ?? 0;
-  const maxKeys = body.kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys;
+  const maxKeys = maxKeysOf(body.kind);
   if (keys > maxKeys)
     throw new RheaError(
       "BATCH_TOO_LARGE",

@@ -1,6 +1,6 @@
 /** What a command may look like before it enters the log. Whoever passes here must never fail at apply for its form. */
 import { RheaError } from "@rhea/common";
-import { CommandKind, LIMITS, type Command } from "@rhea/proto";
+import { CommandKind, LIMITS, maxKeysOf, type Command } from "@rhea/proto";
 import { SESSIONS_EXPIRE } from "../sessions/session-table.js";
 
 /** Throws KEY_TOO_LARGE unless the key has 1..4096 bytes. */
@@ -42,10 +42,7 @@ export function checkCommand(command: Command, bytes: number): void {
       `a command has ${bytes} bytes; at most ${LIMITS.commandBytes} are allowed: split the list`,
     );
   }
-  checkKeyCount(
-    command.entries.length,
-    command.kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys,
-  );
+  checkKeyCount(command.entries.length, maxKeysOf(command.kind));
   if (command.clientId.length !== 0) checkSession(command);
   switch (command.kind) {
     case CommandKind.CMD_PUT:

@@ -1,32 +1,17 @@
 /** A cluster of processes that are started by hand, at addresses that the test says. Tests only. */
 import assert from "node:assert/strict";
-import { randomInt } from "node:crypto";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RAFT_PORT_OFFSET } from "@rhea/common";
+import { pickPort } from "@rhea/operator/env-node";
 import { PeerRole, StoreState } from "@rhea/proto";
 import { launch, PROGRAMS, until, type Running } from "./process.js";
 
-/** Below the range of outgoing connections: a port stays free while its owner is away. */
-const FIRST_PORT = 20_000;
-const END_PORT = 32_000;
-
-/** Finds addresses on which nobody listens now. */
+/** Finds addresses on which nobody listens now, and that stay free while their owners are away. */
 export async function freeAddresses(count: number): Promise<string[]> {
-  const found = new Set<string>();
-  while (found.size < count) {
-    const port = randomInt(FIRST_PORT, END_PORT);
-    if (Math.floor(port / RAFT_PORT_OFFSET) % 2 === 1) continue; // left to raft
-    const isFree = await new Promise<boolean>((resolve) => {
-      const server = createServer();
-      server.once("error", () => resolve(false));
-      server.listen({ port, host: "127.0.0.1" }, () => server.close(() => resolve(true)));
-    });
-    if (isFree) found.add(`127.0.0.1:${port}`);
-  }
-  return [...found];
+  const ports = new Set<number>();
+  while (ports.size < count) ports.add(await pickPort([], ports));
+  return [...ports].map((port) => `127.0.0.1:${port}`);
 }
 
 /** Addresses by member: `pd-0`, `store-1`. */

@@ -11,4 +11,5 @@ export type { LocalStatus, ProcessRow } from "./local-status.js";
 export { inspectLocalCluster, resetLocalCluster, stopLocalCluster } from "./maintenance.js";
 export type { Inspection } from "./maintenance.js";
 export type { Programs } from "./platform-options.js";
+export { pickPort } from "./ports.js";
 export { renderHints, renderStatus } from "./status-table.js";

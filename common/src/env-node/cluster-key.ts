@@ -2,11 +2,15 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Caller } from "../caller.js";
+import type { Clock } from "../env.js";
 import { RheaError } from "../errors.js";
+import { nodeClock } from "./time.js";
 
 /** Carries the proof with each call: `<role>/<name>/<signature>`. */
 export const PROOF_HEADER = "rhea-proof";
 const MIN_BYTES = 16;
+/** The file is read at most once in so long, however many call. Less than a process takes to start: a new one finds its new key known. */
+const FRESH_MS = 100;
 
 /** See the file's header. */
 export class ClusterKey {
@@ -15,10 +19,14 @@ export class ClusterKey {
   /** Whoever else reaches a port. */
   readonly stranger: Caller = { clusterId: 0, role: "admin", name: "a caller without the cluster's key" };
   readonly #file: string;
+  readonly #clock: Clock;
   #key: Buffer;
+  #readAtMs: number;
 
   /** Throws INVALID_CONFIG for a file that cannot be read or is too short. */
-  constructor(file: string, role: string, name: string) {
+  constructor(file: string, role: string, name: string, clock: Clock = nodeClock) {
+    this.#clock = clock;
+    this.#readAtMs = clock.monotonicMs();
     this.#file = file;
     this.owner = { clusterId: 0, role, name };
     const key = read(file);
@@ -43,11 +51,18 @@ export class ClusterKey {
     );
   }
 
-  /** By the file as it is now, so that a key which was lost can be made anew while processes run. Calls between them are rare: they keep streams. */
-  #sign({ role, name }: Caller): string {
+  /** Follows the file, so that a key which was lost can be made anew while processes run. */
+  #currentKey(): Buffer {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#readAtMs < FRESH_MS) return this.#key;
+    this.#readAtMs = nowMs;
     const key = read(this.#file);
     if (!(key instanceof RheaError)) this.#key = key;
-    return `${role}/${name}/${createHmac("sha256", this.#key).update(`${role}/${name}`).digest("hex")}`;
+    return this.#key;
+  }
+
+  #sign({ role, name }: Caller): string {
+    return `${role}/${name}/${createHmac("sha256", this.#currentKey()).update(`${role}/${name}`).digest("hex")}`;
   }
 }
 

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ClusterKey } from "./cluster-key.js";
+
+describe("ClusterKey", () => {
+  let folder: string;
+  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-key-"))));
+  after(() => rmSync(folder, { recursive: true }));
+
+  it("outlives its file, and takes a new one after 100 ms, without reading it for every call", () => {
+    const file = join(folder, "key");
+    let nowMs = 0;
+    writeFileSync(file, "old".repeat(8));
+    const key = new ClusterKey(file, "store", "a", { monotonicMs: () => nowMs, wallMs: () => 0 });
+    const old = key.proof();
+    rmSync(file);
+    nowMs = 100;
+    assert.equal(key.proof(), old);
+    writeFileSync(file, "new".repeat(8));
+    nowMs = 199;
+    assert.equal(key.proof(), old);
+    nowMs = 200;
+    const other = new ClusterKey(file, "store", "b");
+    assert.deepEqual(key.callerOf(other.proof()), other.owner);
+  });
+});

@@ -38,22 +38,27 @@ export function callerOf(subjectAltName: string | undefined): Caller | undefined
 }
 
 /** Why `caller` may not call a method that `own` serves; undefined if it may. A server without a role takes stores and members of PD as its equals. */
-export function refusalOf(
+export function whyRefused(
   { path, callers }: Pick<RpcMethod<never, never, never, never>, "path" | "callers">,
   caller: Caller,
   own: Caller | undefined,
-): RheaError | undefined {
+): string | undefined {
   if (caller === NOBODY || own === NOBODY) {
     const whose = caller === NOBODY ? "caller's" : "server's";
     const form = "exactly one URI rhea://<cluster id>/<role>/<name>, in lower case";
-    return new RheaError("PERMISSION_DENIED", `${path}: the ${whose} certificate needs ${form}`);
+    return `${path}: the ${whose} certificate needs ${form}`;
   }
-  const refuse = (why: string) =>
-    new RheaError("PERMISSION_DENIED", `${path}: ${describe(caller)} may not call it: ${why}`);
+  const refuse = (why: string) => `${path}: ${describe(caller)} may not call it: ${why}`;
   if (own !== undefined && caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
   const allowed = callers?.flatMap((role) => (role === SAME_ROLE ? (own?.role ?? ["store", "pd"]) : role));
   if (allowed === undefined || allowed.includes(caller.role)) return undefined;
   return refuse(`that takes the role ${allowed.join(" or ")}`);
+}
+
+/** {@link whyRefused} as PERMISSION_DENIED. */
+export function refusalOf(...call: Parameters<typeof whyRefused>): RheaError | undefined {
+  const why = whyRefused(...call);
+  return why === undefined ? undefined : new RheaError("PERMISSION_DENIED", why);
 }
 
 /** Throws PERMISSION_DENIED where a caller's certificate names somebody else than it says to be, or other hosts. */

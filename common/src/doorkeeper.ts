@@ -1,5 +1,5 @@
 /** What becomes of callers that prove no role, also while a cluster goes over from a version without roles to one with them. */
-import { refusalOf, type Caller } from "./caller.js";
+import { whyRefused, type Caller } from "./caller.js";
 import type { Clock } from "./env.js";
 import { RheaError } from "./errors.js";
 import type { ServerRules } from "./net.js";
@@ -28,24 +28,23 @@ export class Doorkeeper {
    * @param stranger who a caller is that proves nothing; default: nobody
    */
   judge(
-    method: Parameters<typeof refusalOf>[0],
+    method: Parameters<typeof whyRefused>[0],
     own: Caller | undefined,
     stranger?: Caller,
   ): Caller | RheaError | undefined {
-    const refusal = stranger === undefined ? lacksRole(method.path, own) : refusalOf(method, stranger, own);
-    if (refusal === undefined) return stranger;
+    // No error yet: every open call that is let in is judged twice a second, and a stack trace takes time.
+    const why = stranger === undefined ? lacksRole(method.path, own) : whyRefused(method, stranger, own);
+    if (why === undefined) return stranger;
     const nowMs = this.#clock.monotonicMs();
-    if (own !== undefined && this.#requiresRoles()) return nowMs < this.#graceUntilMs ? undefined : refusal;
+    if (own !== undefined && this.#requiresRoles())
+      return nowMs < this.#graceUntilMs ? undefined : new RheaError("PERMISSION_DENIED", why);
     // A new process may not have heard yet that roles are required: to be let in then earns nothing for later.
     if (own === undefined || this.#isUpgraded) this.#graceUntilMs = nowMs + GRACE_MS;
     return undefined;
   }
 }
 
-function lacksRole(path: string, own: Caller | undefined): RheaError {
+function lacksRole(path: string, own: Caller | undefined): string {
   const uri = `rhea://${own?.clusterId ?? 0}/<role>/<name>`;
-  return new RheaError(
-    "PERMISSION_DENIED",
-    `${path}: the caller's certificate names no role: read its Secret again, or issue one with the URI ${uri}`,
-  );
+  return `${path}: the caller's certificate names no role: read its Secret again, or issue one with the URI ${uri}`;
 }

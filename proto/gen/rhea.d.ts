@@ -1684,11 +1684,13 @@ export interface GroupLogEnd {
   groupId: number;
   term: number;
   index: number;
+  currentTerm: number;
 }
 export interface GroupLogEndInit {
   readonly groupId?: number | undefined;
   readonly term?: number | undefined;
   readonly index?: number | undefined;
+  readonly currentTerm?: number | undefined;
 }
 export declare const GroupLogEnd: MessageCodec<GroupLogEnd, GroupLogEndInit>;
 export interface KnownMembers {

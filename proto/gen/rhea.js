@@ -14831,6 +14831,7 @@ export const rhea = $root.rhea = (() => {
         GroupLogEnd.prototype.groupId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
         GroupLogEnd.prototype.term = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
         GroupLogEnd.prototype.index = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+        GroupLogEnd.prototype.currentTerm = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
 
         GroupLogEnd.create = function(properties) {
             return new GroupLogEnd(properties);
@@ -14849,6 +14850,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(16).uint64(message.term);
             if (message.index != null && $Object.hasOwnProperty.call(message, "index") && (typeof message.index === "object" ? message.index.low || message.index.high : message.index !== 0))
                 writer.uint32(24).uint64(message.index);
+            if (message.currentTerm != null && $Object.hasOwnProperty.call(message, "currentTerm") && (typeof message.currentTerm === "object" ? message.currentTerm.low || message.currentTerm.high : message.currentTerm !== 0))
+                writer.uint32(32).uint64(message.currentTerm);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -14907,6 +14910,15 @@ export const rhea = $root.rhea = (() => {
                             message.index = value;
                         else
                             delete message.index;
+                        continue;
+                    }
+                case 4: {
+                        if (wireType !== 0)
+                            break;
+                        if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                            message.currentTerm = value;
+                        else
+                            delete message.currentTerm;
                         continue;
                     }
                 }

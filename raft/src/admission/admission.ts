@@ -123,6 +123,7 @@ export class Admission {
 
   /** The peer is gone: nothing is to begin any more. */
   drop(groupId: number): void {
+    this.floors.onEnded(groupId);
     this.#waiting.delete(groupId);
   }
 
@@ -425,11 +426,13 @@ export class Admission {
   }
 
   /** Of all groups that the two share, not only those asked about: an older disk does not know the children of later splits. */
-  #logEndsFor(storeId: number): (LogEnd & { readonly groupId: number })[] {
+  #logEndsFor(storeId: number): (LogEnd & { readonly groupId: number; readonly currentTerm: number })[] {
     const { groups, membersOf } = this.#options;
     return [...groups].flatMap(([groupId, { log }]) => {
       const known = membersOf(groupId, storeId);
-      return known?.hasSelf === true && known.voterStores.includes(this.#storeId) ? [{ groupId, ...endOf(log) }] : [];
+      return known?.hasSelf === true && known.voterStores.includes(this.#storeId)
+        ? [{ groupId, ...endOf(log), currentTerm: log.hardState.term }]
+        : [];
     });
   }
 

@@ -1,6 +1,7 @@
 /**
  * A copied disk may lack the last entries that it acknowledged, and nobody may know. But whoever counted on them has them. So until its own log has
- * come as far, a copy votes as if it had the longest log of the other voters. docs/design/0009-lives.md.
+ * come as far, a copy votes as if it had the longest log of the other voters. Nor does it vote in a term that they have reached: it may have done so before.
+ * docs/design/0009-lives.md.
  */
 import type { Message } from "../core/types.js";
 
@@ -13,6 +14,9 @@ export interface LogEnd {
 /** The longest log that was told of each group. */
 export class VoteFloors {
   readonly #floors = new Map<number, LogEnd & { readonly storeId: number }>();
+  readonly #spentTerms = new Map<number, number>();
+  /** Groups whose peer here has ended. Their floors stay, for one that may come again. */
+  readonly #ended = new Set<number>();
   readonly #ownEnd: (groupId: number) => LogEnd | undefined;
 
   /** `ownEnd`: undefined for a group that does not run here; a split may still make it. */
@@ -20,13 +24,20 @@ export class VoteFloors {
     this.#ownEnd = ownEnd;
   }
 
-  raise(groupId: number, storeId: number, { term, index }: LogEnd): void {
+  raise(
+    groupId: number,
+    storeId: number,
+    { term, index, currentTerm }: LogEnd & { readonly currentTerm: number },
+  ): void {
+    this.#spentTerms.set(groupId, Math.max(currentTerm, this.#spentTerms.get(groupId) ?? 0));
     const floor = this.#floors.get(groupId);
     if (floor === undefined || isBefore(floor, { term, index })) this.#floors.set(groupId, { storeId, term, index });
   }
 
   /** Whether a message would make this peer help a leader that may lack what the original disk acknowledged. */
   shuns(groupId: number, { type, term, index, logTerm, reject }: Message): boolean {
+    if ((type === "vote" || type === "voteResp") && !reject && term <= (this.#spentTerms.get(groupId) ?? 0))
+      return true;
     const floor = this.#floors.get(groupId);
     if (floor === undefined || !this.#isBehind(groupId, floor)) return false;
     if (type === "vote" || type === "preVote") return isBefore({ term: logTerm, index }, floor);
@@ -43,7 +54,11 @@ export class VoteFloors {
 
   /** Also those of groups that are still to come here. */
   areReached(): boolean {
-    return this.behind().length === 0 && this.#floors.size === 0;
+    return this.behind().length === 0 && [...this.#floors.keys()].every((groupId) => this.#ended.has(groupId));
+  }
+
+  onEnded(groupId: number): void {
+    if (this.#floors.has(groupId)) this.#ended.add(groupId);
   }
 
   clear(): void {

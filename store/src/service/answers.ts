@@ -105,7 +105,7 @@ export class Answers implements TurnTask {
       );
       return;
     }
-    if (bytes > LITTLE_BYTES) this.#onLarge(bytes);
+    if (bytes > MESSAGE_BYTES) this.#onLarge(bytes);
     if (this.#resultBytes + bytes > MESSAGE_BYTES) this.runTurn();
     this.#results.push(result);
     this.#resultBytes += OVERHEAD_BYTES + bytes;

@@ -138,6 +138,15 @@ describe("clients' streams", () => {
     });
   }
 
+  it("let 1,000 small writes at a time go without a rest, whoever else is at work", async () => {
+    const { ask, pass } = await openStore();
+    const command = Command.encode({ kind: CommandKind.CMD_DELETE, key: bytes("k") }).finish();
+    ask("light", gets(1, "k"));
+    const { wire } = ask("busy", many(1_000, { command }));
+    await pass(0);
+    assert.equal(wire.answers, 1_000);
+  });
+
   it("have heavy work rest only while another user is at work", async () => {
     const { ask, pass, shares } = await openStore();
     const share = shares.of(ask("heavy", []).wire.caller);

@@ -28,8 +28,8 @@ const FEW_OPEN = 2;
 const KEY_BYTES = 160;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
-/** A stream is heavy with so many open operations, with a large message or answer, or after so many ms of work at a stretch; and for a while after. */
-const HEAVY = { open: 256, workedMs: 4, forMs: 1_000 } as const;
+/** A stream is heavy with more open operations, with a large message or answer, or when one step of several takes so many ms; and for a while after. */
+const HEAVY = { open: 1_024, workedMs: 20, forMs: 1_000 } as const;
 /** Work that follows a step, in ms: sending a byte of an answer; replicating and applying a command, or a key of a list. */
 const LATER_MS = { byte: 4 / 2 ** 20, command: 0.02, key: 0.005 } as const;
 
@@ -67,7 +67,7 @@ export class ClientStream implements Worker {
   #open = 0;
   /** When it was last seen to be heavy; undefined: it is light. */
   #heavyAtMs: number | undefined;
-  /** Work that its commands will cause, and that its user has not been charged yet. */
+  /** Heavy work that its user has not been charged yet. */
   #owedMs = 0;
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
@@ -84,7 +84,7 @@ export class ClientStream implements Worker {
       store.replies,
       store.engine.counters,
       store.options.env.scheduler,
-      (bytes) => this.#chargeHeavy(bytes * LATER_MS.byte),
+      (bytes) => this.#charge(bytes * LATER_MS.byte),
     );
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
@@ -134,22 +134,14 @@ export class ClientStream implements Worker {
 
   onWorked(ms: number): void {
     // One operation that took long may have met a pause of the process.
-    if (ms >= HEAVY.workedMs && this.#open > FEW_OPEN) this.#chargeHeavy(ms);
-    else if (this.#heavyAtMs !== undefined) this.#share.charge(ms);
+    if (this.#open > (ms >= HEAVY.workedMs ? FEW_OPEN : HEAVY.open)) this.#charge(ms);
   }
 
-  #chargeHeavy(ms: number): void {
+  /** Has its user rest for heavy work, a millisecond at a time. */
+  #charge(ms: number): void {
+    if ((this.#owedMs += ms) < 1) return;
     this.#heavyAtMs = this.#store.options.env.clock.monotonicMs();
-    this.#share.charge(ms);
-  }
-
-  /** Charges for a command of a stream that has much under way, a millisecond at a time. */
-  #chargeCommand(keys: number): void {
-    if (this.#heavyAtMs === undefined && this.#open + keys < HEAVY.open) return;
-    this.#owedMs += LATER_MS.command + keys * LATER_MS.key;
-    if (this.#owedMs < 1) return;
-    if (this.#open + keys >= HEAVY.open) this.#chargeHeavy(this.#owedMs);
-    else this.#share.charge(this.#owedMs);
+    this.#share.charge(this.#owedMs);
     this.#owedMs = 0;
   }
 
@@ -238,7 +230,8 @@ export class ClientStream implements Worker {
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
     sink.grow?.(KEY_BYTES * command.entries.length);
-    this.#chargeCommand(command.entries.length);
+    const keys = command.entries.length;
+    if (this.#open + keys > HEAVY.open) this.#charge(LATER_MS.command + keys * LATER_MS.key);
     region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes), user: this.#user }, epoch);
     return undefined;
   }

@@ -92,7 +92,8 @@ export class Admission {
   readonly #lost = new Set<number>();
   readonly #told = new Map<number, KnownMembers>();
   readonly #inquiries = new Map<number, Inquiry>();
-  readonly #timers: TimerHandle[] = [];
+  #patience: TimerHandle | undefined;
+  #complaint: TimerHandle | undefined;
   #state: "new" | "asking" | "open" | "closed" = "new";
   #isAccepted = false;
   #isPatienceOver = false;
@@ -118,7 +119,9 @@ export class Admission {
   /** Calls `begin`, which must not throw, once the group's peer may take part. */
   hold(groupId: number, begin: () => void): void {
     this.#waiting.set(groupId, begin);
-    if (this.#state === "asking") this.#options.scheduler.nextTurn(() => this.#look());
+    if (this.#state !== "asking") return;
+    this.#options.scheduler.nextTurn(() => this.#look());
+    this.#complainSoon();
   }
 
   /** The peer is gone: nothing is to begin any more. */
@@ -133,13 +136,11 @@ export class Admission {
     this.#state = "asking";
     this.#options.settings?.lives.stamp();
     const { scheduler } = this.#options;
-    this.#timers.push(
-      scheduler.setTimer(QUIET_MS, () => this.#complain()),
-      scheduler.setTimer(PATIENCE_MS, () => {
-        this.#isPatienceOver = true;
-        this.#look();
-      }),
-    );
+    this.#complainSoon();
+    this.#patience = scheduler.setTimer(PATIENCE_MS, () => {
+      this.#isPatienceOver = true;
+      this.#look();
+    });
     this.#look();
   }
 
@@ -378,7 +379,12 @@ export class Admission {
     }
   }
 
+  #complainSoon(): void {
+    this.#complaint ??= this.#options.scheduler.setTimer(QUIET_MS, () => this.#complain());
+  }
+
   #complain(): void {
+    this.#complaint = undefined;
     if (this.#state !== "asking" || this.waitingCount === 0) return;
     this.#hasComplained = true;
     const advice = `${whomToStart(this.#doubt, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
@@ -393,7 +399,8 @@ export class Admission {
   }
 
   #stopAsking(): void {
-    for (const timer of this.#timers.splice(0)) timer.cancel();
+    this.#patience?.cancel();
+    this.#complaint?.cancel();
     for (const { timer } of this.#inquiries.values()) timer?.cancel();
     this.#inquiries.clear();
   }

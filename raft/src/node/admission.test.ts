@@ -270,6 +270,15 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await world.write("again", [a], 8);
   });
 
+  it("says so too when a group that comes later has to wait", async () => {
+    a.kill();
+    await a.open();
+    await world.time.run(5_000);
+    a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
+    await world.time.run(3_000);
+    equal(a.lines.filter((line) => line.includes("groups wait until")).length, 1);
+  });
+
   it("is a disk like any other once its copied files have been accepted", async () => {
     a.kill();
     a.disk.bornMs++;

@@ -12,7 +12,7 @@ const WORST_MS = 5_000;
 const PEAK_WITHIN_MIB = 500;
 /** `npm test` leaves out those that wait for the store's patience to end, or write 500 MiB. */
 const NAMES = Object.keys(LOADS).filter(
-  (name) => "RHEA_ABUSE_INPUTS" in process.env || /multi-gets|putIfAbsent|headers/.test(name),
+  (name) => "RHEA_ABUSE_INPUTS" in process.env || /multi-gets|putIfAbsent|headers|connections/.test(name),
 );
 
 /** Calls until `isOver`, and gives the times in ms. */

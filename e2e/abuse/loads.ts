@@ -86,6 +86,17 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
     for (const call of calls) call.write(hello);
     await Promise.all(calls.map((call) => once(call, "data")));
   },
+  "100 connections that open 250 calls each at once": async (target) => {
+    const sessions = [];
+    for (let i = 0; i < 100; i++) sessions.push(await openSession(target));
+    const ends = sessions.map((session) => new Promise((resolve) => session.once("close", resolve)));
+    for (const session of sessions) times(250, () => session.request(CALL).on("error", () => undefined));
+    await new Promise<void>((resolve, reject) => {
+      let left = 10;
+      for (const end of ends) void end.then(() => --left === 0 && resolve());
+      setTimeout(() => reject(new Error(`${left} more connections should have been ended`)), 20_000);
+    });
+  },
   "ten lists of the greatest length": (target) => {
     const entries = times(LIMITS.writtenKeys, (i) => ({ key: `open/list/${i}`, value: "x".repeat(100) }));
     return withClient(target, (kv) => Promise.all(times(10, () => kv.putAll(entries))));

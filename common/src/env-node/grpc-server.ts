@@ -1,16 +1,17 @@
 /** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
-import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkServerIdentity, type PeerCertificate } from "node:tls";
+import { checkServerIdentity, type PeerCertificate, type TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { asBuffer } from "../bytes.js";
-import { callerOf, refusalOf, type Caller } from "../caller.js";
+import { callerOf, callerUri, refusalOf, type Caller } from "../caller.js";
 import { Doorkeeper } from "../doorkeeper.js";
 import { RheaError } from "../errors.js";
 import type { Logger } from "../logger.js";
 import type { RpcContext, RpcMethod, RpcServer, RpcStream, ServerRules } from "../net.js";
 import { CallFlows, type CallFlow } from "./call-flow.js";
+import { gateCalls } from "./call-gate.js";
 import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
 import { ConnectionLimit } from "./connection-limit.js";
 import { ServerSecurity } from "./grpc-security.js";
@@ -25,9 +26,6 @@ type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "caller
 const CALLS_PER_CONNECTION = 256;
 const CONNECTIONS = 4_096;
 const UNPROVEN_CONNECTIONS = 384;
-/** All that anybody here reads. */
-const HEADERS: ReadonlySet<string> = new Set([":path", ":authority", "content-type", "grpc-timeout", PROOF_HEADER]);
-const HEADER_BYTES = 1_024;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -45,14 +43,6 @@ function streamOf(call: Call): ServerHttp2Stream {
 /** Nor does it tell of connections. */
 function listenersOf(server: grpc.Server): Iterable<Server> {
   return (server as unknown as { http2Servers: Map<Server, unknown> }).http2Servers.keys();
-}
-
-/** Before gRPC sees them: it would make a Buffer for every comma in a binary header, of anybody's call. */
-function dropOtherHeaders(_stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-  for (const [name, value] of Object.entries(headers)) {
-    if (!HEADERS.has(name)) Reflect.deleteProperty(headers, name);
-    else if (typeof value === "string") headers[name] = value.slice(0, HEADER_BYTES);
-  }
 }
 
 function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
@@ -79,6 +69,8 @@ export class GrpcServer implements RpcServer {
   readonly #doorkeeper: Doorkeeper;
   readonly #flows = new CallFlows();
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNPROVEN_CONNECTIONS);
+  /** Reading a certificate takes longer than most calls. */
+  readonly #certified = new WeakMap<Http2Session, Caller | undefined>();
   #openCalls = 0;
   /** Set while it closes. */
   #onIdle: (() => void) | undefined;
@@ -143,6 +135,7 @@ export class GrpcServer implements RpcServer {
   #register(method: Row, serve: (call: Call, context: RpcContext, flow: CallFlow) => void): void {
     const { path, kind, maxRequestBytes = MAX_MESSAGE_BYTES } = method;
     const enter = (call: Call): void => {
+      if (streamOf(call).destroyed) return;
       const remote = call.getPeer();
       const verdict = this.#judge(call, method);
       const caller = verdict instanceof RheaError ? undefined : verdict;
@@ -173,10 +166,17 @@ export class GrpcServer implements RpcServer {
     const proven =
       source === undefined
         ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
-        : ownerOf(call.getAuthContext().sslPeerCertificate);
+        : this.#certifiedOn(streamOf(call).session);
     if (proven === undefined) return this.#judgeUnproven(call, method);
     if (proven instanceof RheaError) return proven;
     return refusalOf(method, proven, source?.material.owner ?? key?.owner) ?? proven;
+  }
+
+  #certifiedOn(session: Http2Session | undefined): Caller | undefined {
+    if (session === undefined || this.#security === undefined) return undefined;
+    if (!this.#certified.has(session))
+      this.#certified.set(session, ownerOf((session.socket as TLSSocket).getPeerCertificate()));
+    return this.#certified.get(session);
   }
 
   #judgeUnproven(call: Call, method: Row): Caller | RheaError | undefined {
@@ -193,7 +193,14 @@ export class GrpcServer implements RpcServer {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
         for (const listener of listenersOf(this.#server)) {
           this.#connections.watch(listener);
-          listener.prependListener("stream", dropOtherHeaders);
+          gateCalls(
+            listener,
+            (session) => {
+              const caller = this.#certifiedOn(session);
+              return caller === undefined ? (session.socket.remoteAddress ?? "") : callerUri(caller);
+            },
+            (owner) => this.#options.logger.log("warn", "ended a connection: too many calls at once", { owner }),
+          );
         }
         if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);
         else reject(new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${error.message}`, { cause: error }));

@@ -1,0 +1,55 @@
+/** Stands before gRPC, for which even a refused call costs time and memory. Who opens too many calls loses the connection that they come on. */
+import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import type { Server } from "node:net";
+import { PROOF_HEADER } from "./cluster-key.js";
+
+/** Calls of one owner, of all methods, the refused and unknown ones too: open ones, and those that begin in one turn of the event loop. */
+const OWNER = { open: 3_072, perTurn: 512 } as const;
+/** So many calls of a connection begin in any turn: a crowd of clients that come at once is no flood. */
+const FEW = 2;
+/** All that anybody here reads. */
+const HEADERS: ReadonlySet<string> = new Set([":path", ":authority", "content-type", "grpc-timeout", PROOF_HEADER]);
+const HEADER_BYTES = 1_024;
+
+type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
+
+/** Puts the gate before the listeners that a server has now. `onFlood` hears whose connection was ended. */
+export function gateCalls(
+  server: Server,
+  ownerOf: (session: Http2Session) => string,
+  onFlood: (owner: string) => void,
+): void {
+  const listeners = server.listeners("stream") as StreamListener[];
+  const open = new Map<string, number>();
+  const inThisTurn = new Map<string | Http2Session, number>();
+  server.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+    const { session } = stream.on("error", () => undefined);
+    if (session === undefined || session.destroyed) return;
+    const owner = ownerOf(session);
+    if (inThisTurn.size === 0) setImmediate(() => inThisTurn.clear());
+    const [ofOwner, ofConnection] = [count(inThisTurn, owner, 1), count(inThisTurn, session, 1)];
+    stream.once("close", () => count(open, owner, -1));
+    if (count(open, owner, 1) > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW)) {
+      session.destroy();
+      onFlood(owner);
+      return;
+    }
+    dropOtherHeaders(headers);
+    for (const listener of listeners) listener(stream, headers);
+  });
+}
+
+function count<Key>(counts: Map<Key, number>, key: Key, change: number): number {
+  const sum = (counts.get(key) ?? 0) + change;
+  if (sum === 0) counts.delete(key);
+  else counts.set(key, sum);
+  return sum;
+}
+
+/** gRPC would make a Buffer for every comma in a binary header. A long value is emptied: a part of it would keep the whole alive. */
+function dropOtherHeaders(headers: IncomingHttpHeaders): void {
+  for (const [name, value = ""] of Object.entries(headers)) {
+    if (!HEADERS.has(name)) Reflect.deleteProperty(headers, name);
+    else if (value.length > HEADER_BYTES) headers[name] = "";
+  }
+}

@@ -34,8 +34,8 @@ export {
 export type { ClaimedIdentity, Identity, IdentityDirectories } from "./identity/identity.js";
 export { watchIdentity } from "./identity/identity-watch.js";
 export type { IdentityWatch } from "./identity/identity-watch.js";
-export { LifeBook, type LifeBookPlace } from "./identity/life-book.js";
-export type { WaitingGroup } from "./admission/admission.js";
+export { LifeBook, type Doubt, type LifeBookPlace } from "./identity/life-book.js";
+export type { ListedStore, WaitingGroup } from "./admission/admission.js";
 export type { Authority } from "./admission/judge.js";
 export { openLog, openMemoryLog } from "./log/index.js";
 export type {

@@ -34,6 +34,8 @@ export function gateCalls(
       onFlood(owner);
       return;
     }
+    // It was reset in the same read: gRPC would answer it, and throw.
+    if (stream.destroyed || stream.closed) return;
     dropOtherHeaders(headers);
     for (const listener of listeners) listener(stream, headers);
   });

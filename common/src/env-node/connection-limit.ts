@@ -30,6 +30,11 @@ export class ConnectionLimit {
     if (this.#hosts.get(remoteAddress)?.unproven.delete(remotePort) === true) this.#unproven--;
   }
 
+  /** Ends one, without waiting for what it has still to send. */
+  end({ remoteAddress = "", remotePort = 0 }: Pick<Socket, "remoteAddress" | "remotePort">): void {
+    this.#hosts.get(remoteAddress)?.all.get(remotePort)?.destroy();
+  }
+
   /** Ends all of them. */
   close(): void {
     for (const { all } of this.#hosts.values()) for (const socket of all.values()) socket.destroy();

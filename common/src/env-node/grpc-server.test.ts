@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { RheaError } from "../errors.js";
 import type { RpcChannel, RpcMethod, RpcServer } from "../net.js";
@@ -9,6 +10,7 @@ const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Arra
 const codec = { encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode };
 const Ask: RpcMethod<string, string, string, string> = { path: "/test.T/Ask", kind: "unary", ...codec };
 const Talk: typeof Ask = { path: "/test.T/Talk", kind: "stream", ...codec };
+const Pour: typeof Ask = { ...Talk, path: "/test.T/Pour" };
 /** Longer than a test may take. */
 const FOR_EVER_MS = 600_000;
 
@@ -25,6 +27,7 @@ describe("a gRPC server", () => {
     server = grpcNet().createServer();
     server.unary(Ask, (_, { remote }) => answer(remote));
     server.stream(Talk, () => undefined);
+    server.stream(Pour, (stream) => void stream.send("x".repeat(1 << 20)));
     address = await server.listen("127.0.0.1:0");
     channel = grpcNet().connect(address);
   });
@@ -51,6 +54,15 @@ describe("a gRPC server", () => {
       await closed;
     });
   }
+
+  it("ends the connection of a call that ends with much of its answer unsent", async () => {
+    const session = connectHttp2(`http://${address}`).on("error", () => undefined);
+    const headers = { ":method": "POST", ":path": Pour.path, "content-type": "application/grpc" };
+    const call = session.request(headers).on("error", () => undefined);
+    await once(call, "readable");
+    call.destroy(new Error("not wanted"));
+    await new Promise((resolve) => session.once("close", resolve));
+  });
 
   it("keeps 384 connections without a call, ends the oldest beyond them, and none that has carried a call", async () => {
     answer = (remote) => Promise.resolve(remote);

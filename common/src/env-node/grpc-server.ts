@@ -1,6 +1,6 @@
 /** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
-import type { Server } from "node:net";
+import type { Server, Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkServerIdentity, type PeerCertificate, type TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
@@ -26,6 +26,8 @@ type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "caller
 const CALLS_PER_CONNECTION = 256;
 const CONNECTIONS = 4_096;
 const UNPROVEN_CONNECTIONS = 384;
+/** Unsent bytes with which a call may end and leave its connection to the others. */
+const LEFT_OVER_BYTES = 4_096;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -154,11 +156,21 @@ export class GrpcServer implements RpcServer {
         flow.cut(verdict);
       } else if (call.writable) {
         const { session } = streamOf(call);
-        if (session?.destroyed === false) this.#connections.prove(session.socket);
+        if (session?.destroyed === false) this.#watchConnection(call, session.socket);
         serve(call, { remote, caller }, flow);
       }
     };
     this.#server.register(path, enter, identity, identity, "bidi");
+  }
+
+  /** A call that ends counts against no limit any more, but its socket would keep what nobody has read of it for good. */
+  #watchConnection(call: Call, { remoteAddress, remotePort }: Socket): void {
+    const from = { remoteAddress, remotePort };
+    const stream = streamOf(call);
+    this.#connections.prove(from);
+    call.once("close", () => {
+      if (stream.writableLength > LEFT_OVER_BYTES) this.#connections.end(from);
+    });
   }
 
   #judge(call: Call, method: Row): Caller | RheaError | undefined {

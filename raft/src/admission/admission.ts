@@ -65,6 +65,7 @@ export interface WaitingGroup {
 
 /** A store as the placement driver lists it. */
 export interface ListedStore extends Life {
+  /** Whose life it is. */
   readonly storeId: number;
   /** It was removed for good, or its disk is lost or an older image. */
   readonly isLost: boolean;

@@ -20,7 +20,7 @@ import {
 } from "@rhea/proto";
 import type { GroupLog } from "../log/api.js";
 import type { Life } from "../identity/boots.js";
-import { NO_DOUBT, type Doubt, type LifeBook } from "../identity/life-book.js";
+import { NO_DOUBT, witnessSets, type Doubt, type LifeBook } from "../identity/life-book.js";
 import type { IdentityBook } from "../transport/identity.js";
 import { isLater, judgeAdmission, type Authority, type KnownMembers, type StoreAnswer } from "./judge.js";
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
@@ -160,6 +160,11 @@ export class Admission {
       if (store.isLost) this.#lost.add(storeId);
     }
     if (stores.length > 0) this.#look();
+  }
+
+  /** Whether any group may have begun. */
+  get hasBegun(): boolean {
+    return this.#isNoted;
   }
 
   /** Whether nothing is left to find out about this disk. */
@@ -474,10 +479,12 @@ export class Admission {
   }
 }
 
-function whomToStart({ isCopy, witnesses }: Doubt, isAccepted: boolean): string {
-  if (isCopy) return "its files are copies, so start all of these stores, and PD";
+function whomToStart(doubt: Doubt, isAccepted: boolean): string {
+  if (doubt.isCopy) return "its files are copies, so start all of these stores, and PD";
   if (!isAccepted) return "start PD or these stores";
-  return witnesses.length > 0 ? "PD was away when it last ran, so start these stores" : "start one of these stores";
+  return witnessSets(doubt).length > 0
+    ? "PD was away when it last ran, so start these stores"
+    : "start one of these stores";
 }
 
 function endOf(log: GroupLog): LogEnd {

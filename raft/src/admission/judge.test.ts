@@ -16,6 +16,11 @@ const CASES: readonly [what: string, facts: Partial<AdmissionCase>, waitsFor?: r
   ["nobody has answered", {}, [2, 3]],
   ["one has answered", { answers: answers("2 fine") }, [3]],
   ["all others have answered", { answers: answers("2 fine", "3 fine") }],
+  [
+    "only the witness of its last start has answered, not that of the one before",
+    { isAccepted: true, doubt: { isCopy: false, witnesses: [2], earlier: [[3]] }, answers: answers("2 fine") },
+    [3],
+  ],
   ["one is too old to know", { answers: answers("2 fine", "3 unable") }, [3]],
   ["PD alone", { isAccepted: true }, [2, 3]],
   ["PD and one that answers", { isAccepted: true, answers: answers("3 fine") }],

@@ -1,5 +1,5 @@
 /** Whether a peer may take part again after a restart of its process, judged from what is known of its group. Pure. */
-import type { Doubt } from "../identity/life-book.js";
+import { witnessSets, type Doubt } from "../identity/life-book.js";
 
 /** Who has a vote in a group, as far as somebody knows. */
 export interface KnownMembers {
@@ -81,9 +81,9 @@ function judgeBesidePd(
   const silent = others.filter((id) => !answers.has(id));
   if (doubt.isCopy && present.some((id) => !answers.has(id))) return verdict(false, silent);
   // A life that took part without PD is known to every other voter, but how far it went only to those that were there.
-  const witnesses = present.filter((id) => doubt.witnesses.includes(id) && !lost.has(id));
-  const oneOf = witnesses.length > 0 ? witnesses : others;
-  return verdict(oneOf.length === 0 || oneOf.some((id) => answers.has(id)), silent);
+  const sets = witnessSets(doubt).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
+  const hasAnswered = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => answers.has(id));
+  return verdict([others, ...sets].every(hasAnswered), silent);
 }
 
 function verdict(isAdmitted: boolean, stores: readonly number[]): Verdict {

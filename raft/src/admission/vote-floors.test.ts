@@ -27,6 +27,11 @@ describe("the votes of a copied disk", () => {
     });
   }
 
+  it("are in doubt until the last term that it may have voted in has a leader: a restart would forget it", () => {
+    equal(floorsWith({ term: 6, index: 20 }).areReached(), false);
+    equal(floorsWith({ term: 8, index: 21 }).areReached(), true);
+  });
+
   it("are in doubt while a group is still to come, and not for one that has left", () => {
     const floors = floorsWith(undefined);
     equal(floors.areReached(), false);

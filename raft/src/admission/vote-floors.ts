@@ -52,8 +52,9 @@ export class VoteFloors {
     );
   }
 
-  /** Also those of groups that are still to come here. */
+  /** Also those of groups that are still to come here. A spent term is over with an entry of its leader: no rival's log has that. */
   areReached(): boolean {
+    for (const [groupId, term] of this.#spentTerms) if ((this.#ownEnd(groupId)?.term ?? term) < term) return false;
     return this.behind().length === 0 && [...this.#floors.keys()].every((groupId) => this.#ended.has(groupId));
   }
 
@@ -63,6 +64,7 @@ export class VoteFloors {
 
   clear(): void {
     this.#floors.clear();
+    this.#spentTerms.clear();
   }
 
   #isBehind(groupId: number, floor: LogEnd): boolean {

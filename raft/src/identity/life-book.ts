@@ -22,10 +22,17 @@ export interface Doubt {
   readonly isCopy: boolean;
   /** When it was last written, PD was away and only these stores heard how far its log went. Empty: PD did. */
   readonly witnesses: readonly number[];
+  /** The witnesses of earlier starts, for the groups that have not taken part since. */
+  readonly earlier?: readonly (readonly number[])[];
 }
 
 /** Of a disk that is the original, and that PD heard of to the end. */
 export const NO_DOUBT: Doubt = { isCopy: false, witnesses: [] };
+
+/** One store of each set has to answer. */
+export function witnessSets({ witnesses, earlier = [] }: Doubt): (readonly number[])[] {
+  return [...earlier, witnesses].filter((set) => set.length > 0);
+}
 
 /** Where a book is kept. */
 export interface LifeBookPlace {
@@ -77,7 +84,7 @@ export class LifeBook {
     return book;
   }
 
-  /** As found at this start. It is handed on from start to start until {@link LifeBook.noteWitnesses}. */
+  /** As found at this start. It is handed on from start to start until {@link LifeBook.endDoubt}. */
   get doubt(): Doubt {
     return this.#doubt;
   }
@@ -87,12 +94,17 @@ export class LifeBook {
     if (!this.#isStamped) void this.#save();
   }
 
-  /** For a process whose groups all take part: ends the doubt about this start, and writes down whom the next one has to ask. */
-  noteWitnesses(witnesses: readonly number[]): void {
-    const written = this.#doubtAtNextStart;
+  /** All groups take part. The disk says so with the next {@link LifeBook.noteWitnesses}. */
+  endDoubt(): void {
     this.#doubt = NO_DOUBT;
-    if (!written.isCopy && written.witnesses.join() === witnesses.join()) return;
-    this.#doubtAtNextStart = { isCopy: false, witnesses };
+  }
+
+  /** Writes down whom the next start has to ask, beside those that this one is still in doubt about. */
+  noteWitnesses(witnesses: readonly number[]): void {
+    const open = witnessSets(this.#doubt).filter((set) => set.join() !== witnesses.join());
+    const next = { isCopy: this.#doubt.isCopy, witnesses, ...(open.length > 0 && { earlier: open }) };
+    if (JSON.stringify(next) === JSON.stringify(this.#doubtAtNextStart)) return;
+    this.#doubtAtNextStart = next;
     void this.#save();
   }
 

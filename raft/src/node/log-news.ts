@@ -5,7 +5,6 @@
  */
 import type { AdmissionSettings } from "./host-api.js";
 import type { Links } from "./links.js";
-import type { MemberList } from "./membership.js";
 
 const INTERVAL_MS = 3_000;
 const LOOK_MS = 1_000;
@@ -17,7 +16,7 @@ export interface LogNewsOptions {
   readonly storeId: number;
   readonly tickMs: number;
   readonly links: Pick<Links, "greet" | "isUp">;
-  readonly groups: () => Iterable<{ readonly members: MemberList }>;
+  readonly groups: () => Iterable<{ readonly members: { readonly all: readonly { readonly storeId: number }[] } }>;
   readonly durableFrame: () => number | undefined;
 }
 
@@ -26,17 +25,21 @@ export class LogNews {
   readonly #options: LogNewsOptions;
   #toldFrame: number | undefined;
   /** The stores that were connected at the last look; undefined: PD was. */
-  #reached: readonly number[] | undefined;
+  #reached: readonly number[] | undefined = [];
 
   constructor(options: LogNewsOptions) {
     this.#options = options;
   }
 
   /** After each tick. */
-  onTick(tick: number, start: { readonly isSettled: boolean }): void {
+  onTick(tick: number, start: { readonly hasBegun: boolean; readonly isSettled: boolean }): void {
     const { admission, tickMs } = this.#options;
     if (admission === undefined) return;
-    if (tick % Math.ceil(LOOK_MS / tickMs) === 0 && start.isSettled) this.#noteWitnesses(admission);
+    if (tick % Math.ceil(LOOK_MS / tickMs) === 0) {
+      const { hasBegun, isSettled } = start;
+      if (isSettled) admission.lives.endDoubt();
+      if (isSettled || hasBegun) this.#noteWitnesses(admission);
+    }
     if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
     admission.lives.keepLogs();
     this.#tell();

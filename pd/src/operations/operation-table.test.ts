@@ -148,6 +148,16 @@ describe("OperationTable", () => {
     assert.match(table.finished()[0]!.message, /store 4 of the new peer is down/);
   });
 
+  it("gives up handing the lead to a store that is lost, so that the region can be repaired", () => {
+    const { cluster, table } = setUp();
+    table.add(proposal([{ kind: "transferLeader", storeId: 2, peerId: 702 }]), NOW);
+    table.tick(NOW + 1);
+    assert.deepEqual(table.finished().length, 0);
+    cluster.stores.setIntent(2, { diskLost: true, diskLostReason: "test" });
+    table.tick(NOW + 2);
+    assert.match(table.finished()[0]!.message, /store 2 of the next leader is down/);
+  });
+
   it("fails long before its time when the new peer is broken, or silent on a store that answers", () => {
     const { cluster, table } = setUp();
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3], [4]), { downPeerIds: [704] });

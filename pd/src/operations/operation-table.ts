@@ -276,6 +276,8 @@ export class OperationTable {
         );
       } else if (step.kind === "addLearner" || step.kind === "promote") {
         this.#judgeNewPeer(operation, step, nowMs);
+      } else if (step.kind === "transferLeader" && this.#isLost(step.storeId, nowMs)) {
+        this.#finish(operation, "cancelled", `store ${step.storeId} of the next leader is down`, nowMs);
       }
     }
   }

@@ -24,4 +24,23 @@ describe("the gate before gRPC", () => {
     server.close();
     assert.deepEqual(passed, ["/fine"]);
   });
+
+  it("ends the connection, not the process, when a call makes gRPC throw", async () => {
+    const ended: string[] = [];
+    const server = createServer().on("stream", () => assert.fail("unheard of"));
+    gateCalls(
+      server,
+      () => "mallory",
+      (owner, why) => ended.push(`${owner}: ${why}`),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on("error", () => undefined);
+    session
+      .request()
+      .on("error", () => undefined)
+      .resume();
+    await new Promise((resolve) => session.on("close", resolve));
+    server.close();
+    assert.match(ended.join(), /^mallory: .*unheard of$/);
+  });
 });

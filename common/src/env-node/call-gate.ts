@@ -1,6 +1,7 @@
 /** Stands before gRPC, for which even a refused call costs time and memory. Who opens too many calls loses the connection that they come on. */
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Server } from "node:net";
+import { InvariantError } from "../errors.js";
 import { PROOF_HEADER } from "./cluster-key.js";
 
 /** Calls of one owner, of all methods, the refused and unknown ones too: open ones, and those that begin in one turn of the event loop. */
@@ -13,11 +14,11 @@ const HEADER_BYTES = 1_024;
 
 type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
-/** Puts the gate before the listeners that a server has now. `onFlood` hears whose connection was ended. */
+/** Puts the gate before the listeners that a server has now. `onEnded` hears whose connection was ended. */
 export function gateCalls(
   server: Server,
   ownerOf: (session: Http2Session) => string,
-  onFlood: (owner: string) => void,
+  onEnded: (owner: string, why: string) => void,
 ): void {
   const listeners = server.listeners("stream") as StreamListener[];
   const open = new Map<string, number>();
@@ -31,13 +32,19 @@ export function gateCalls(
     stream.once("close", () => count(open, owner, -1));
     if (count(open, owner, 1) > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW)) {
       session.destroy();
-      onFlood(owner);
+      onEnded(owner, "too many calls at once");
       return;
     }
     // It was reset in the same read: gRPC would answer it, and throw.
     if (stream.destroyed || stream.closed) return;
     dropOtherHeaders(headers);
-    for (const listener of listeners) listener(stream, headers);
+    try {
+      for (const listener of listeners) listener(stream, headers);
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      session.destroy();
+      onEnded(owner, String(error));
+    }
   });
 }
 

@@ -186,8 +186,10 @@ export class GrpcServer implements RpcServer {
 
   #certifiedOn(session: Http2Session | undefined): Caller | undefined {
     if (session === undefined || this.#security === undefined) return undefined;
-    if (!this.#certified.has(session))
-      this.#certified.set(session, ownerOf((session.socket as TLSSocket).getPeerCertificate()));
+    if (!this.#certified.has(session)) {
+      const socket = session.socket as TLSSocket;
+      this.#certified.set(session, socket.authorized ? ownerOf(socket.getPeerCertificate()) : undefined);
+    }
     return this.#certified.get(session);
   }
 
@@ -211,7 +213,7 @@ export class GrpcServer implements RpcServer {
               const caller = this.#certifiedOn(session);
               return caller === undefined ? (session.socket.remoteAddress ?? "") : callerUri(caller);
             },
-            (owner) => this.#options.logger.log("warn", "ended a connection: too many calls at once", { owner }),
+            (owner, why) => this.#options.logger.log("warn", "ended a connection", { owner, why }),
           );
         }
         if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);

@@ -44,3 +44,4 @@ export { errorFromWire, errorToWire } from "./error-wire.js";
 export type { WireError } from "./error-wire.js";
 export { envName, flagName, loadConfig } from "./config.js";
 export type { ConfigKey, ConfigOf, ConfigSchema, ConfigSources, ConfigValue } from "./config.js";
+export { LONG_STEP_BYTES, inOwnTurn, ownTurn } from "./own-turn.js";

@@ -1,12 +1,19 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Duplex } from "node:stream";
+import fc from "fast-check";
 import { CallFlows } from "./call-flow.js";
 
 const MIB = 1 << 20;
 
 async function settle(): Promise<void> {
   for (let i = 0; i < 3; i++) await new Promise((resolve) => setImmediate(resolve));
+}
+
+function headerOf(size: number): Buffer {
+  const header = Buffer.alloc(5);
+  header.writeUIntBE(size, 0, 5);
+  return header;
 }
 
 describe("the calls of a server", () => {
@@ -23,8 +30,7 @@ describe("the calls of a server", () => {
   /** A call that has sent `sent` bytes of a message of `size`, and takes no answers. */
   function call(owner: string, size: number, sent = size) {
     const stream = new Duplex({ read: () => undefined, write: () => undefined });
-    const seen = { bytes: -5, cut: "" };
-    stream.on("data", (chunk: Buffer) => (seen.bytes += chunk.length));
+    const seen = { bytes: 0, messages: [] as Buffer[], cut: "" };
     const flow = flows.open(stream, {
       path: "/A",
       owner,
@@ -32,34 +38,58 @@ describe("the calls of a server", () => {
       maxRequestBytes: 16 * MIB,
       onCut: ({ code }) => (seen.cut = code),
     });
-    const header = Buffer.alloc(5);
-    header.writeUIntBE(size, 0, 5);
-    stream.push(header);
+    flow.listen((bytes) => {
+      seen.bytes += bytes.length;
+      seen.messages.push(bytes);
+    });
+    stream.push(headerOf(size));
     stream.push(Buffer.alloc(sent));
     return { stream, flow, seen };
   }
 
   it("keep no more than their bytes alive, and few objects while they are held", async () => {
-    const { stream, flow } = call("mallory", 60_000, 0);
+    const { stream, flow, seen } = call("mallory", 1_000, 0);
     const chunks: Buffer[] = [];
     await settle();
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
     for (let i = 0; i < 1_000; i++) {
       flow.hold(i >= 10);
-      stream.push(Buffer.alloc(16 << 10, 7).subarray(0, 1));
+      stream.push(Buffer.alloc(16 << 10, i).subarray(0, 1));
     }
     flow.hold(false);
     await settle();
-    assert.deepEqual(Buffer.concat(chunks), Buffer.alloc(1_000, 7));
+    assert.deepEqual(seen.messages[0], Buffer.from(Array.from({ length: 1_000 }, (_, i) => i)));
     assert.ok(chunks.length <= 12);
     assert.ok(chunks.reduce((sum, { buffer }) => sum + buffer.byteLength, 0) <= 2_000);
+  });
+
+  it("give the same messages wherever the bytes are cut, also when they had to wait for room", async () => {
+    const sizes = fc.array(fc.constantFrom(0, 1, 5, 9_000, 70_000), { maxLength: 6 });
+    const cuts = fc.array(fc.oneof(fc.nat(8), fc.nat(80_000)), { maxLength: 20 });
+    const property = fc.asyncProperty(sizes, cuts, async (lengths, pieces) => {
+      const inTheWay = call("a", 16 * MIB, 0);
+      const { stream, seen } = call("a", 0);
+      const messages = lengths.map((length, i) => Buffer.alloc(length, `message number ${i}.`));
+      let rest = Buffer.concat(messages.flatMap((message) => [headerOf(message.length), message]));
+      for (const length of [...pieces, rest.length]) {
+        stream.push(rest.subarray(0, length));
+        rest = rest.subarray(length);
+        if (length % 2 === 0) await settle();
+      }
+      stream.push(null);
+      inTheWay.stream.destroy();
+      await once(stream, "end");
+      stream.destroy();
+      assert.deepEqual(seen.messages.slice(1), messages);
+    });
+    await fc.assert(property);
   });
 
   it("read one of an owner's 100 unfinished large messages, and meanwhile its small ones and all of others", async () => {
     const unfinished = Array.from({ length: 100 }, () => call("mallory", 16 * MIB, 1_000));
     const [small, other] = [call("mallory", 100), call("alice", MIB)];
     await settle();
-    assert.equal(unfinished.filter(({ seen }) => seen.bytes > 0).length, 1);
+    assert.equal(unfinished.filter(({ stream }) => stream.readableLength === 0).length, 1);
     assert.deepEqual([small.seen.bytes, other.seen.bytes], [100, MIB]);
     await look(50);
     assert.ok(unfinished.every(({ stream }) => stream.destroyed));
@@ -69,7 +99,7 @@ describe("the calls of a server", () => {
   it("read 64 MiB of large messages at a time, whoever sends them", async () => {
     const all = Array.from({ length: 10 }, (_, i) => call(`user ${i}`, 16 * MIB, 1_000));
     await settle();
-    assert.equal(all.filter(({ seen }) => seen.bytes > 0).length, 4);
+    assert.equal(all.filter(({ stream }) => stream.readableLength === 0).length, 4);
   });
 
   it("wait for a slow sender, and cut it two seconds after it has stopped in another's way", async () => {
@@ -114,7 +144,7 @@ describe("the calls of a server", () => {
     });
     await Promise.all(ends);
     assert.equal(order.at(-1), "mallory");
-    assert.ok(flood.every(({ seen }) => seen.bytes === 5 * 999));
+    assert.ok(flood.every(({ seen }) => seen.messages.length === 1_000));
   });
 
   it("end one whose answers are not taken, and one that is compressed", async () => {

@@ -1,6 +1,7 @@
 /**
  * Bounds what open calls hold of a server's memory. A message says its length first: a large one is read only when there is room for all of it, and
  * until then HTTP/2's flow control keeps it at its sender. Calls that stand still half-way, in either direction, are cut.
+ * Messages are put together here, piece by piece as they come: gRPC would copy a large one in one long step.
  */
 import type { Duplex } from "node:stream";
 import { RheaError } from "../errors.js";
@@ -14,7 +15,7 @@ const OWNER_BYTES = 16 << 20;
 const ALL_BYTES = 64 << 20;
 /** Open calls of one owner, by method. */
 const OWNER_CALLS = 2_048;
-/** Messages that gRPC is given of one owner in so many ms: each costs time, however short it is. Those beyond count for the times after. */
+/** Messages that are read of one owner in so many ms: each costs time, however short it is. Those beyond count for the times after. */
 const PACE = { messages: 1_000, ms: 40 } as const;
 /** Time is counted in looks, so that a process which stood still blames nobody. */
 const LOOK_MS = 500;
@@ -122,6 +123,8 @@ export class CallFlow {
   #size = 0;
   #missing = 0;
   #pieces = 0;
+  #body: Buffer | undefined;
+  #onMessage: ((bytes: Buffer) => void) | undefined;
   /** Size of the last whole message; undefined before the first. */
   #lastSize: number | undefined;
   /** Counted in the room: for the message on its way in, and for one that the service holds. */
@@ -138,21 +141,24 @@ export class CallFlow {
     this.#room = room;
     this.#account = account;
     this.#afterChunk = compactChunks(stream);
-    const readers = stream.listeners("data") as ((chunk: Buffer) => void)[];
     stream.removeAllListeners("data").on("data", (chunk: Buffer) => {
       if (!account.admits(stream)) {
         stream.pause().unshift(chunk);
         return;
       }
       this.#take(chunk);
-      if (!this.#isOver) for (const read of readers) read(chunk);
       this.#afterChunk();
     });
-    // gRPC resumes the stream after every message.
+    // Whoever resumes it knows only its own reason for the pause.
     stream.on("resume", () => {
       if (this.#heldBytes !== undefined || room.waiting.has(this) || account.slowed.has(stream)) stream.pause();
     });
     stream.once("close", () => this.#leave());
+  }
+
+  /** Call it in the turn in which the call was opened. */
+  listen(onMessage: (bytes: Buffer) => void): void {
+    this.#onMessage = onMessage;
   }
 
   /** Reads no more while the service is busy with the last message, which counts as being on its way for so long. */
@@ -202,11 +208,15 @@ export class CallFlow {
   #take(chunk: Buffer): void {
     for (let at = 0; at < chunk.length && !this.#isOver;) {
       if (this.#headerBytes < HEADER_BYTES) this.#takeHeader(chunk.readUInt8(at++));
-      else {
-        const taken = Math.min(this.#missing, chunk.length - at);
+      else if (this.#room.waiting.has(this)) {
+        this.#stream.pause().unshift(chunk.subarray(at));
+        return;
+      } else {
+        this.#body ??= Buffer.allocUnsafe(this.#size);
+        const taken = chunk.copy(this.#body, this.#size - this.#missing, at);
         at += taken;
         this.#missing -= taken;
-        // Each piece is an object until the message is whole.
+        // Each piece costs time, however short it is.
         if (++this.#pieces > 64 + this.#size / 256) this.#refuse("UNAVAILABLE", `comes in over ${this.#pieces} pieces`);
       }
       if (this.#headerBytes === HEADER_BYTES && this.#missing === 0) this.#complete();
@@ -236,11 +246,15 @@ export class CallFlow {
     this.#lastSize = this.#size;
     if (this.#size > SMALL_BYTES) this.#release();
     this.#headerBytes = this.#size = this.#pieces = this.#looksIn = 0;
+    const body = this.#body ?? Buffer.alloc(0);
+    this.#body = undefined;
+    if (!this.#isOver) this.#onMessage?.(body);
   }
 
   #leave(): void {
     this.hold(false);
     this.#isOver = true;
+    this.#body = undefined;
     this.#release();
   }
 

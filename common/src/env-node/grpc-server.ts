@@ -107,8 +107,8 @@ export class GrpcServer implements RpcServer {
       if (!stream.destroyed) await new Promise((resolve) => stream.once("close", resolve));
       if (--this.#openCalls === 0) this.#onIdle?.();
     };
-    this.#register(method, (call, context) => {
-      call.once("data", (bytes: Buffer) => {
+    this.#register(method, (call, context, flow) => {
+      flow.listen((bytes) => {
         if (call.writable) void answer(call, bytes, context);
       });
     });
@@ -158,6 +158,7 @@ export class GrpcServer implements RpcServer {
         const { session } = streamOf(call);
         if (session?.destroyed === false) this.#watchConnection(call, session.socket);
         serve(call, { remote, caller }, flow);
+        call.resume();
       }
     };
     this.#server.register(path, enter, identity, identity, "bidi");

@@ -5,7 +5,9 @@ import type { Caller } from "../caller.js";
 import { errorFromJson, errorToJson } from "../error-json.js";
 import { ERROR_CODES, RheaError, UNKNOWN_CALL } from "../errors.js";
 import type { RpcContext, RpcStream, StreamListener } from "../net.js";
+import { LONG_STEP_BYTES, inOwnTurn } from "../own-turn.js";
 import type { CallFlow } from "./call-flow.js";
+import { nodeScheduler } from "./time.js";
 
 /** Largest message, each way. */
 export const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
@@ -24,6 +26,8 @@ interface GrpcDuplex {
   on(event: "end" | "close" | "drain", listener: () => void): unknown;
   on(event: "error", listener: (error: Error) => void): unknown;
   write(bytes: Buffer, done: (error?: Error | null) => void): boolean;
+  cork(): void;
+  uncork(): void;
   end(): void;
 }
 
@@ -84,6 +88,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
   #listener: StreamListener<In> | undefined;
   #queuedBytes = 0;
   #isFull = false;
+  #isCorked = false;
   #isOpen = true;
   /** What was queued has been thrown away. */
   #isGone = false;
@@ -103,7 +108,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
     this.#duplex = duplex;
     this.#encode = encode;
     this.#abort = abort;
-    duplex.on("data", (bytes) => {
+    const onBytes = (bytes: Buffer): void => {
       if (this.#end !== undefined) return;
       let message: In;
       try {
@@ -116,7 +121,9 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
       }
       if (this.#listener === undefined) this.#waiting.push(message);
       else this.#listener.onMessage(message);
-    });
+    };
+    if (flow === undefined) duplex.on("data", onBytes);
+    else flow.listen(onBytes);
     duplex.on("end", () => {
       this.#finish(undefined);
     });
@@ -149,6 +156,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
     if (!this.#isOpen) return false;
     const bytes = asBuffer(this.#encode(message));
     this.#queuedBytes += bytes.length;
+    if (bytes.length > LONG_STEP_BYTES && !this.#isCorked) this.#cork();
     this.#duplex.write(bytes, () => {
       this.#queuedBytes -= bytes.length;
       this.#flow?.wrote();
@@ -169,6 +177,16 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
       this.#abort(error);
       this.#finish(error);
     }
+  }
+
+  /** gRPC copies what it is given. */
+  #cork(): void {
+    this.#isCorked = true;
+    this.#duplex.cork();
+    inOwnTurn(nodeScheduler, () => {
+      this.#isCorked = false;
+      this.#duplex.uncork();
+    });
   }
 
   #finish(error: Error | undefined): void {

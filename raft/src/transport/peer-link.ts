@@ -3,7 +3,9 @@
  * What is lost is never repeated here: raft repairs it once it is told that a peer was unreachable.
  */
 import {
+  LONG_STEP_BYTES,
   RheaError,
+  inOwnTurn,
   type Clock,
   type Logger,
   type Net,
@@ -84,6 +86,7 @@ export class PeerLink {
   #state: LinkState = { kind: "idle" };
   #isAnswered = false;
   #isWritable = true;
+  #waitsForTurn = false;
   #unanswered = 0;
   #failures = 0;
   /** Why the other side, or this one, ended the handshake. */
@@ -122,6 +125,10 @@ export class PeerLink {
 
   /** Sends what is in the outbox, dialling if need be; what cannot be sent now stays queued or is dropped. */
   flush(): void {
+    this.#flush(this.outbox.bytes > LONG_STEP_BYTES);
+  }
+
+  #flush(needsOwnTurn: boolean): void {
     if (this.outbox.isEmpty()) return;
     if (this.#state.kind === "idle") this.#dial();
     if (this.#state.kind !== "open") {
@@ -133,8 +140,15 @@ export class PeerLink {
       this.#dropAll();
       return;
     }
+    if (needsOwnTurn && this.#isWritable && !this.#waitsForTurn) {
+      this.#waitsForTurn = true;
+      inOwnTurn(this.#options.scheduler, () => {
+        this.#waitsForTurn = false;
+        this.#flush(false);
+      });
+    }
     // Heartbeats do not wait behind queued entries, unless even they pile up.
-    if (!this.#isWritable) {
+    if (!this.#isWritable || needsOwnTurn) {
       if (stream.queuedBytes > MAX_UNSENT_BYTES) this.outbox.dropHeartbeats();
       else if (this.outbox.hasHeartbeats) stream.send(this.#take(true));
       return;

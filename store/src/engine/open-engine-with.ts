@@ -1,5 +1,5 @@
 /** Opens a store engine on a given raft: markers checked, regions loaded, log reconciled, groups started. */
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, ownTurn } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { LifeBook, type LogOptions, type RaftHost, type RaftHostOptions, type RaftLog } from "@rhea/raft";
 import { Overlay } from "../overlay/overlay.js";
@@ -8,7 +8,6 @@ import type { StoreEngineOptions, StoreLimits } from "./api.js";
 import { createCounters } from "./counters.js";
 import { LevelInForce, readFeatureLevel } from "./feature-level.js";
 import { loadRegions } from "./load-regions.js";
-import { nextTurn } from "./pacer.js";
 import { planRecovery } from "./recovery.js";
 import { StoreEngineCore } from "./store-engine.js";
 import { TurnQueue } from "./turn-queue.js";
@@ -78,7 +77,7 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
     kv,
     markers,
     maxBytes: limits.overlayBytes,
-    pause: () => nextTurn(env.scheduler),
+    pause: () => ownTurn(env.scheduler),
     onFailed: fatal,
   });
   const replies = new TurnQueue(env.scheduler);

@@ -1,5 +1,5 @@
 /** Applies committed entries: the only place where a region's replicated state changes by commands. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { LONG_STEP_BYTES, RheaError, ownTurn, toLatin1 } from "@rhea/common";
 import { Command, CommandKind, type CommandResultInit } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { SLICE_MS, nextTurn } from "../engine/pacer.js";
@@ -95,7 +95,10 @@ function applyEntry(region: Region, entry: CommittedEntry): Promise<void> | unde
   if (proposed !== undefined) region.proposals.settle(proposed.pending);
   region.time.advance(stamp, proposed !== undefined);
   const first = applications[0];
-  if (first !== undefined && (standsAlone(first.command) || (applications.length === 1 && isLongList(first.command))))
+  if (
+    first !== undefined &&
+    (standsAlone(first.command) || (applications.length === 1 && takesLong(entry, first.command)))
+  )
     return applyAlone(region, entry, epoch, first);
   if (epoch.version !== region.descriptor.epoch.version) {
     for (const { command, pending } of applications) {
@@ -170,26 +173,27 @@ function write(region: Region, key: string, envelope: Buffer | undefined): void 
   else region.load.put(key.length + envelope.length);
 }
 
-function isLongList({ kind, entries }: Command): boolean {
-  return entries.length > ENTRY_KEYS && (kind === CommandKind.CMD_PUT_LIST || kind === CommandKind.CMD_DELETE_LIST);
+function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
+  return entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES;
 }
 
-/** Makes the rows in slices, between which others have their turn; then all of them show at once. */
-async function applyLongList(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
-  const { kind, entries } = application.command;
+/** Makes the rows in steps, between which others have their turn; then all of them show at once. */
+async function applyInSteps(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
+  const { overlay, env } = region.context;
+  const { result, changes } = decide(new EntryView(overlay, application.featureLevel, []).get, application.command);
   const rows: (readonly [string, Buffer | undefined])[] = [];
-  for (const { key: userKey, value } of entries) {
-    if (rows.length % ENTRY_KEYS === 0) await nextTurn(region.context.env.scheduler);
-    const key = DATA + toLatin1(userKey);
-    rows.push([key, kind === CommandKind.CMD_PUT_LIST ? encodeEnvelope(key, value, region.revision + 1) : undefined]);
+  for (const { key, value } of changes) {
+    if (rows.length % ENTRY_KEYS === 0) await ownTurn(env.scheduler);
+    rows.push([key, value && encodeEnvelope(key, value, region.revision + 1)]);
   }
+  await ownTurn(env.scheduler);
   if (region.state === "destroyed") {
     abandon([entry], 0, gone(region));
     return;
   }
-  region.revision++;
+  if (rows.length > 0) region.revision++;
   for (const [key, envelope] of rows) write(region, key, envelope);
-  finish(region, application, APPLIED);
+  finish(region, application, result);
   region.advance(entry.index, entry.term);
 }
 
@@ -247,7 +251,7 @@ async function applyAlone(
   if (command.kind === CommandKind.CMD_VERIFY) return applyVerify(region, entry, command, pending);
   if (command.kind === CommandKind.CMD_QUARANTINE) return applyQuarantine(region, entry, command, pending);
   if (command.kind === CommandKind.CMD_SPLIT) return applySplit(region, entry, command, pending);
-  if (isLongList(command)) return applyLongList(region, entry, application);
+  if (!standsAlone(command)) return applyInSteps(region, entry, application);
   if (command.kind === CommandKind.CMD_EXPIRE_SESSIONS)
     region.sessions.expire(command.step, region.time.stamp, command.issuedAt === 0 ? Infinity : command.issuedAt);
   else {

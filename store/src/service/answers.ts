@@ -1,5 +1,5 @@
 /** The way back to one client: its answers leave once per turn, and only so many bytes wait for it. */
-import { RheaError, errorToWire, type RpcStream, type Scheduler } from "@rhea/common";
+import { LONG_STEP_BYTES, RheaError, errorToWire, inOwnTurn, type RpcStream, type Scheduler } from "@rhea/common";
 import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
 import { countError, type EngineCounters } from "../engine/counters.js";
 import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
@@ -7,8 +7,6 @@ import type { UserShare } from "./user-share.js";
 
 /** Bytes of results in one message, roughly; one result may be larger. */
 const MESSAGE_BYTES = 256 << 10;
-/** Reading a larger result has taken long enough for one turn: it is encoded in another. */
-const OWN_TURN_BYTES = 2 << 20;
 /** So much may wait for any stream. */
 const LITTLE_BYTES = 64 << 10;
 /** When so much waits for a user, its streams that hold more than a little get no work done. From twice as much, large answers to reads are dropped; from four times, to writes. */
@@ -109,7 +107,7 @@ export class Answers implements TurnTask {
     if (this.#resultBytes + bytes > MESSAGE_BYTES) this.runTurn();
     this.#results.push(result);
     this.#resultBytes += OVERHEAD_BYTES + bytes;
-    if (bytes > OWN_TURN_BYTES) this.#scheduler.setTimer(1, () => this.runTurn());
+    if (bytes > LONG_STEP_BYTES) inOwnTurn(this.#scheduler, () => this.runTurn());
     else if (this.#results.length === 1) this.#replies.schedule(this);
   }
 }

@@ -45,9 +45,12 @@ async function openStore() {
       },
     };
     const stream = new ClientStream(wire, store);
-    const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, operations }];
-    stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
-    return { wire, stream };
+    const send = (asked: readonly KvOperationInit[]) => {
+      const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, operations: asked }];
+      stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
+    };
+    send(operations);
+    return { wire, stream, send };
   };
   const pass = (ms: number) => env.settle().then(() => env.advance(ms));
   return { ask, order, pass, shares: store.shares };
@@ -129,12 +132,44 @@ describe("clients' streams", () => {
       const heavy = Array.from({ length: 4 }, () => ask("a", gets(5, "large")).wire);
       const answered = () => heavy.reduce((sum, { answers }) => sum + answers, 0);
       await pass(20);
-      assert.ok(answered() <= heavy.length, `${answered()} answers`);
+      assert.ok(answered() < 2 * heavy.length, `${answered()} answers`);
       const { wire } = ask(other, gets(1, "k"));
       await pass(0);
       assert.equal(wire.answers, 1);
-      await pass(1_000);
+      await pass(2_000);
       assert.equal(answered(), 20);
+    });
+  }
+
+  it("rest for large values that are read, however short the answers are", async () => {
+    const { ask, pass } = await openStore();
+    ask("light", gets(1, "k"));
+    await pass(0);
+    const { wire } = ask("heavy", many(20, { read: { kind: ReadKind.READ_CONTAINS_KEY, key: bytes("large") } }));
+    await pass(0);
+    assert.ok(wire.answers >= 2 && wire.answers <= 4, `${wire.answers} answers`);
+  });
+
+  it("do not rest for their own earlier small calls", async () => {
+    const { ask, pass } = await openStore();
+    const { wire, send } = ask("alone", gets(1, "k"));
+    await pass(0);
+    send(gets(20, "large"));
+    await pass(0);
+    assert.equal(wire.answers, 21);
+  });
+
+  for (const [other, longestMs] of [
+    ["another user", 2_700],
+    ["a", 1_000],
+  ] as const) {
+    it(`give user a's large messages short rests in a burst, then up to ${longestMs} ms beside ${other}`, async () => {
+      const { ask, pass, shares } = await openStore();
+      ask(other, gets(1, "k"));
+      await pass(0);
+      const share = shares.of({ role: "admin", name: "a" });
+      const rests = Array.from({ length: 7 }, () => share.restAfterLarge(300));
+      assert.deepEqual(rests.slice(-2), [1_000, longestMs]);
     });
   }
 

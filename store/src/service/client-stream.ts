@@ -29,7 +29,7 @@ const KEY_BYTES = 160;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
 /** A stream is heavy with more open operations, with a large message or answer, or when one step of several takes so many ms; and for a while after. */
-const HEAVY = { open: 1_024, workedMs: 20, forMs: 1_000 } as const;
+const HEAVY = { open: 1_024, readBytes: 256 << 10, workedMs: 20, forMs: 1_000 } as const;
 /** Work that follows a step, in ms: sending a byte of an answer; replicating and applying a command, or a key of a list. */
 const LATER_MS = { byte: 4 / 2 ** 20, command: 0.02, key: 0.005 } as const;
 
@@ -96,7 +96,7 @@ export class ClientStream implements Worker {
   onMessage(bytes: Uint8Array): void {
     if (this.#state === "closed") return;
     const nowMs = (this.#share.heardMs = this.#store.options.env.clock.monotonicMs());
-    if (bytes.length > LARGE_BYTES) this.#heavyAtMs = nowMs;
+    if (bytes.length > LARGE_BYTES) this.#turnHeavy();
     else if (nowMs - (this.#heavyAtMs ?? nowMs) > HEAVY.forMs) this.#heavyAtMs = undefined;
     this.#messages.push(bytes);
     this.#wake();
@@ -140,9 +140,14 @@ export class ClientStream implements Worker {
   /** Has its user rest for heavy work, a millisecond at a time. */
   #charge(ms: number): void {
     if ((this.#owedMs += ms) < 1) return;
-    this.#heavyAtMs = this.#store.options.env.clock.monotonicMs();
+    this.#turnHeavy();
     this.#share.charge(this.#owedMs);
     this.#owedMs = 0;
+  }
+
+  #turnHeavy(): void {
+    this.#heavyAtMs = this.#store.options.env.clock.monotonicMs();
+    this.#share.light.delete(this);
   }
 
   #serve(read: ReadyRead): boolean {
@@ -152,7 +157,12 @@ export class ClientStream implements Worker {
       this.#reads.splice(0, this.#served);
       this.#served = 0;
     }
+    const { engine } = this.#store;
+    const before = engine.bytesRead;
     const done = read.serve();
+    // Also where the answer is short: a refusal, or that the key exists.
+    const bytes = engine.bytesRead - before;
+    if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
     if (read.isScan) void Promise.resolve(done).then(() => scans.give(1));
     return true;
   }
@@ -272,24 +282,27 @@ export class ClientStream implements Worker {
   /** Sees to it that a large message's allowance goes back; the function says that it has its last answer. */
   #lend(bytes: number): () => void {
     const { clock, scheduler } = this.#store.options.env;
-    const beganMs = clock.monotonicMs();
+    // Receiving it was work too.
+    const beganMs = clock.monotonicMs() - bytes * LATER_MS.byte;
     let owed = bytes;
     const giveBack = (): void => {
       const amount = owed;
       owed = 0;
-      timer.cancel();
       this.#share.largeMessages.give(amount);
     };
     const timer = scheduler.setTimer(ALLOWANCE_MS, giveBack);
-    return () =>
-      scheduler.setTimer(Math.min(this.#share.restAfter(clock.monotonicMs() - beganMs), ALLOWANCE_MS), giveBack);
+    return () => {
+      timer.cancel();
+      scheduler.setTimer(this.#share.restAfterLarge(clock.monotonicMs() - beganMs), giveBack);
+    };
   }
 
   #sinkFor(count: CountingSink["count"]): CountingSink {
     const sink: CountingSink = {
       ...afterEachAnswer(this.#answers, () => {
         count(-1);
-        if (this.#open === 0 && this.#heavyAtMs === undefined) this.#share.heardLightMs = this.#share.heardMs;
+        if (this.#open === 0 && this.#heavyAtMs === undefined && this.#state === "open")
+          this.#share.light.set(this, this.#store.options.env.clock.monotonicMs());
       }),
       count,
       whenReady: (read) => {
@@ -317,6 +330,7 @@ export class ClientStream implements Worker {
     this.#reads = [];
     this.#retry?.cancel();
     this.#answers.close();
+    this.#share.light.delete(this);
     this.#stream.hold?.(false);
     this.#share.scans.leave(this.#wake);
     this.#share.largeMessages.leave(this.#wake);

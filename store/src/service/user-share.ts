@@ -4,12 +4,16 @@ import type { Clock, Scheduler } from "@rhea/common";
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
 const SCANS = 16;
-/** While others are at work, heavy work rests so many times as long as it took. */
-const REST_PER_WORK = 3;
-/** Somebody is at work for so long after its last message: it may be waiting behind the heavy work. */
-const AT_WORK_MS = 500;
+/** Heavy work rests so many times as long as it took: beside anybody who is at work, and beside small calls that follow each other closely. */
+const REST_PER_WORK = { atWork: 3, busy: 9 } as const;
+/** Somebody counts as that if it was heard so many ms before the heavy work began, or since: it may be waiting behind that work. */
+const HEARD_WITHIN_MS = { atWork: 500, busy: 25 } as const;
 /** Less than a client waits for a sign of life. */
 const LONGEST_REST_MS = 250;
+/** So much rest is saved up in quiet times: a large answer now and then costs none. */
+const SAVED_REST_MS = 100;
+/** Between large messages. Longer rests are owed only to other users, and not by a burst, which should meet its deadlines; after `quietMs` a new one may come. */
+const LARGE_REST = { shortMs: 1_000, longMs: 4_000, burst: 6, quietMs: 10_000 } as const;
 
 interface Time {
   readonly clock: Clock;
@@ -56,10 +60,12 @@ export class UserShare {
   /** Operations without an answer, and the bytes of their messages. */
   open = 0;
   openBytes = 0;
-  /** When its last message came, and the last of a stream that asks for little; monotonic ms. */
+  /** When its last message came; monotonic ms. */
   heardMs = -Infinity;
-  heardLightMs = -Infinity;
+  /** When its streams that ask for little had their last answer. One that turns heavy leaves: it would rest for itself. */
+  readonly light = new Map<object, number>();
   #restsUntilMs = -Infinity;
+  #large = { inARow: 0, lastMs: -Infinity };
   /** Its heavy streams that wait for the end of the rest, in order. A timer runs while there are any. */
   readonly #resting = new Set<() => void>();
   readonly #behind = new Set<{ readonly unsentBytes: number }>();
@@ -73,16 +79,36 @@ export class UserShare {
 
   /** The rest that `workedMs` of heavy work owe to other users, and to light streams of this one. Alone, it has the whole store. */
   restAfter(workedMs: number): number {
-    const sinceMs = this.#time.clock.monotonicMs() - workedMs - AT_WORK_MS;
-    for (const share of this.#all.values())
-      if ((share === this ? share.heardLightMs : share.heardMs) > sinceMs) return REST_PER_WORK * workedMs;
-    return 0;
+    const beganMs = this.#time.clock.monotonicMs() - workedMs;
+    let factor = this.#isAnotherAtWork(beganMs) ? REST_PER_WORK.atWork : 0;
+    for (const share of this.#all.values()) {
+      for (const [stream, answeredMs] of share.light) {
+        if (answeredMs > beganMs - HEARD_WITHIN_MS.busy) return REST_PER_WORK.busy * workedMs;
+        if (answeredMs > beganMs - HEARD_WITHIN_MS.atWork) factor = REST_PER_WORK.atWork;
+        else share.light.delete(stream);
+      }
+    }
+    return factor * workedMs;
+  }
+
+  /** How long the next large message waits after one that took `workedMs`. */
+  restAfterLarge(workedMs: number): number {
+    const nowMs = this.#time.clock.monotonicMs();
+    const { burst, shortMs, longMs, quietMs } = LARGE_REST;
+    const inARow = nowMs - this.#large.lastMs > quietMs ? 1 : this.#large.inARow + 1;
+    this.#large = { inARow, lastMs: nowMs };
+    const isLong = inARow > burst && this.#isAnotherAtWork(nowMs - workedMs);
+    return Math.min(this.restAfter(workedMs), isLong ? longMs : shortMs);
+  }
+
+  #isAnotherAtWork(atMs: number): boolean {
+    return [...this.#all.values()].some((share) => share !== this && share.heardMs > atMs - HEARD_WITHIN_MS.atWork);
   }
 
   /** Has all heavy streams of this user rest for the work of one. */
   charge(workedMs: number): void {
     const nowMs = this.#time.clock.monotonicMs();
-    const untilMs = Math.max(this.#restsUntilMs, nowMs) + this.restAfter(workedMs);
+    const untilMs = Math.max(this.#restsUntilMs, nowMs - SAVED_REST_MS) + this.restAfter(workedMs);
     this.#restsUntilMs = Math.min(untilMs, nowMs + LONGEST_REST_MS);
   }
 

@@ -6,6 +6,7 @@ import { KvMethods, PdMethods, RaftMethods, type Region, type Store } from "@rhe
 import { isAlive, killAll, until } from "../harness/process.js";
 import { CLUSTER_ID, PD, STORES, TlsCluster, untilReplicated } from "../harness/tls-cluster.js";
 import { RawCaller } from "./caller.js";
+import { callAfterGoodbye, sendBursts, wildBursts } from "./frames.js";
 import { METHODS, chooser, damagedRequest, validRequest, type AnyMethod, type Choose } from "./messages.js";
 
 const INPUTS = Number(process.env["RHEA_ABUSE_INPUTS"] ?? 2_000);
@@ -106,7 +107,7 @@ describe("a cluster that is abused", function () {
       if (key === "raftAddress") told.push(key);
       return value;
     };
-    const caller = await callerAs("admin", "root");
+    const askers = [await callerAs("admin", "root"), await callerAs("client", "mallory")];
     for (const method of METHODS.filter(({ path }) => /\/(Get|Scan|List|Routes|ClusterInfo)/.test(path))) {
       const answers: unknown[] = [];
       const decodeResponse = (bytes: Uint8Array) => {
@@ -114,7 +115,7 @@ describe("a cluster that is abused", function () {
         answers.push(answer);
         return answer;
       };
-      await send(caller, { ...method, decodeResponse }, validRequest);
+      for (const caller of askers) await send(caller, { ...method, decodeResponse }, validRequest);
       JSON.stringify(answers, note);
     }
     assert.ok(told.length > STORES.length);
@@ -220,6 +221,22 @@ describe("a cluster that is abused", function () {
     await killAll();
     await cluster.start([PD, ...STORES]);
     await checkWhole();
+  });
+
+  it(`lives through ${INPUTS / 10} connections of wild HTTP/2 frames`, async () => {
+    const tls = await cluster.certificate("client", "mallory");
+    const addresses = [cluster.address(PD), cluster.address("store-0"), cluster.address("store-1", "raft")];
+    const all = Array.from(
+      { length: INPUTS / 10 },
+      () => [choose(addresses), choose([wildBursts, wildBursts, callAfterGoodbye])(choose)] as const,
+    ).values();
+    let answered = 0;
+    const lanes = Array.from({ length: AT_ONCE }, async () => {
+      for (const [address, bursts] of all) if ((await sendBursts(address, tls, bursts)) > 100) answered++;
+    });
+    await Promise.all(lanes);
+    await checkWhole();
+    assert.ok(answered > INPUTS / 100, `only ${answered} connections got as far as an answer`);
   });
 
   it("serves while nonsense and half requests stand open on all its ports", async () => {

@@ -9,6 +9,7 @@ import { connect } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
 import { grpcNet } from "@rhea/common/env-node";
 import { Command, CommandKind, KvMethods, LIMITS, ReadKind, type KvOperationInit } from "@rhea/proto";
+import { framed } from "./messages.js";
 
 /** Whom a load goes to, and as who. Its keys begin with `open/`. */
 export interface Target {
@@ -130,12 +131,6 @@ async function exchange({ store, tls }: Target, message: Uint8Array, answers: nu
   });
   channel.close();
   assert.ok(outcomes.has(expected), [...outcomes].join());
-}
-
-function framed(message: Uint8Array): Buffer {
-  const header = Buffer.alloc(5);
-  header.writeUInt32BE(message.length, 1);
-  return Buffer.concat([header, message]);
 }
 
 async function openSession({ store, tls }: Target) {

@@ -125,3 +125,10 @@ function another(value: unknown, choose: Choose): unknown {
   if (Array.isArray(value)) return value.flatMap((item: unknown) => [another(item, choose), ...choose([[], [item]])]);
   return typeof value === "object" && value !== null ? damaged(value, choose) : value;
 }
+
+/** As gRPC sends it: behind its length. */
+export function framed(message: Uint8Array): Buffer {
+  const header = Buffer.alloc(5);
+  header.writeUInt32BE(message.length, 1);
+  return Buffer.concat([header, message]);
+}

@@ -3,6 +3,7 @@ import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:
 import type { Server } from "node:net";
 import { InvariantError } from "../errors.js";
 import { PROOF_HEADER } from "./cluster-key.js";
+import { SessionEnd } from "./session-end.js";
 
 /** Calls of one owner, of all methods, the refused and unknown ones too: open ones, and those that begin in one turn of the event loop. */
 const OWNER = { open: 3_072, perTurn: 512 } as const;
@@ -23,29 +24,41 @@ export function gateCalls(
   const listeners = server.listeners("stream") as StreamListener[];
   const open = new Map<string, number>();
   const inThisTurn = new Map<string | Http2Session, number>();
+  const ends = new WeakMap<Http2Session, SessionEnd>();
+  server.on("session", (session: Http2Session) => ends.set(session, new SessionEnd(session)));
   server.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     const { session } = stream.on("error", () => undefined);
-    if (session === undefined || session.destroyed) return;
+    if (session === undefined || ends.get(session)?.admits(stream) !== true) return;
     const owner = ownerOf(session);
     if (inThisTurn.size === 0) setImmediate(() => inThisTurn.clear());
     const [ofOwner, ofConnection] = [count(inThisTurn, owner, 1), count(inThisTurn, session, 1)];
     stream.once("close", () => count(open, owner, -1));
-    if (count(open, owner, 1) > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW)) {
-      session.destroy();
-      onEnded(owner, "too many calls at once");
-      return;
-    }
-    // It was reset in the same read: gRPC would answer it, and throw.
-    if (stream.destroyed || stream.closed) return;
-    dropOtherHeaders(headers);
-    try {
-      for (const listener of listeners) listener(stream, headers);
-    } catch (error) {
-      if (error instanceof InvariantError) throw error;
-      session.destroy();
-      onEnded(owner, String(error));
-    }
+    const isFlood = count(open, owner, 1) > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW);
+    const fault = isFlood ? "too many calls at once" : handOn(stream, headers, listeners);
+    if (fault === undefined) return;
+    session.destroy();
+    onEnded(owner, fault);
   });
+}
+
+/** Returns what is wrong with the call, if it costs its connection. */
+function handOn(
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+  listeners: readonly StreamListener[],
+): string | undefined {
+  // Answering a HEAD would reset it in the middle of a read.
+  if (headers[":method"] === "HEAD") return "a HEAD request: this port speaks gRPC";
+  // It was reset in the same read: gRPC would answer it, and throw.
+  if (stream.destroyed || stream.closed) return undefined;
+  dropOtherHeaders(headers);
+  try {
+    for (const listener of listeners) listener(stream, headers);
+    return undefined;
+  } catch (error) {
+    if (error instanceof InvariantError) throw error;
+    return String(error);
+  }
 }
 
 function count<Key>(counts: Map<Key, number>, key: Key, change: number): number {

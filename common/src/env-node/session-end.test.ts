@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer, type Http2Session, type ServerHttp2Stream } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { SessionEnd } from "./session-end.js";
+
+describe("a session whose client says goodbye", () => {
+  it("answers its open call and ends, without the state in which Node resets calls while it reads", async () => {
+    const server = createServer().on("session", (session) => new SessionEnd(session));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const answer = text(client.request());
+    const [stream] = (await once(server, "stream")) as [ServerHttp2Stream];
+    const { session } = stream;
+    assert.ok(session);
+    client.goaway();
+    await once(client, "goaway");
+    const wasClosed = session.closed;
+    stream.end("the last answer");
+    await once(session, "close");
+    server.close();
+    assert.deepEqual([await answer, wasClosed], ["the last answer", false]);
+  });
+
+  it("is destroyed for an error only after the read that told of it", async () => {
+    const server = createServer().on("session", (session) => new SessionEnd(session));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on("error", () => undefined);
+    client.goaway(1);
+    const [session] = (await once(server, "session")) as [Http2Session];
+    await once(session, "goaway");
+    const wasDestroyed = session.destroyed;
+    await once(server, "sessionError");
+    server.close();
+    assert.deepEqual([wasDestroyed, session.destroyed], [false, true]);
+  });
+});

@@ -1,0 +1,40 @@
+/**
+ * Ends a server's HTTP/2 session outside of its reads. Node calls us while nghttp2 is in the middle of a frame; resetting a call or destroying the
+ * session there frees memory that is still in use (nodejs/node#64113, #64850). Node does both by itself after a GOAWAY, which any
+ * client can send. So the session's `close` and `destroy` are replaced.
+ */
+import { constants, type Http2Session, type Http2Stream } from "node:http2";
+
+/** See the file's header. */
+export class SessionEnd {
+  #state: "open" | "closing" | "cut" = "open";
+  #calls = 0;
+
+  constructor(session: Http2Session) {
+    session.on("stream", (stream: Http2Stream) => {
+      this.#calls++;
+      stream.once("close", () => {
+        if (--this.#calls === 0 && this.#state === "closing") session.destroy();
+      });
+    });
+    const destroy = session.destroy.bind(session);
+    session.destroy = (error, code) => {
+      if (this.#state !== "cut") setImmediate(() => destroy(error, code));
+      this.#state = "cut";
+    };
+    session.close = (onClosed) => {
+      if (session.destroyed) return;
+      if (onClosed !== undefined) session.once("close", onClosed);
+      if (this.#state !== "open") return;
+      this.#state = "closing";
+      session.goaway();
+      if (this.#calls === 0) session.destroy();
+    };
+  }
+
+  /** Whether a new call is served; else it is refused, or ends with the session. */
+  admits(stream: Http2Stream): boolean {
+    if (this.#state === "closing") setImmediate(() => stream.close(constants.NGHTTP2_REFUSED_STREAM));
+    return this.#state === "open";
+  }
+}

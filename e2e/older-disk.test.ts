@@ -1,6 +1,6 @@
 /** Whole sites that restart, with an older disk among them, without PD, or without one store for good. Runs the built programs. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
@@ -95,10 +95,8 @@ describe("a site whose stores all restart", function () {
   async function bringBackOlderDisk(takenWhile: "down" | "running"): Promise<number> {
     const [a, b, c] = stores as [Part, Part, Part];
     if (takenWhile === "down") await kill(a);
-    else a.process.kill("SIGSTOP"); // as a snapshot of its volume: of one moment
-    cpSync(directoryOf(a), join(folder, "copy"), { recursive: true });
+    const restore = copyFiles(a);
     if (takenWhile === "down") await start(a);
-    else a.process.kill("SIGCONT");
     await replicated();
     await kill(c);
     await fill("acknowledged");
@@ -108,8 +106,7 @@ describe("a site whose stores all restart", function () {
     await client?.close();
     client = undefined;
     await kill(a, b, pd);
-    rmSync(directoryOf(a), { recursive: true });
-    renameSync(join(folder, "copy"), directoryOf(a));
+    restore();
     return end;
   }
   const expectRefusal = async ({ process }: Part): Promise<void> => {
@@ -166,8 +163,8 @@ describe("a site whose stores all restart", function () {
     assert.equal((await (await reconnect()).getSequence("numbers", 1)).start, next);
   });
 
-  /** Copies the files of a running store. The result puts them back. */
-  function copyRunning(store: Part): () => void {
+  /** Copies a store's files, of one moment. The result puts them back. */
+  function copyFiles(store: Part): () => void {
     store.process.kill("SIGSTOP");
     cpSync(directoryOf(store), join(folder, "copy"), { recursive: true });
     store.process.kill("SIGCONT");
@@ -179,7 +176,7 @@ describe("a site whose stores all restart", function () {
 
   it("comes back by itself where the only witness of a store is an older disk that PD refuses", async () => {
     const [a, b, c] = stores as [Part, Part, Part];
-    const restore = copyRunning(a);
+    const restore = copyFiles(a);
     await kill(a);
     await start(a);
     await replicated();
@@ -195,10 +192,11 @@ describe("a site whose stores all restart", function () {
     await check("first", "acknowledged");
   });
 
-  it("loses nothing to a running disk that was copied just after PD and another store had died", async () => {
+  it("loses nothing to a running disk that was copied just after PD and another store had died (skipped where files have no creation time)", async function () {
+    if (statSync(folder).birthtimeMs === 0 || statSync("/proc/self").birthtimeMs !== 0) this.skip();
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(c, pd);
-    const restore = copyRunning(a);
+    const restore = copyFiles(a);
     await fill("acknowledged");
     await kill(a, b);
     restore();

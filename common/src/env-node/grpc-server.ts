@@ -169,9 +169,16 @@ export class GrpcServer implements RpcServer {
     const from = { remoteAddress, remotePort };
     const stream = streamOf(call);
     this.#connections.prove(from);
-    call.once("close", () => {
-      if (stream.writableLength > LEFT_OVER_BYTES) this.#connections.end(from);
-    });
+    const endIfUnread = (): void => {
+      if (stream.writableLength > LEFT_OVER_BYTES) setImmediate(() => this.#connections.end(from));
+    };
+    call.once("close", endIfUnread);
+    // By then Node 24 has forgotten what was unsent.
+    const destroy = stream.destroy.bind(stream);
+    stream.destroy = (error) => {
+      endIfUnread();
+      return destroy(error);
+    };
   }
 
   #judge(call: Call, method: Row): Caller | RheaError | undefined {

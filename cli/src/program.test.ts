@@ -231,6 +231,22 @@ describe("rheactl", () => {
     assert.match(err, /^error INVALID_ARGUMENT: an argument is not UTF-8 text/);
   });
 
+  it("imports large values a few at a time, so that none waits out its deadline behind the others", async () => {
+    const client = fakeClient(values);
+    const put = client.put.bind(client);
+    let [open, most] = [0, 0];
+    client.put = async (key, value) => {
+      most = Math.max(most, ++open);
+      await new Promise((resolve) => setImmediate(resolve));
+      open--;
+      return put(key, value);
+    };
+    connected = client;
+    const lines = Array.from({ length: 8 }, (_, i) => JSON.stringify({ key: `${i}`, value: "x".repeat(600_000) }));
+    await rheactl(["import"], lines.join("\n"));
+    assert.deepEqual([values.size, most], [8, 2]);
+  });
+
   it("refuses to import a directory", async () => {
     const { code, err } = await rheactl(["import", tmpdir()]);
     assert.equal(code, 2);

@@ -13,6 +13,8 @@ import type { BytesOptions } from "./data.js";
 /** Lines with errors that are shown one by one. */
 const MAX_SHOWN_ERRORS = 20;
 const PROGRESS_MS = 500;
+/** Length of the lines under way, and one more: stores take large writes one by one, and each deadline runs from the start. */
+const OPEN_LENGTH = 1 << 20;
 
 /** Options of import. */
 export interface ImportOptions extends BytesOptions {
@@ -73,6 +75,7 @@ class Import {
   readonly #isIfAbsent: boolean;
   readonly #concurrency: number;
   #open = 0;
+  #openLength = 0;
   #onRoom: (() => void) | undefined;
   #shownAtMs: number;
 
@@ -91,7 +94,7 @@ class Import {
       lineNumber++;
       if (line.trim() === "") continue;
       this.#start(line, lineNumber);
-      if (this.#open >= this.#concurrency) await this.#room();
+      while (this.#open >= this.#concurrency || this.#openLength > OPEN_LENGTH) await this.#room();
       this.#showProgress();
     }
     while (this.#open > 0) await this.#room();
@@ -107,14 +110,15 @@ class Import {
       return;
     }
     this.#open++;
+    this.#openLength += line.length;
     this.#write(record).then(
       () => {
         this.imported++;
-        this.#finish();
+        this.#finish(line);
       },
       (error: unknown) => {
         this.#fail(lineNumber, error);
-        this.#finish();
+        this.#finish(line);
       },
     );
   }
@@ -129,7 +133,8 @@ class Import {
     if (now < record.next) await this.#client.getSequence(record.sequence, record.next - now);
   }
 
-  #finish(): void {
+  #finish(line: string): void {
+    this.#openLength -= line.length;
     this.#open--;
     const onRoom = this.#onRoom;
     this.#onRoom = undefined;

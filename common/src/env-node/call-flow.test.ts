@@ -85,6 +85,13 @@ describe("the calls of a server", () => {
     await fc.assert(property);
   });
 
+  it("take no memory for a size that is only announced", async () => {
+    const before = process.memoryUsage().arrayBuffers;
+    for (const owner of ["a", "b", "c", "d"]) call(owner, 16 * MIB, 1);
+    await settle();
+    assert.ok(process.memoryUsage().arrayBuffers < before + MIB);
+  });
+
   it("read one of an owner's 100 unfinished large messages, and meanwhile its small ones and all of others", async () => {
     const unfinished = Array.from({ length: 100 }, () => call("mallory", 16 * MIB, 1_000));
     const [small, other] = [call("mallory", 100), call("alice", MIB)];

@@ -212,8 +212,9 @@ export class CallFlow {
         this.#stream.pause().unshift(chunk.subarray(at));
         return;
       } else {
-        this.#body ??= Buffer.allocUnsafe(this.#size);
-        const taken = chunk.copy(this.#body, this.#size - this.#missing, at);
+        const filled = this.#size - this.#missing;
+        this.#body = withRoom(this.#body, Math.min(filled + chunk.length - at, this.#size), this.#size);
+        const taken = chunk.copy(this.#body, filled, at);
         at += taken;
         this.#missing -= taken;
         // Each piece costs time, however short it is.
@@ -297,4 +298,14 @@ export class CallFlow {
       new RheaError(code, `${this.#facts.path}: a message of ${this.#size} bytes from ${this.#facts.owner} ${what}`),
     );
   }
+}
+
+/** Grows a message's buffer to at most eight times what has come of it: announcing a size takes no memory, and the last copy is short. */
+function withRoom(body: Buffer | undefined, needed: number, size: number): Buffer {
+  if (body !== undefined && body.length >= needed) return body;
+  let length = size;
+  while (length >> 3 >= needed) length >>= 3;
+  const grown = Buffer.allocUnsafe(length);
+  body?.copy(grown);
+  return grown;
 }

@@ -179,7 +179,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
     }
   }
 
-  /** gRPC copies what it is given. */
+  /** Holds writes back, in order, until a turn of their own: gRPC copies each of them. */
   #cork(): void {
     this.#isCorked = true;
     this.#duplex.cork();

@@ -17,8 +17,8 @@ const CASES: readonly [what: string, facts: Partial<AdmissionCase>, waitsFor?: r
   ["one has answered", { answers: answers("2 fine") }, [3]],
   ["all others have answered", { answers: answers("2 fine", "3 fine") }],
   [
-    "only the witness of its last start has answered, not that of the one before",
-    { isAccepted: true, doubt: { isCopy: false, witnesses: [2], earlier: [[3]] }, answers: answers("2 fine") },
+    "only the witness of one start has answered, not that of the next",
+    { isAccepted: true, doubt: { isCopy: false, witnesses: [2], later: [[3]] }, answers: answers("2 fine") },
     [3],
   ],
   ["one is too old to know", { answers: answers("2 fine", "3 unable") }, [3]],

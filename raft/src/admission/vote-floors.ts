@@ -52,7 +52,7 @@ export class VoteFloors {
     );
   }
 
-  /** Also those of groups that are still to come here. A spent term is over with an entry of its leader: no rival's log has that. */
+  /** Whether all floors may be forgotten, those of groups still to come included. A spent term may be once its leader's entry is here: no rival has that. */
   areReached(): boolean {
     for (const [groupId, term] of this.#spentTerms) if ((this.#ownEnd(groupId)?.term ?? term) < term) return false;
     return this.behind().length === 0 && [...this.#floors.keys()].every((groupId) => this.#ended.has(groupId));

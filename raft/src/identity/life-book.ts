@@ -22,16 +22,16 @@ export interface Doubt {
   readonly isCopy: boolean;
   /** When it was last written, PD was away and only these stores heard how far its log went. Empty: PD did. */
   readonly witnesses: readonly number[];
-  /** The witnesses of earlier starts, for the groups that have not taken part since. */
-  readonly earlier?: readonly (readonly number[])[];
+  /** Those of later starts, in which some groups took part and others still waited for the first. */
+  readonly later?: readonly (readonly number[])[];
 }
 
 /** Of a disk that is the original, and that PD heard of to the end. */
 export const NO_DOUBT: Doubt = { isCopy: false, witnesses: [] };
 
 /** One store of each set has to answer. */
-export function witnessSets({ witnesses, earlier = [] }: Doubt): (readonly number[])[] {
-  return [...earlier, witnesses].filter((set) => set.length > 0);
+export function witnessSets({ witnesses, later = [] }: Doubt): (readonly number[])[] {
+  return [witnesses, ...later].filter((set) => set.length > 0);
 }
 
 /** Where a book is kept. */
@@ -101,8 +101,10 @@ export class LifeBook {
 
   /** Writes down whom the next start has to ask, beside those that this one is still in doubt about. */
   noteWitnesses(witnesses: readonly number[]): void {
-    const open = witnessSets(this.#doubt).filter((set) => set.join() !== witnesses.join());
-    const next = { isCopy: this.#doubt.isCopy, witnesses, ...(open.length > 0 && { earlier: open }) };
+    const open = witnessSets(this.#doubt);
+    const isNews = witnesses.length > 0 && !open.some((set) => set.join() === witnesses.join());
+    const [first = [], ...later] = isNews ? [...open, witnesses] : open;
+    const next = { isCopy: this.#doubt.isCopy, witnesses: first, ...(later.length > 0 && { later }) };
     if (JSON.stringify(next) === JSON.stringify(this.#doubtAtNextStart)) return;
     this.#doubtAtNextStart = next;
     void this.#save();

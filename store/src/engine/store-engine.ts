@@ -119,11 +119,6 @@ export class StoreEngineCore implements StoreEngine {
     });
   }
 
-  /** Of values that were read by their keys, so far. */
-  get bytesRead(): number {
-    return this.#parts.overlay.bytesRead;
-  }
-
   get storeId(): number {
     return this.#parts.options.storeId;
   }

@@ -42,8 +42,6 @@ const CLEAR_SLICE = 2_000;
 
 /** The writes that are applied and not yet durable in the engine, over the engine. */
 export class Overlay {
-  /** By {@link Overlay.get}, so far. */
-  bytesRead = 0;
   readonly #kv: KvEngine;
   readonly #markers: TurnMarkers;
   readonly #maxBytes: number;
@@ -88,12 +86,6 @@ export class Overlay {
 
   /** Reads a key as applied. */
   get(key: string): Buffer | undefined {
-    const value = this.#find(key);
-    this.bytesRead += value?.length ?? 0;
-    return value;
-  }
-
-  #find(key: string): Buffer | undefined {
     if (this.#current.writes.size > 0 && this.#current.writes.has(key)) return this.#current.writes.get(key);
     for (let i = this.#waiting.length - 1; i >= 0; i--) {
       const layer = this.#waiting[i];

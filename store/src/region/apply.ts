@@ -8,7 +8,7 @@ import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { APPLIED, decide, requireDecidable } from "./decide.js";
+import { APPLIED, decide, requireDecidable, type Decision } from "./decide.js";
 import { strayKey, touchedKeys } from "./command-range.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, keyError } from "./epoch-errors.js";
@@ -157,7 +157,7 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
 }
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
-  const { result, changes } = decide(view.get, application.command);
+  const { result, changes } = decideAndCount(view, application);
   view.noteReturned(result.value?.length ?? 0);
   if (changes.length > 0) region.revision++;
   for (const { key, value } of changes) {
@@ -165,6 +165,13 @@ function applyUserCommand(region: Region, application: Application, view: EntryV
     write(region, key, value && encodeEnvelope(key, value, region.revision));
   }
   finish(region, application, result);
+}
+
+function decideAndCount(view: EntryView, { command, pending }: Application): Decision {
+  const before = view.viewedBytes;
+  const decision = decide(view.get, command);
+  pending?.sink.onValuesRead?.(view.viewedBytes - before);
+  return decision;
 }
 
 function write(region: Region, key: string, envelope: Buffer | undefined): void {
@@ -180,7 +187,7 @@ function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
 /** Makes the rows in steps, between which others have their turn; then all of them show at once. */
 async function applyInSteps(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
   const { overlay, env } = region.context;
-  const { result, changes } = decide(new EntryView(overlay, application.featureLevel, []).get, application.command);
+  const { result, changes } = decideAndCount(new EntryView(overlay, application.featureLevel, []), application);
   const rows: (readonly [string, Buffer | undefined])[] = [];
   for (const { key, value } of changes) {
     if (rows.length % ENTRY_KEYS === 0) await ownTurn(env.scheduler);
@@ -212,6 +219,7 @@ function answeredFromSession(
   if (answer instanceof RheaError) pending.sink.error(pending.id, answer);
   else {
     repeated.bytes += answer.length;
+    pending.sink.onValuesRead?.(answer.length);
     pending.sink.command(pending.id, answer);
   }
   return true;

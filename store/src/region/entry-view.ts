@@ -10,6 +10,8 @@ const MAX_BYTES = 2 << 20;
 
 /** See the file's header. */
 export class EntryView {
+  /** The lengths of all values that `get` has given. */
+  viewedBytes = 0;
   readonly #overlay: Overlay;
   readonly #maxBytes: number;
   /** Values that were read and not written since, by engine key. */
@@ -45,7 +47,9 @@ export class EntryView {
 
   readonly get: View = (key) => {
     if (!this.#known.has(key)) this.#known.set(key, this.#read(key));
-    return this.#known.get(key);
+    const value = this.#known.get(key);
+    this.viewedBytes += value?.length ?? 0;
+    return value;
   };
 
   /** Says that a command's result has a value of so many bytes. */

@@ -89,7 +89,7 @@ function serveNow(region: Region, pending: PendingRead): Promise<void> | undefin
     return undefined;
   }
   try {
-    const result = executeRead(region, pending.read, pending.epoch);
+    const result = executeRead(region, pending);
     if (result instanceof Promise) return result.then((page) => sink.read(id, page), fail);
     sink.read(id, result);
   } catch (error) {
@@ -98,7 +98,7 @@ function serveNow(region: Region, pending: PendingRead): Promise<void> | undefin
   return undefined;
 }
 
-function executeRead(region: Region, read: Read, epoch: Epoch | undefined): ReadResultInit | Promise<ReadResultInit> {
+function executeRead(region: Region, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
   if (region.state !== "live" || region.hasLeft) {
     throw new RheaError(
       "REGION_NOT_FOUND",
@@ -121,20 +121,24 @@ function executeRead(region: Region, read: Read, epoch: Epoch | undefined): Read
   switch (read.kind) {
     case ReadKind.READ_GET: {
       const value = readValue(region, DATA, read.key);
+      sink.onValuesRead?.(value?.length ?? 0);
       region.load.read(1, value?.length ?? 0);
       return { value: value ?? null, exists: value !== undefined };
     }
-    case ReadKind.READ_CONTAINS_KEY:
-      return { exists: readValue(region, DATA, read.key) !== undefined };
+    case ReadKind.READ_CONTAINS_KEY: {
+      const value = readValue(region, DATA, read.key);
+      sink.onValuesRead?.(value?.length ?? 0);
+      return { exists: value !== undefined };
+    }
     case ReadKind.READ_MULTI_GET:
-      return multiGet(region, read);
+      return multiGet(region, read, sink);
     case ReadKind.READ_LATEST_SEQUENCE: {
       const value = readValue(region, SEQUENCES, read.key);
       return { exists: value !== undefined, sequence: decodeSequence(value) };
     }
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
-      return scan(region, read);
+      return scan(region, read, sink);
     case ReadKind.READ_NONE:
       break;
   }
@@ -151,12 +155,13 @@ export function readValue(region: Region, namespace: string, key: Uint8Array): B
   return envelope === undefined ? undefined : decodeEnvelope(engineKey, envelope);
 }
 
-function multiGet(region: Region, read: Read): ReadResultInit {
+function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
   const entries: KeyValueInit[] = [];
   let bytes = 0;
   for (const { key } of inKeyOrder(read.keys.map((one) => ({ key: one })))) {
     if (bytes > MAX_MULTI_GET_BYTES) {
+      sink.onValuesRead?.(bytes);
       throw new RheaError(
         "BATCH_TOO_LARGE",
         `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
@@ -167,12 +172,13 @@ function multiGet(region: Region, read: Read): ReadResultInit {
     bytes += value.length + key.length;
     entries.push({ key, value: read.keysOnly ? new Uint8Array(0) : value });
   }
+  sink.onValuesRead?.(bytes);
   region.load.read(read.keys.length, bytes);
   return { entries };
 }
 
 /** One page of [start, end) within the region, of one moment. */
-async function scan(region: Region, read: Read): Promise<ReadResultInit> {
+async function scan(region: Region, read: Read, sink: ReplySink): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
   const { limits } = region.context;
   const page = await scanPage(region, {
@@ -183,6 +189,7 @@ async function scan(region: Region, read: Read): Promise<ReadResultInit> {
     maxBytes: limits.scanBytes,
     keysOnly: read.keysOnly,
   });
+  sink.onValuesRead?.(page.bytes);
   return { entries: page.rows, more: page.more };
 }
 
@@ -192,6 +199,7 @@ export interface PageRequest {
   readonly end: string;
   readonly isReverse: boolean;
   readonly maxRows: number;
+  /** Of keys and values that are read, also where only keys are returned. */
   readonly maxBytes: number;
   readonly keysOnly: boolean;
 }
@@ -200,7 +208,7 @@ export interface PageRequest {
 export async function scanPage(
   region: Region,
   request: PageRequest,
-): Promise<{ rows: { key: Buffer; value: Buffer }[]; more: boolean }> {
+): Promise<{ rows: { key: Buffer; value: Buffer }[]; more: boolean; bytes: number }> {
   const { start, end } = cutToRegion(region, request);
   const iterator = region.context.overlay.iterate({ ...namespaceRange(DATA, start, end), reverse: request.isReverse });
   const { clock, scheduler } = region.context.env;
@@ -210,13 +218,13 @@ export async function scanPage(
   try {
     for (;;) {
       const slice = await iterator.next(Math.min(request.maxRows - rows.length + 1, SLICE_ROWS));
-      if (slice.length === 0) return { rows, more: false };
+      if (slice.length === 0) return { rows, bytes, more: false };
       for (const { key, value } of slice) {
         if (rows.length >= request.maxRows || (bytes >= request.maxBytes && rows.length > 0))
-          return { rows, more: true };
+          return { rows, bytes, more: true };
         const user = decodeEnvelope(key, value);
         rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? EMPTY_BYTES : user });
-        bytes += key.length + (request.keysOnly ? 0 : user.length);
+        bytes += key.length + user.length;
       }
       await pace();
     }

@@ -9,6 +9,8 @@ export interface ReplySink {
   command(id: number, result: Uint8Array): void;
   read(id: number, result: ReadResultInit): void;
   error(id: number, error: RheaError): void;
+  /** Before the outcome: the operation has read so many bytes of values, however short its answer is. */
+  onValuesRead?(bytes: number): void;
   /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
   whenReady?(read: ReadyRead): void;
 }

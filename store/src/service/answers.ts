@@ -21,7 +21,6 @@ export class Answers implements TurnTask {
   readonly #replies: TurnQueue;
   readonly #counters: EngineCounters;
   readonly #scheduler: Scheduler;
-  readonly #onLarge: (bytes: number) => void;
   #results: KvResultInit[] = [];
   #resultBytes = 0;
   #isFull = false;
@@ -33,9 +32,7 @@ export class Answers implements TurnTask {
     replies: TurnQueue,
     counters: EngineCounters,
     scheduler: Scheduler,
-    onLarge: (bytes: number) => void,
   ) {
-    this.#onLarge = onLarge;
     this.#scheduler = scheduler;
     this.#stream = stream;
     this.#share = share;
@@ -103,7 +100,6 @@ export class Answers implements TurnTask {
       );
       return;
     }
-    if (bytes > MESSAGE_BYTES) this.#onLarge(bytes);
     if (this.#resultBytes + bytes > MESSAGE_BYTES) this.runTurn();
     this.#results.push(result);
     this.#resultBytes += OVERHEAD_BYTES + bytes;

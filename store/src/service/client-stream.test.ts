@@ -141,14 +141,28 @@ describe("clients' streams", () => {
     });
   }
 
-  it("rest for large values that are read, however short the answers are", async () => {
-    const { ask, pass } = await openStore();
-    ask("light", gets(1, "k"));
-    await pass(0);
-    const { wire } = ask("heavy", many(20, { read: { kind: ReadKind.READ_CONTAINS_KEY, key: bytes("large") } }));
-    await pass(0);
-    assert.ok(wire.answers >= 2 && wire.answers <= 4, `${wire.answers} answers`);
-  });
+  const key = bytes("large");
+  for (const [what, operation] of Object.entries({
+    containsKey: { read: { kind: ReadKind.READ_CONTAINS_KEY, key } },
+    "a multiGet of keys": { read: { kind: ReadKind.READ_MULTI_GET, keys: [key], keysOnly: true } },
+    "a scan of keys": { read: { kind: ReadKind.READ_SCAN, keysOnly: true } },
+    "a failed compare": {
+      command: Command.encode({ kind: CommandKind.CMD_COMPARE_AND_PUT, key, value: key }).finish(),
+    },
+  })) {
+    it(`rest for the large value behind the short answer of ${what}`, async () => {
+      const { ask, pass } = await openStore();
+      ask("light", gets(1, "k"));
+      const { wire, send } = ask("heavy", []);
+      for (let i = 0; i < 10; i++) {
+        await pass(0);
+        send(many(1, operation));
+      }
+      assert.equal(wire.answers, 2);
+      await pass(1_000);
+      assert.equal(wire.answers, 10);
+    });
+  }
 
   it("do not rest for their own earlier small calls", async () => {
     const { ask, pass } = await openStore();
@@ -159,17 +173,26 @@ describe("clients' streams", () => {
     assert.equal(wire.answers, 21);
   });
 
-  for (const [other, longestMs] of [
-    ["another user", 2_700],
-    ["a", 1_000],
+  for (const [other, tookMs, inBurstMs, laterMs] of [
+    ["another user", 200, 1_000, 1_800],
+    ["another user", 1_500, 1_000, 4_000],
+    ["a", 200, 600, 600],
   ] as const) {
-    it(`give user a's large messages short rests in a burst, then up to ${longestMs} ms beside ${other}`, async () => {
+    it(`have user a's large messages of ${tookMs} ms rest ${inBurstMs} ms beside ${other}, the seventh ${laterMs}`, async () => {
       const { ask, pass, shares } = await openStore();
-      ask(other, gets(1, "k"));
-      await pass(0);
       const share = shares.of({ role: "admin", name: "a" });
-      const rests = Array.from({ length: 7 }, () => share.restAfterLarge(300));
-      assert.deepEqual(rests.slice(-2), [1_000, longestMs]);
+      const wake = () => undefined;
+      for (let nth = 1; nth <= 7; nth++) {
+        assert.ok(share.largeMessages.take(2 * MIB, wake));
+        const done = share.workOnLarge(2 * MIB, 0);
+        ask(other, gets(1, "k"));
+        await pass(tookMs);
+        done();
+        await pass((nth < 7 ? inBurstMs : laterMs) - 1);
+        assert.ok(!share.largeMessages.take(2 * MIB, wake));
+        await pass(1);
+      }
+      assert.ok(share.largeMessages.take(2 * MIB, wake));
     });
   }
 

@@ -14,9 +14,8 @@ import { Answers } from "./answers.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
 import type { UserShare, UserShares } from "./user-share.js";
 
-/** A longer message waits for its user's allowance, and keeps it until its last answer; for a region in trouble only so long. */
+/** A longer message waits for its user's allowance. */
 const LARGE_BYTES = 1 << 20;
-const ALLOWANCE_MS = 1_000;
 /** Operations without an answer: from so many of a stream it waits, from so many of a user they are refused. */
 const STREAM_OPEN = 10_000;
 const USER_OPEN = 131_072;
@@ -28,10 +27,10 @@ const FEW_OPEN = 2;
 const KEY_BYTES = 160;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
-/** A stream is heavy with more open operations, with a large message or answer, or when one step of several takes so many ms; and for a while after. */
+/** A stream is heavy with more open operations, with a large message or read, or when one step of several takes so many ms; and for a while after. */
 const HEAVY = { open: 1_024, readBytes: 256 << 10, workedMs: 20, forMs: 1_000 } as const;
-/** Work that follows a step, in ms: sending a byte of an answer; replicating and applying a command, or a key of a list. */
-const LATER_MS = { byte: 4 / 2 ** 20, command: 0.02, key: 0.005 } as const;
+/** Work beside the steps, in ms: moving a byte of a large value; replicating and applying a command, or a key of a list. */
+const LATER_MS = { byte: 6 / 2 ** 20, command: 0.02, key: 0.005 } as const;
 
 /** What the streams of a store share. */
 interface Store {
@@ -72,20 +71,16 @@ export class ClientStream implements Worker {
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
   readonly #wake = (): void => this.#store.turns.offer(this);
+  readonly #onValuesRead = (bytes: number): void => {
+    if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
+  };
 
   constructor(stream: RpcStream<Uint8Array, KvResponsesInit>, store: Store) {
     this.#stream = stream;
     this.#store = store;
     this.#share = store.shares.of(stream.caller);
     this.#user = stream.caller?.role === "client" ? crc32(Buffer.from(stream.caller.name)) : 0;
-    this.#answers = new Answers(
-      stream,
-      this.#share,
-      store.replies,
-      store.engine.counters,
-      store.options.env.scheduler,
-      (bytes) => this.#charge(bytes * LATER_MS.byte),
-    );
+    this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
       this.#share.open += change;
@@ -157,12 +152,7 @@ export class ClientStream implements Worker {
       this.#reads.splice(0, this.#served);
       this.#served = 0;
     }
-    const { engine } = this.#store;
-    const before = engine.bytesRead;
     const done = read.serve();
-    // Also where the answer is short: a refusal, or that the key exists.
-    const bytes = engine.bytesRead - before;
-    if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
     if (read.isScan) void Promise.resolve(done).then(() => scans.give(1));
     return true;
   }
@@ -263,7 +253,7 @@ export class ClientStream implements Worker {
   }
 
   #sinkOfMessage(bytes: number, isLarge: boolean): CountingSink {
-    const onDone = isLarge ? this.#lend(bytes) : undefined;
+    const onDone = isLarge ? this.#share.workOnLarge(bytes, bytes * LATER_MS.byte) : undefined;
     let [open, held] = [0, 0];
     const grow = (more: number): void => {
       held += more;
@@ -279,24 +269,6 @@ export class ClientStream implements Worker {
     return { ...sink, grow };
   }
 
-  /** Sees to it that a large message's allowance goes back; the function says that it has its last answer. */
-  #lend(bytes: number): () => void {
-    const { clock, scheduler } = this.#store.options.env;
-    // Receiving it was work too.
-    const beganMs = clock.monotonicMs() - bytes * LATER_MS.byte;
-    let owed = bytes;
-    const giveBack = (): void => {
-      const amount = owed;
-      owed = 0;
-      this.#share.largeMessages.give(amount);
-    };
-    const timer = scheduler.setTimer(ALLOWANCE_MS, giveBack);
-    return () => {
-      timer.cancel();
-      scheduler.setTimer(this.#share.restAfterLarge(clock.monotonicMs() - beganMs), giveBack);
-    };
-  }
-
   #sinkFor(count: CountingSink["count"]): CountingSink {
     const sink: CountingSink = {
       ...afterEachAnswer(this.#answers, () => {
@@ -305,6 +277,7 @@ export class ClientStream implements Worker {
           this.#share.light.set(this, this.#store.options.env.clock.monotonicMs());
       }),
       count,
+      onValuesRead: this.#onValuesRead,
       whenReady: (read) => {
         if (this.#state === "closed") count(-1);
         else this.#reads.push({ read, sink });

@@ -4,16 +4,16 @@ import type { Clock, Scheduler } from "@rhea/common";
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
 const SCANS = 16;
-/** Heavy work rests so many times as long as it took: beside anybody who is at work, and beside small calls that follow each other closely. */
+/** Heavy work rests so many times as long as it took: if others are at work, and if a light client may have had to wait for it. */
 const REST_PER_WORK = { atWork: 3, busy: 9 } as const;
-/** Somebody counts as that if it was heard so many ms before the heavy work began, or since: it may be waiting behind that work. */
+/** For each of the two: how many ms before the heavy work the other must have been heard, at the earliest. */
 const HEARD_WITHIN_MS = { atWork: 500, busy: 25 } as const;
-/** Less than a client waits for a sign of life. */
-const LONGEST_REST_MS = 250;
-/** So much rest is saved up in quiet times: a large answer now and then costs none. */
-const SAVED_REST_MS = 100;
-/** Between large messages. Longer rests are owed only to other users, and not by a burst, which should meet its deadlines; after `quietMs` a new one may come. */
+/** The longest rest for one piece of work, and for all that is owed. `saved` is gained in quiet times. */
+const REST_MS = { one: 250, all: 1_000, saved: 100 } as const;
+/** Rests between large messages are short for the first `burst` after `quietMs` without any, and always where no other user is at work. */
 const LARGE_REST = { shortMs: 1_000, longMs: 4_000, burst: 6, quietMs: 10_000 } as const;
+/** A large message for a region in trouble keeps the next one waiting only so long. */
+const LARGE_PATIENCE_MS = 1_000;
 
 interface Time {
   readonly clock: Clock;
@@ -91,14 +91,31 @@ export class UserShare {
     return factor * workedMs;
   }
 
-  /** How long the next large message waits after one that took `workedMs`. */
-  restAfterLarge(workedMs: number): number {
+  /** For a message that has taken `bytes` of `largeMessages`. Call the result at its last answer: they go back after a rest. */
+  workOnLarge(bytes: number, receivingMs: number): () => void {
+    const { clock, scheduler } = this.#time;
+    const beganMs = clock.monotonicMs() - receivingMs;
+    let isGivenBack = false;
+    const giveBack = (): void => {
+      isGivenBack = true;
+      this.largeMessages.give(bytes);
+    };
+    const patience = scheduler.setTimer(LARGE_PATIENCE_MS, giveBack);
+    return () => {
+      patience.cancel();
+      if (isGivenBack) this.largeMessages.give(-bytes);
+      scheduler.setTimer(this.#restAfterLarge(clock.monotonicMs() - beganMs), giveBack);
+    };
+  }
+
+  #restAfterLarge(workedMs: number): number {
     const nowMs = this.#time.clock.monotonicMs();
     const { burst, shortMs, longMs, quietMs } = LARGE_REST;
     const inARow = nowMs - this.#large.lastMs > quietMs ? 1 : this.#large.inARow + 1;
     this.#large = { inARow, lastMs: nowMs };
-    const isLong = inARow > burst && this.#isAnotherAtWork(nowMs - workedMs);
-    return Math.min(this.restAfter(workedMs), isLong ? longMs : shortMs);
+    const restMs = this.restAfter(workedMs);
+    if (this.#isAnotherAtWork(nowMs - workedMs)) return Math.min(restMs, inARow > burst ? longMs : shortMs);
+    return Math.min(restMs, REST_PER_WORK.atWork * workedMs, shortMs);
   }
 
   #isAnotherAtWork(atMs: number): boolean {
@@ -108,8 +125,9 @@ export class UserShare {
   /** Has all heavy streams of this user rest for the work of one. */
   charge(workedMs: number): void {
     const nowMs = this.#time.clock.monotonicMs();
-    const untilMs = Math.max(this.#restsUntilMs, nowMs - SAVED_REST_MS) + this.restAfter(workedMs);
-    this.#restsUntilMs = Math.min(untilMs, nowMs + LONGEST_REST_MS);
+    const untilMs =
+      Math.max(this.#restsUntilMs, nowMs - REST_MS.saved) + Math.min(this.restAfter(workedMs), REST_MS.one);
+    this.#restsUntilMs = Math.min(untilMs, nowMs + REST_MS.all);
   }
 
   /** Whether a heavy stream has to rest now; `wake` is called afterwards. */

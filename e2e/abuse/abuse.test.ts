@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { connect } from "node:net";
+import { connect as connectTls } from "node:tls";
 import type { RheaClient } from "@rhea/client";
 import { KvMethods, PdMethods, RaftMethods, type Region, type Store } from "@rhea/proto";
 import { isAlive, killAll, until } from "../harness/process.js";
@@ -237,6 +239,23 @@ describe("a cluster that is abused", function () {
     await Promise.all(lanes);
     await checkWhole();
     assert.ok(answered > INPUTS / 100, `only ${answered} connections got as far as an answer`);
+  });
+
+  it("takes no costly key exchange, and no more bytes after a handshake without HTTP/2", async () => {
+    const files = await cluster.certificate("client", "mallory");
+    const [ca, cert, key] = [files.caFile, files.certFile, files.keyFile].map((file) => readFileSync(file));
+    const options = { host: "127.0.0.1", port: Number(cluster.address(PD).split(":")[1]), ca, cert, key };
+    await assert.rejects(once(connectTls({ ...options, ecdhCurve: "P-521" }), "secureConnect"));
+    const halfOpen = { ...options, allowHalfOpen: true };
+    const socket = connectTls(halfOpen).on("error", () => undefined);
+    const write = () => new Promise((resolve) => socket.write(Buffer.alloc(1 << 20), resolve));
+    let answer = "";
+    socket.on("data", (bytes: Buffer) => (answer += String(bytes)));
+    for (let mib = 0; !socket.destroyed; mib++) {
+      assert.ok(mib < 64, "it goes on reading");
+      await write();
+    }
+    assert.equal(answer, "");
   });
 
   it("serves while nonsense and half requests stand open on all its ports", async () => {

@@ -85,6 +85,13 @@ describe("the calls of a server", () => {
     await fc.assert(property);
   });
 
+  it("keep in one piece what came in one read with the headers", () => {
+    const stream = new Duplex({ read: () => undefined });
+    for (let i = 0; i < 100; i++) stream.push(Buffer.alloc(16 << 10).subarray(0, 1));
+    flows.open(stream, { path: "/A", owner: "a", isUnary: false, maxRequestBytes: MIB, onCut: assert.ifError });
+    assert.equal((stream.read() as Buffer).buffer.byteLength, 100);
+  });
+
   it("take no memory for a size that is only announced", async () => {
     const before = process.memoryUsage().arrayBuffers;
     for (const owner of ["a", "b", "c", "d"]) call(owner, 16 * MIB, 1);

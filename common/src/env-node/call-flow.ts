@@ -140,8 +140,8 @@ export class CallFlow {
     this.#facts = facts;
     this.#room = room;
     this.#account = account;
-    this.#afterChunk = compactChunks(stream);
-    stream.removeAllListeners("data").on("data", (chunk: Buffer) => {
+    this.#afterChunk = compactChunks(stream.removeAllListeners("data"));
+    stream.on("data", (chunk: Buffer) => {
       if (!account.admits(stream)) {
         stream.pause().unshift(chunk);
         return;

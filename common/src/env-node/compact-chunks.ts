@@ -10,6 +10,9 @@ const SPARE_BYTES = 128;
 
 /** Takes over `push`. Call the result after each chunk that was read: it hands on, in one piece, what came while that was waiting. */
 export function compactChunks(stream: Readable): () => void {
+  // What came in one read with the headers is here already.
+  const early = stream.readableLength > 0 ? (stream.read(stream.readableLength) as Buffer) : undefined;
+  if (early !== undefined) stream.unshift(copyOf(early, early.length));
   const push = stream.push.bind(stream);
   let tail: Buffer | undefined;
   let length = 0;

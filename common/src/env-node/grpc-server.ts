@@ -16,6 +16,7 @@ import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
 import { ConnectionLimit } from "./connection-limit.js";
 import { ServerSecurity } from "./grpc-security.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
+import { readInTurns } from "./read-turns.js";
 import { nodeClock } from "./time.js";
 import type { TlsSource } from "./tls-source.js";
 
@@ -51,6 +52,14 @@ function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
   const named = callerOf(certificate?.subjectaltname);
   if (certificate === undefined || (named?.role !== "store" && named?.role !== "pd")) return named;
   return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
+}
+
+/** The stores and PD of this cluster are read without a limit: raft must not wait. */
+function readerOf(socket: TLSSocket, self: Caller | undefined): string | undefined {
+  const caller = callerOf(socket.getPeerCertificate().subjectaltname);
+  if (caller === undefined) return "";
+  const isMember = caller.clusterId === self?.clusterId && (caller.role === "store" || caller.role === "pd");
+  return isMember ? undefined : callerUri(caller);
 }
 
 function fail(call: Call, error: unknown): void {
@@ -214,6 +223,8 @@ export class GrpcServer implements RpcServer {
     return new Promise((resolve, reject) => {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
         for (const listener of listenersOf(this.#server)) {
+          const { source } = this.#options;
+          if (source !== undefined) readInTurns(listener, (socket) => readerOf(socket, source.material.owner));
           this.#connections.watch(listener);
           gateCalls(
             listener,

@@ -72,7 +72,8 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   if (leaf?.checkPrivateKey(privateKey) !== true) {
     throw refuse(files.keyFile, `the key does not belong to the certificate in ${files.certFile}`);
   }
-  const options: SecureContextOptions = { ca, cert, key, minVersion: "TLSv1.3" };
+  // Anybody may ask for a key exchange: only those that cost little.
+  const options: SecureContextOptions = { ca, cert, key, minVersion: "TLSv1.3", ecdhCurve: "X25519:P-256" };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
     return { options, context: createSecureContext(options), identity, owner: callerOf(leaf.subjectAltName) };

@@ -1,0 +1,136 @@
+/**
+ * Stands between a TLS port's sockets and TLS itself. Left alone, Node reads 2 MiB of every connection in one turn of the event loop, whatever that costs:
+ * seconds, for handshakes, one-byte records or tiny frames. Here bytes are handed on in slices, and timed. Whose time is used up is read in a later turn.
+ */
+import type { Server, Socket } from "node:net";
+import { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
+
+const SLICE_BYTES = 16 << 10;
+/** Ms of a turn for all connections of one owner, and the most that is carried into later turns. */
+const TURN_MS = 4;
+const DEBT_MS = 32;
+const HANDSHAKE_BYTES = 64 << 10;
+
+/** The time of one owner. */
+class Account {
+  #spentMs = 0;
+  #isScheduled = false;
+  /** Connections with unread bytes, in order. */
+  readonly line = new Set<MeteredSocket>();
+
+  get hasTime(): boolean {
+    return this.#spentMs < TURN_MS;
+  }
+
+  /** Little times add up over many turns, which saves a callback in each. */
+  spend(ms: number): void {
+    this.#spentMs = Math.min(this.#spentMs + ms, DEBT_MS);
+    if (this.#isScheduled || this.#spentMs < TURN_MS / 2) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      this.spend(-Math.min(this.#spentMs, TURN_MS));
+      for (const socket of this.line) {
+        if (!this.hasTime) return;
+        this.line.delete(socket);
+        socket.readOn();
+      }
+    });
+  }
+}
+
+/** What TLS gets in the place of a socket. */
+class MeteredSocket extends Duplex {
+  readonly socket: Socket;
+  /** Undefined: it never waits. */
+  #account: Account | undefined;
+  #bytesLeft = HANDSHAKE_BYTES;
+
+  constructor(socket: Socket, strangers: Account) {
+    super();
+    this.socket = socket.setNoDelay();
+    this.#account = strangers;
+    socket.on("data", (chunk: Buffer) => this.#handOn(chunk));
+    socket.on("end", () => this.push(null));
+    socket.on("error", () => this.destroy()).on("close", () => this.destroy());
+    this.on("resume", () => socket.resume());
+  }
+
+  /** The handshake has shown whose it is. */
+  chargeTo(account: Account | undefined): void {
+    this.#account = account;
+    this.#bytesLeft = Infinity;
+  }
+
+  /** Reads what has waited at once, so that the next in line knows what time is left. */
+  readOn(): void {
+    if (!this.destroyed) this.socket.resume().read();
+  }
+
+  #handOn(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length && !this.destroyed; at += SLICE_BYTES) {
+      const account = this.#account;
+      if (account?.hasTime === false) account.line.add(this);
+      if (account?.hasTime === false || this.isPaused()) {
+        this.socket.pause().unshift(chunk.subarray(at));
+        return;
+      }
+      const slice = chunk.subarray(at, at + SLICE_BYTES);
+      const beganMs = performance.now();
+      if ((this.#bytesLeft -= slice.length) < 0) this.destroy();
+      else this.push(slice);
+      account?.spend(performance.now() - beganMs);
+    }
+  }
+
+  override _read(): void {
+    // TLS says by `pause` and `resume` whether it wants more.
+  }
+
+  override _writev(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
+    this.socket.cork();
+    // A failed write closes the socket, and this with it.
+    for (const [i, { chunk }] of chunks.entries())
+      this.socket.write(chunk, i === chunks.length - 1 ? () => done() : undefined);
+    this.socket.uncork();
+  }
+
+  override _final(done: () => void): void {
+    this.socket.end(() => done());
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.socket.destroy();
+    this.#account?.line.delete(this);
+    done(error);
+  }
+}
+
+/** Node does not tell what a TLS socket stands on. Every test with TLS fails if that moves. */
+function meteredUnder(socket: TLSSocket): MeteredSocket {
+  return (socket as unknown as { _handle: { _parentWrap: { stream: MeteredSocket } } })._handle._parentWrap.stream;
+}
+
+/** Call it before adding listeners for "connection". All handshakes share one owner's time; after them `ownerOf` says whose it is, undefined: no limit. */
+export function readInTurns(server: Server, ownerOf: (socket: TLSSocket) => string | undefined): void {
+  const listeners = server.listeners("connection") as ((socket: Duplex) => void)[];
+  const strangers = new Account();
+  const accounts = new Map<string | undefined, Account>();
+  server.removeAllListeners("connection").on("connection", (socket) => {
+    const metered = new MeteredSocket(socket, strangers);
+    for (const listener of listeners) listener.call(server, metered);
+  });
+  server.prependListener("secureConnection", (socket: TLSSocket) => {
+    if (socket.destroyed) return;
+    const metered = meteredUnder(socket);
+    const owner = ownerOf(socket);
+    if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, new Account());
+    metered.chargeTo(accounts.get(owner));
+    const { remoteAddress, remotePort } = metered.socket;
+    Object.defineProperties(socket, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });
+    // After an error TLS would keep all that still comes.
+    socket.on("error", () => metered.destroy());
+  });
+  server.on("unknownProtocol", (socket: TLSSocket) => socket.destroy());
+}

@@ -28,6 +28,8 @@ describe("a gRPC server", () => {
     server.unary(Ask, (_, { remote }) => answer(remote));
     server.stream(Talk, () => undefined);
     server.stream(Pour, (stream) => void stream.send("x".repeat(1 << 20)));
+    for (const role of ["store", "client"] as const)
+      server.stream({ ...Pour, path: `/test/${role}`, callers: [role] }, (stream) => void stream.send("hello"));
     address = await server.listen("127.0.0.1:0");
     channel = grpcNet().connect(address);
   });
@@ -62,6 +64,19 @@ describe("a gRPC server", () => {
     await once(call, "readable");
     call.destroy(new Error("not wanted"));
     await new Promise((resolve) => session.once("close", resolve));
+  });
+
+  it("lets a store send 8 MiB in one round trip, and a client 64 KiB", async () => {
+    for (const [role, bytes] of [
+      ["store", 8 << 20],
+      ["client", 65_535],
+    ] as const) {
+      const session = connectHttp2(`http://${address}`).on("error", () => undefined);
+      const call = session.request({ ":method": "POST", ":path": `/test/${role}`, "content-type": "application/grpc" });
+      await once(call, "data");
+      assert.deepEqual([session.remoteSettings.initialWindowSize, session.state.remoteWindowSize], [bytes, bytes]);
+      session.destroy();
+    }
   });
 
   it("keeps 384 connections without a call, ends the oldest beyond them, and none that has carried a call", async () => {

@@ -29,6 +29,8 @@ const CONNECTIONS = 4_096;
 const UNPROVEN_CONNECTIONS = 384;
 /** Unsent bytes with which a call may end and leave its connection to the others. */
 const LEFT_OVER_BYTES = 4_096;
+/** With HTTP/2's 64 KiB for each round trip, heartbeats would wait seconds behind one large entry. Clients keep that: it bounds what they make us hold. */
+const MEMBER_WINDOW_BYTES = 8 << 20;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -82,6 +84,7 @@ export class GrpcServer implements RpcServer {
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNPROVEN_CONNECTIONS);
   /** Reading a certificate takes longer than most calls. */
   readonly #certified = new WeakMap<Http2Session, Caller | undefined>();
+  readonly #widened = new WeakSet<Http2Session>();
   #openCalls = 0;
   /** Set while it closes. */
   #onIdle: (() => void) | undefined;
@@ -165,12 +168,22 @@ export class GrpcServer implements RpcServer {
         flow.cut(verdict);
       } else if (call.writable) {
         const { session } = streamOf(call);
-        if (session?.destroyed === false) this.#watchConnection(call, session.socket);
+        if (session?.destroyed === false) {
+          this.#watchConnection(call, session.socket);
+          if (kind !== "unary" && method.callers?.includes("client") === false) this.#widen(session);
+        }
         serve(call, { remote, caller }, flow);
         call.resume();
       }
     };
     this.#server.register(path, enter, identity, identity, "bidi");
+  }
+
+  #widen(session: Http2Session): void {
+    if (this.#widened.has(session)) return;
+    this.#widened.add(session);
+    session.settings({ initialWindowSize: MEMBER_WINDOW_BYTES });
+    session.setLocalWindowSize(MEMBER_WINDOW_BYTES);
   }
 
   /** A call that ends counts against no limit any more, but its socket would keep what nobody has read of it for good. */

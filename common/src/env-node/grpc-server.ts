@@ -173,7 +173,8 @@ export class GrpcServer implements RpcServer {
           if (kind !== "unary" && method.callers?.includes("client") === false) this.#widen(session);
         }
         serve(call, { remote, caller }, flow);
-        call.resume();
+        // After the service listens: messages and the end of the call may be here already.
+        queueMicrotask(() => call.resume());
       }
     };
     this.#server.register(path, enter, identity, identity, "bidi");

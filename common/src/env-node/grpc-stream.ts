@@ -125,7 +125,9 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
     if (flow === undefined) duplex.on("data", onBytes);
     else flow.listen(onBytes);
     duplex.on("end", () => {
-      this.#finish(undefined);
+      // A service gets the rest of the turn to answer what came with the end.
+      if (flow !== undefined) setImmediate(() => this.#finish(undefined));
+      else this.#finish(undefined);
     });
     duplex.on("close", () => {
       this.#isGone = true;

@@ -1,6 +1,6 @@
 /** Stands before gRPC, for which even a refused call costs time and memory. Who opens too many calls loses the connection that they come on. */
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
-import type { Server } from "node:net";
+import type { Server, Socket } from "node:net";
 import { InvariantError } from "../errors.js";
 import { PROOF_HEADER } from "./cluster-key.js";
 import { SessionEnd } from "./session-end.js";
@@ -20,12 +20,13 @@ export function gateCalls(
   server: Server,
   ownerOf: (session: Http2Session) => string,
   onEnded: (owner: string, why: string) => void,
+  socketOf?: (session: Http2Session) => Socket | undefined,
 ): void {
   const listeners = server.listeners("stream") as StreamListener[];
   const open = new Map<string, number>();
   const inThisTurn = new Map<string | Http2Session, number>();
   const ends = new WeakMap<Http2Session, SessionEnd>();
-  server.on("session", (session: Http2Session) => ends.set(session, new SessionEnd(session)));
+  server.on("session", (session: Http2Session) => ends.set(session, new SessionEnd(session, socketOf?.(session))));
   server.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     const { session } = stream.on("error", () => undefined);
     if (session === undefined || ends.get(session)?.admits(stream) !== true) return;

@@ -22,7 +22,7 @@ export class ConnectionLimit {
   }
 
   watch(server: Server): void {
-    server.on("connection", (socket) => this.#add(socket));
+    server.prependListener("connection", (socket) => this.#add(socket));
   }
 
   /** Says that a connection has carried a call that was let in: it goes after those that have not. */
@@ -30,9 +30,9 @@ export class ConnectionLimit {
     if (this.#hosts.get(remoteAddress)?.unproven.delete(remotePort) === true) this.#unproven--;
   }
 
-  /** Ends one, without waiting for what it has still to send. */
-  end({ remoteAddress = "", remotePort = 0 }: Pick<Socket, "remoteAddress" | "remotePort">): void {
-    this.#hosts.get(remoteAddress)?.all.get(remotePort)?.destroy();
+  /** The socket below TLS and HTTP/2. Destroying it does not wait for what it has still to send. */
+  socketOf({ remoteAddress = "", remotePort = 0 }: Pick<Socket, "remoteAddress" | "remotePort">): Socket | undefined {
+    return this.#hosts.get(remoteAddress)?.all.get(remotePort);
   }
 
   /** Ends all of them. */

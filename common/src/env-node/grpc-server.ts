@@ -193,7 +193,7 @@ export class GrpcServer implements RpcServer {
     const stream = streamOf(call);
     this.#connections.prove(from);
     const endIfUnread = (): void => {
-      if (stream.writableLength > LEFT_OVER_BYTES) setImmediate(() => this.#connections.end(from));
+      if (stream.writableLength > LEFT_OVER_BYTES) setImmediate(() => this.#connections.socketOf(from)?.destroy());
     };
     call.once("close", endIfUnread);
     // By then Node 24 has forgotten what was unsent.
@@ -247,6 +247,7 @@ export class GrpcServer implements RpcServer {
               return caller === undefined ? (session.socket.remoteAddress ?? "") : callerUri(caller);
             },
             (owner, why) => this.#options.logger.log("warn", "ended a connection", { owner, why }),
+            (session) => this.#connections.socketOf(session.socket),
           );
         }
         if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);

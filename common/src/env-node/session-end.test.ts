@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type Http2Session, type ServerHttp2Stream } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { Socket, type AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { SessionEnd } from "./session-end.js";
 
@@ -23,15 +23,16 @@ describe("a session whose client says goodbye", () => {
     assert.deepEqual([await answer, wasClosed], ["the last answer", false]);
   });
 
-  it("is destroyed for an error only after the read that told of it", async () => {
-    const server = createServer().on("session", (session) => new SessionEnd(session));
+  it("is destroyed for an error only after the read that told of it, and takes a socket along that stays open", async () => {
+    const stuck = new Socket();
+    const server = createServer().on("session", (session) => new SessionEnd(session, stuck));
     await once(server.listen(0, "127.0.0.1"), "listening");
     const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on("error", () => undefined);
     client.goaway(1);
     const [session] = (await once(server, "session")) as [Http2Session];
     await once(session, "goaway");
     const wasDestroyed = session.destroyed;
-    await once(server, "sessionError");
+    await Promise.all([once(server, "sessionError"), once(stuck, "close")]);
     server.close();
     assert.deepEqual([wasDestroyed, session.destroyed], [false, true]);
   });

@@ -4,13 +4,17 @@
  * client can send. So the session's `close` and `destroy` are replaced.
  */
 import { constants, type Http2Session, type Http2Stream } from "node:http2";
+import type { Socket } from "node:net";
+
+/** Node 24 would wait for ever for a client that takes no more bytes. */
+const LAST_BYTES_MS = 1_000;
 
 /** See the file's header. */
 export class SessionEnd {
   #state: "open" | "closing" | "cut" = "open";
   #calls = 0;
 
-  constructor(session: Http2Session) {
+  constructor(session: Http2Session, socket?: Socket) {
     session.on("stream", (stream: Http2Stream) => {
       this.#calls++;
       stream.once("close", () => {
@@ -19,7 +23,9 @@ export class SessionEnd {
     });
     const destroy = session.destroy.bind(session);
     session.destroy = (error, code) => {
-      if (this.#state !== "cut") setImmediate(() => destroy(error, code));
+      if (this.#state === "cut") return;
+      setImmediate(() => destroy(error, code));
+      if (socket !== undefined) setTimeout(() => socket.destroy(), LAST_BYTES_MS).unref();
       this.#state = "cut";
     };
     session.close = (onClosed) => {

@@ -1,5 +1,6 @@
 /** Wrong input and rude treatment, as a user of `npm start`, `rheactl` and the two processes meets them. Runs the built programs. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
@@ -297,5 +298,25 @@ describe("a running cluster", function () {
     operator = start();
     await operator.says(/three things to try/);
     assert.equal(await ok("get", "resumed"), "1\n");
+  });
+});
+
+describe("help", () => {
+  after(() => rmSync(folder, { recursive: true, force: true }));
+
+  it("comes from rheactl as the README calls it, also behind an option", () => {
+    const root = new URL("..", import.meta.url);
+    const calls = new Set(readFileSync(new URL("README.md", root), "utf8").match(/(npx (--no )?|\.\/)rheactl/g));
+    assert.ok(calls.size > 0);
+    for (const call of calls)
+      assert.match(
+        execFileSync("sh", ["-c", `${call} -o json --help`], { cwd: root, encoding: "utf8" }),
+        /^Usage: rheactl/,
+      );
+  });
+
+  it("names the one format that --fake-pd takes", async () => {
+    writeFileSync(file, "fakePd: [1]");
+    assert.match((await run(PROGRAMS.store, ["--config", file])).err, /"fakePd" must be .*: JSON file/);
   });
 });

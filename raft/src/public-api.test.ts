@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 
@@ -69,6 +69,23 @@ describe("public API", () => {
     symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
   const fileOf = (declaration: ts.Declaration | undefined): string =>
     declaration?.getSourceFile().fileName.replace(/^.*\/raft\/src\//, "") ?? "?";
+
+  it("has every method of a node that the README names", () => {
+    const readme = readFileSync(new URL("../README.md", import.meta.url), "utf8");
+    const table = /^\| JRaft `Node`.*?\n\n/ms.exec(readme)?.[0] ?? "";
+    const ours = table
+      .split("\n")
+      .map((row) => row.split("|")[2] ?? "")
+      .join();
+    const named = [...ours.matchAll(/`(?:await )?(?:node\.)?(?!on[A-Z])(\w+)\(/g)].map(([, name = ""]) => name);
+    const [declaration] = exported.find(({ name }) => name === "RaftNode")?.declarations ?? [];
+    assert.ok(declaration !== undefined && named.length > 10);
+    const node = checker.getTypeAtLocation(declaration);
+    assert.deepEqual(
+      named.filter((name) => node.getProperty(name) === undefined),
+      [],
+    );
+  });
 
   it("has a doc comment on every export and on every member of an exported interface or class", () => {
     const bare = new Set<string>();

@@ -52,7 +52,7 @@ describe("autoscaling", () => {
     const stores = [...lost.stores.slice(0, 3), record(3, { process: KILLED, directory: "missing" })];
     const decided = plan({ ...lost, stores }, scaled(), NOW);
     assert.equal(decided.autoscale?.wanted, 4);
-    assert.match(messageOf(decided), /stands aside: demo-store-3 does not serve/);
+    assert.match(messageOf(decided), /stands aside: demo-store-3 is leaving or not serving/);
   });
 
   it("waits for the cool-down", () => {

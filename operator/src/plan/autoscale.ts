@@ -98,8 +98,7 @@ function obstacleOf({ stores, view }: Context, wanted: number): string | undefin
   const members = stores.filter(isMember).length;
   const outdated = stores.filter(({ record }) => outdatedOf(record.process) !== undefined).length;
   if (view?.isBootstrapped !== true) return "the cluster is not bootstrapped";
-  if (unwell.length > 0)
-    return `${unwell.join(", ")} ${unwell.length === 1 ? "does" : "do"} not serve, or ${unwell.length === 1 ? "leaves" : "leave"}`;
+  if (unwell.length > 0) return `${unwell.join(", ")} ${unwell.length === 1 ? "is" : "are"} leaving or not serving`;
   if (short > 0) return `${short} of ${view.regions.length} regions are below full health`;
   if (members !== wanted) return `${members} of ${wanted} stores are there`;
   return outdated > 0 ? `${outdated} stores are to be restarted with changed settings` : undefined;

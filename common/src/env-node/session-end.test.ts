@@ -20,7 +20,7 @@ describe("a session whose client says goodbye", () => {
     stream.end("the last answer");
     await once(session, "close");
     server.close();
-    assert.deepEqual([await answer, wasClosed], ["the last answer", false]);
+    assert.deepEqual([await answer, wasClosed, session.closed], ["the last answer", false, true]);
   });
 
   it("is destroyed for an error only after the read that told of it, and takes a socket along that stays open", async () => {

@@ -21,10 +21,15 @@ export class SessionEnd {
         if (--this.#calls === 0 && this.#state === "closing") session.destroy();
       });
     });
-    const destroy = session.destroy.bind(session);
+    const [close, destroy] = [session.close.bind(session), session.destroy.bind(session)];
     session.destroy = (error, code) => {
       if (this.#state === "cut") return;
-      setImmediate(() => destroy(error, code));
+      const isOrderly = this.#state === "closing" && this.#calls === 0;
+      setImmediate(() => {
+        // Then Node leaves the socket open until the client has read the last answer.
+        if (isOrderly) close();
+        destroy(error, code);
+      });
       if (socket !== undefined) setTimeout(() => socket.destroy(), LAST_BYTES_MS).unref();
       this.#state = "cut";
     };

@@ -21,6 +21,8 @@ interface PendingRead {
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
+/** A scan reads small values in slices and holds up others less. They count as this part of their length: in a page of keys only, and then as heavy work. */
+const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
 /** A multi-get reads no further key after so many bytes: clients then ask for half of the keys at a time. */
 const MAX_MULTI_GET_BYTES = 1 << 20;
 
@@ -189,7 +191,7 @@ async function scan(region: Region, read: Read, sink: ReplySink): Promise<ReadRe
     maxBytes: limits.scanBytes,
     keysOnly: read.keysOnly,
   });
-  sink.onValuesRead?.(page.bytes);
+  sink.onValuesRead?.(page.workBytes);
   return { entries: page.rows, more: page.more };
 }
 
@@ -199,7 +201,6 @@ export interface PageRequest {
   readonly end: string;
   readonly isReverse: boolean;
   readonly maxRows: number;
-  /** Of keys and values that are read, also where only keys are returned. */
   readonly maxBytes: number;
   readonly keysOnly: boolean;
 }
@@ -208,23 +209,26 @@ export interface PageRequest {
 export async function scanPage(
   region: Region,
   request: PageRequest,
-): Promise<{ rows: { key: Buffer; value: Buffer }[]; more: boolean; bytes: number }> {
+): Promise<{ rows: { key: Buffer; value: Buffer }[]; more: boolean; workBytes: number }> {
   const { start, end } = cutToRegion(region, request);
   const iterator = region.context.overlay.iterate({ ...namespaceRange(DATA, start, end), reverse: request.isReverse });
   const { clock, scheduler } = region.context.env;
   const pace = createPacer(clock, scheduler);
   const rows: { key: Buffer; value: Buffer }[] = [];
-  let bytes = 0;
+  let [bytes, workBytes] = [0, 0];
   try {
     for (;;) {
       const slice = await iterator.next(Math.min(request.maxRows - rows.length + 1, SLICE_ROWS));
-      if (slice.length === 0) return { rows, bytes, more: false };
+      if (slice.length === 0) return { rows, workBytes, more: false };
       for (const { key, value } of slice) {
         if (rows.length >= request.maxRows || (bytes >= request.maxBytes && rows.length > 0))
-          return { rows, bytes, more: true };
+          return { rows, workBytes, more: true };
         const user = decodeEnvelope(key, value);
         rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? EMPTY_BYTES : user });
-        bytes += key.length + user.length;
+        const isSmall = user.length <= SMALL_VALUE.bytes;
+        const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
+        bytes += rowBytes;
+        workBytes += rowBytes * (isSmall ? SMALL_VALUE.ofWork : 1);
       }
       await pace();
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Command, CommandKind, KvRequests, ReadKind, type KvOperationInit, type KvResponsesInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import { TurnQueue } from "../engine/turn-queue.js";
-import { REGION, bytes, open, put } from "../testing/test-engine.js";
+import { REGION, bytes, open, put, settled } from "../testing/test-engine.js";
 import { ClientStream } from "./client-stream.js";
 import { FairTurns } from "./fair-turns.js";
 import { UserShares } from "./user-share.js";
@@ -53,7 +53,7 @@ async function openStore() {
     return { wire, stream, send };
   };
   const pass = (ms: number) => env.settle().then(() => env.advance(ms));
-  return { ask, order, pass, shares: store.shares };
+  return { subject, ask, order, pass, shares: store.shares };
 }
 
 describe("clients' streams", () => {
@@ -163,6 +163,20 @@ describe("clients' streams", () => {
       assert.equal(wire.answers, 10);
     });
   }
+
+  it("list the keys of many small values in one page, and without a rest", async () => {
+    const { subject, ask, pass } = await openStore();
+    for (let i = 0; i < 30; i++) await put(subject, `small/${i}`, "x".repeat(100_000));
+    const read = { kind: ReadKind.READ_SCAN, key: bytes("small/"), keysOnly: true };
+    assert.equal((await settled(subject.env, subject.region.read(read))).entries.length, 30);
+    ask("light", gets(1, "k"));
+    const { wire, send } = ask("lister", []);
+    for (let i = 0; i < 10; i++) {
+      send(many(1, { read }));
+      await pass(0);
+    }
+    assert.equal(wire.answers, 10);
+  });
 
   it("do not rest for their own earlier small calls", async () => {
     const { ask, pass } = await openStore();

@@ -1,6 +1,8 @@
 /** HTTP/2 as no library would speak it: frames in any order, with any flags, for calls that have ended or never began. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { connect } from "node:tls";
+import { connect, type TLSSocket } from "node:tls";
 import type { TlsFiles } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import { METHODS, framed, type Choose } from "./messages.js";
@@ -88,15 +90,7 @@ export function callAfterGoodbye(choose: Choose): Buffer[] {
 
 /** Sends each burst when something has come back, and hangs up. Resolves with the bytes that came. */
 export function sendBursts(address: string, tls: TlsFiles, bursts: readonly Buffer[]): Promise<number> {
-  const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((file) => readFileSync(file));
-  const socket = connect({
-    host: "127.0.0.1",
-    port: Number(address.split(":")[1]),
-    ca,
-    cert,
-    key,
-    ALPNProtocols: ["h2"],
-  });
+  const socket = dial(address, tls);
   const left = [...bursts];
   const sendNext = () => {
     const burst = left.shift();
@@ -111,4 +105,36 @@ export function sendBursts(address: string, tls: TlsFiles, bursts: readonly Buff
     sendNext();
   });
   return new Promise((resolve) => socket.on("close", () => resolve(received)));
+}
+
+function dial(address: string, tls: TlsFiles): TLSSocket {
+  const [ca, cert, key] = [tls.caFile, tls.certFile, tls.keyFile].map((file) => readFileSync(file));
+  return connect({
+    host: "127.0.0.1",
+    port: Number(address.split(":")[1]),
+    ca,
+    cert,
+    key,
+    ALPNProtocols: ["h2"],
+  });
+}
+
+/** Opens a call on each of many connections, then sends on all at once 2 MiB of frames that cost time and are no message. */
+export async function floodWithFrames(address: string, tls: TlsFiles, connections: number): Promise<void> {
+  const call = frame(
+    TYPE.headers,
+    END_HEADERS,
+    1,
+    headersOfCall((choices) => choices[0] ?? assert.fail()),
+  );
+  const goodbye = frame(TYPE.goAway, 0, 0, Buffer.alloc(8));
+  const flood = Buffer.alloc(goodbye.length << 17, goodbye);
+  const sockets: TLSSocket[] = [];
+  while (sockets.length < connections) {
+    const socket = dial(address, tls).on("error", () => undefined);
+    socket.write(Buffer.concat([OPENING, call, frame(TYPE.data, 0, 1, HELLO)]));
+    await once(socket, "data");
+    sockets.push(socket);
+  }
+  await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.on("close", resolve).end(flood))));
 }

@@ -29,7 +29,7 @@ async function bystander(kv: RheaClient, isOver: (calls: number) => boolean) {
 }
 
 describe("a cluster under requests that are too much", function () {
-  this.timeout(400_000);
+  this.timeout(700_000);
   let cluster: TlsCluster;
   let root: RheaClient;
   const memory = () => STORES.map((store) => cluster.residentMib(store));

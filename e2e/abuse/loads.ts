@@ -9,6 +9,7 @@ import { connect } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
 import { grpcNet } from "@rhea/common/env-node";
 import { Command, CommandKind, KvMethods, LIMITS, ReadKind, type KvOperationInit } from "@rhea/proto";
+import { floodWithFrames } from "./frames.js";
 import { framed } from "./messages.js";
 
 /** Whom a load goes to, and as who. Its keys begin with `open/`. */
@@ -98,6 +99,7 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
       setTimeout(() => reject(new Error(`${left} more connections should have been ended`)), 20_000);
     });
   },
+  "200 MiB of tiny HTTP/2 frames": ({ store, tls }) => floodWithFrames(store, tls, 100),
   "ten lists of the greatest length": (target) => {
     const entries = times(LIMITS.writtenKeys, (i) => ({ key: `open/list/${i}`, value: "x".repeat(100) }));
     return withClient(target, (kv) => Promise.all(times(10, () => kv.putAll(entries))));

@@ -9,6 +9,7 @@ import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
 import { ChannelSecurity } from "./grpc-security.js";
 import { GrpcServer } from "./grpc-server.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, detailsOf, fromStatus, identity } from "./grpc-stream.js";
+import { PING_MS, SilenceWatch } from "./silence-watch.js";
 import { nodeClock } from "./time.js";
 import { TlsSource } from "./tls-source.js";
 
@@ -23,9 +24,9 @@ const HANDSHAKE_TIMEOUT_MS = 6_000;
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
   "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
-  // Also without calls: a connection that died at rest is known before the next call needs it.
-  "grpc.keepalive_time_ms": 5_000,
-  "grpc.keepalive_timeout_ms": 5_000,
+  // Pings keep a live connection from being silent, also without calls. Both ends judge by silence, not by gRPC's timeout.
+  "grpc.keepalive_time_ms": PING_MS,
+  "grpc.keepalive_timeout_ms": 20_000,
   "grpc.keepalive_permit_without_calls": 1,
   // The name is resolved again after each failed attempt: this bounds how late a moved process is found.
   "grpc.initial_reconnect_backoff_ms": 100,
@@ -52,14 +53,14 @@ class GrpcChannel implements RpcChannel {
 
   constructor(
     address: string,
-    source: TlsSource | undefined,
+    security: ChannelSecurity,
     key: ClusterKey | undefined,
     dial: (address: string) => string,
   ) {
     this.#key = key;
     this.address = address;
     this.#dial = dial;
-    this.#security = new ChannelSecurity(address, source);
+    this.#security = security;
     this.#dialled = dial(address);
     this.#client = this.#open();
   }
@@ -240,8 +241,9 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
   const logger = seldomLogger(options.logger ?? silentLogger, nodeClock);
   const dial = options.dial ?? ((address: string) => address);
   const { key, onRefused } = options;
+  const silence = new SilenceWatch();
   return {
-    connect: (address) => new GrpcChannel(address, source, key, dial),
-    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, ...rules }),
+    connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, silence), key, dial),
+    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, silence, ...rules }),
   };
 }

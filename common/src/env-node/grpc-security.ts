@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import * as grpc from "@grpc/grpc-js";
+import type { SilenceWatch } from "./silence-watch.js";
 import type { TlsSource } from "./tls-source.js";
 
 /** A peer that does not finish its handshake in this time is cut off. */
@@ -44,6 +45,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   readonly #address: string;
   readonly #host: string;
   readonly #source: TlsSource | undefined;
+  readonly #silence: SilenceWatch;
   readonly #release: (() => void) | undefined;
   #progress: Progress = "waiting";
   #newest: Socket | undefined;
@@ -53,8 +55,9 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   #isReleased = false;
 
   /** `address`: host:port as the caller named it; the server's certificate must be for this host, wherever the channel dials. */
-  constructor(address: string, source: TlsSource | undefined) {
+  constructor(address: string, source: TlsSource | undefined, silence: SilenceWatch) {
     super();
+    this.#silence = silence;
     this.#address = address;
     this.#host = address.slice(0, address.lastIndexOf(":")).replace(/^\[|\]$/g, "");
     this.#source = source;
@@ -113,6 +116,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
         this.#progress = "handshake";
         const secured = this.#source === undefined ? socket : await this.#handshake(socket, this.#source);
         this.#expectGreeting(socket, secured);
+        this.#silence.add({ socket, secured });
         return { socket: secured, secure: this.#source !== undefined };
       },
       waitForReady: () => {

@@ -92,5 +92,5 @@ describe("a gRPC server", () => {
     while (ended.length < 2) await once(events, "ended");
     assert.equal(await ask(), remote);
     assert.deepEqual(ended, [0, 1]);
-  }).timeout(9_000); // before keepalive would end them
+  }).timeout(9_000); // before their silence would end them
 });

@@ -17,6 +17,7 @@ import { ConnectionLimit } from "./connection-limit.js";
 import { ServerSecurity } from "./grpc-security.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
 import { readInTurns } from "./read-turns.js";
+import type { SilenceWatch } from "./silence-watch.js";
 import { nodeClock } from "./time.js";
 import type { TlsSource } from "./tls-source.js";
 
@@ -37,6 +38,7 @@ interface Options extends ServerRules {
   readonly source: TlsSource | undefined;
   readonly key: ClusterKey | undefined;
   readonly logger: Logger;
+  readonly silence: SilenceWatch;
   readonly onRefused: ((path: string) => void) | undefined;
 }
 
@@ -74,8 +76,6 @@ export class GrpcServer implements RpcServer {
     "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
     "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
     "grpc.max_concurrent_streams": CALLS_PER_CONNECTION,
-    "grpc.keepalive_time_ms": 10_000,
-    "grpc.keepalive_timeout_ms": 5_000,
   });
   readonly #options: Options;
   readonly #security: ServerSecurity | undefined;
@@ -180,6 +180,14 @@ export class GrpcServer implements RpcServer {
     this.#server.register(path, enter, identity, identity, "bidi");
   }
 
+  #watchSilence(session: Http2Session): void {
+    const socket = this.#connections.socketOf(session.socket);
+    const ask = (): void => {
+      if (!session.destroyed) session.ping(() => undefined);
+    };
+    if (socket !== undefined) this.#options.silence.add({ socket, ask });
+  }
+
   #widen(session: Http2Session): void {
     if (this.#widened.has(session)) return;
     this.#widened.add(session);
@@ -240,6 +248,7 @@ export class GrpcServer implements RpcServer {
           const { source } = this.#options;
           if (source !== undefined) readInTurns(listener, (socket) => readerOf(socket, source.material.owner));
           this.#connections.watch(listener);
+          listener.on("session", (session: Http2Session) => this.#watchSilence(session));
           gateCalls(
             listener,
             (session) => {

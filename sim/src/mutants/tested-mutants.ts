@@ -91,4 +91,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "a client waits for a silent leader though another one leads",
     test: ["client/src/sending/sender.test.ts", "finds the next leader soon"],
   },
+  {
+    name: "silentConnectionStays",
+    file: "common/src/env-node/silence-watch.ts",
+    find: "silent: 7",
+    replace: "silent: Infinity",
+    breaks: "after a cut of the network, stores wait for TCP's next attempt",
+    test: ["common/src/env-node/silence-watch.test.ts", "reset after seven silent looks"],
+  },
 ];

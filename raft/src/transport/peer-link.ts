@@ -41,6 +41,7 @@ export interface LinkOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
+  /** Hears of every failed attempt: give one that holds repetitions back. */
   readonly logger: Logger;
   resolve(storeId: number): string | undefined;
   /** A message could not be sent. */
@@ -89,6 +90,7 @@ export class PeerLink {
   #waitsForTurn = false;
   #unanswered = 0;
   #failures = 0;
+  #hasComplained = false;
   /** Why the other side, or this one, ended the handshake. */
   #refusal: RheaError | undefined;
   /** The last stream worked and broke: a refused connection now means that the process is gone. */
@@ -243,6 +245,8 @@ export class PeerLink {
       if (reply.error !== null && refusal.code === "STALE_IDENTITY") this.#options.onStale(refusal);
       return;
     }
+    if (this.#hasComplained) this.#options.logger.log("info", "reached store again", { storeId });
+    this.#hasComplained = false;
     this.#isAnswered = true;
     this.#wasReset = false;
     this.#failures = 0;
@@ -276,10 +280,11 @@ export class PeerLink {
     const { scheduler, rng, logger } = this.#options;
     const base = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
     const delayMs = base / 2 + rng.int(Math.ceil(base / 2) + 1);
-    if (this.#failures === 0 || isRefusal(error)) {
-      const level = isRefusal(error) ? "error" : "warn";
-      logger.log(level, "cannot reach store", { storeId: this.storeId, why: error.message });
-    }
+    logger.log(isRefusal(error) ? "error" : "warn", "cannot reach store", {
+      storeId: this.storeId,
+      why: error.message,
+    });
+    this.#hasComplained = true;
     this.#failures++;
     this.#state = {
       kind: "waiting",

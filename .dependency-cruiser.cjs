@@ -10,11 +10,10 @@ const ARROWS = {
   store: ["raft", "common", "proto"],
   pd: ["store", "raft", "common", "proto"],
   client: ["common", "proto"],
-  embedded: ["client", "store", "pd", "raft", "common", "proto"],
   history: ["common"],
   operator: ["client", "common", "proto"],
   cli: ["client", "operator", "history", "common"],
-  sim: ["common", "proto", "raft", "store", "pd", "client", "embedded", "history", "operator"],
+  sim: ["common", "proto", "raft", "store", "pd", "client", "history", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);
 
@@ -97,6 +96,13 @@ module.exports = {
       severity: "error",
       from: { path: "^raft/src/log/" },
       to: { path: "^raft/src/(?:node|transport)/" },
+    },
+    {
+      name: "standalone-is-on-top",
+      comment: "Who reads the host does not meet what only users of the library alone need.",
+      severity: "error",
+      from: { path: "^raft/src/(?:node|transport|admission)/", pathNot: "\\.test\\.ts$" },
+      to: { path: "^raft/src/standalone/" },
     },
     {
       name: "resolvable",

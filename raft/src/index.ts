@@ -18,7 +18,7 @@ export {
   type GivenConfiguration,
   type RebalanceResult,
   type RouteTable,
-} from "./cli/index.js";
+} from "./standalone/admin-client/index.js";
 export type { ConfState, Entry, HardState, PeerId } from "./core/types.js";
 export { bootMark, bootNonceAfter, isOfAnotherDisk, logEndAfter, type Life } from "./identity/boots.js";
 export type { UnprovenBoots, VainBoots } from "./identity/boots.js";

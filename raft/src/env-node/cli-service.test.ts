@@ -5,7 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger } from "@rhea/common";
 import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
-import { createCliService, createRouteTable, parsePeer, type CliService, type Configuration } from "../cli/index.js";
+import {
+  createCliService,
+  createRouteTable,
+  parsePeer,
+  type CliService,
+  type Configuration,
+} from "../standalone/admin-client/index.js";
 import type { PeerInfo, StateMachine } from "../node/index.js";
 import { startRaftServer, type RaftServer } from "./index.js";
 

@@ -1,5 +1,5 @@
 /** JRaft's habit: a signal makes a process say what its groups are at. */
-import type { RaftServer } from "../embed/api.js";
+import type { RaftServer } from "../standalone/server/api.js";
 
 /**
  * Writes `server.describe()` whenever the process gets the signal, until the returned function is called. A process that a signal is not wanted

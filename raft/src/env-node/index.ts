@@ -5,4 +5,4 @@
 export { startRaftServer } from "./start-raft-server.js";
 export { describeOnSignal } from "./describe-on-signal.js";
 export type { NodeRaftServerOptions } from "./start-raft-server.js";
-export type { RaftServer, RaftServerGroup, RaftServerOptions } from "../embed/api.js";
+export type { RaftServer, RaftServerGroup, RaftServerOptions } from "../standalone/server/api.js";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Logger, RheaError } from "@rhea/common";
 import { grpcNet, nodeScheduler } from "@rhea/common/env-node";
-import { storeIdOf } from "../cli/index.js";
+import { storeIdOf } from "../standalone/admin-client/index.js";
 import type { RaftNode, StateMachine } from "../node/index.js";
 import { startRaftServer, type NodeRaftServerOptions, type RaftServer } from "./index.js";
 

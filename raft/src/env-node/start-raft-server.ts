@@ -1,9 +1,9 @@
 /** The one call for embedders: a process of raft groups on Node. */
 import { silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
-import type { RaftServer, RaftServerOptions } from "../embed/api.js";
-import { openRaftServer } from "../embed/open-raft-server.js";
-import { resolveSettings } from "../embed/settings.js";
+import type { RaftServer, RaftServerOptions } from "../standalone/server/api.js";
+import { openRaftServer } from "../standalone/server/open-raft-server.js";
+import { resolveSettings } from "../standalone/server/settings.js";
 import { lockDirectory } from "./directory-lock.js";
 
 /** {@link RaftServerOptions}, and what concerns Node. */

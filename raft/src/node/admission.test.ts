@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import { readIdentity } from "../identity/identity.js";
-import { settle } from "./test-settle.js";
-import { TestWorld, type TestStore } from "./test-store.js";
+import { settle } from "./testing/test-settle.js";
+import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 describe("raft host: a restarted store proves that its disk is no older image", () => {
   let world: TestWorld;

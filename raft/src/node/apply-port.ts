@@ -4,10 +4,10 @@ import type { ConfChangeV2, ConfState, Entry, Message, PeerId } from "../core/ty
 import type { GroupLog } from "../log/api.js";
 import type { PeerInfo, StateMachine, Task } from "./api.js";
 import type { ApplyTarget } from "./apply.js";
-import type { ClientRequests } from "./client-requests.js";
-import type { GroupAdmin } from "./group-admin.js";
-import type { MemberList } from "./membership.js";
-import type { RoleReports } from "./role-reports.js";
+import type { ClientRequests } from "./clients/client-requests.js";
+import type { GroupAdmin } from "./members/group-admin.js";
+import type { MemberList } from "./members/membership.js";
+import type { RoleReports } from "./reports/role-reports.js";
 
 /** The group whose entries are applied. */
 export interface AppliedGroup {

@@ -7,9 +7,9 @@ import { nextConfState } from "../core/index.js";
 import type { ConfChangeV2, ConfState, Entry, Message } from "../core/types.js";
 import type { SavedSnapshot, SnapshotFiles, SnapshotPosition } from "../snapshot/api.js";
 import type { CommittedEntry, PeerInfo, StateMachine, Task } from "./api.js";
-import { decodeChangeContext } from "./change-context.js";
-import { changeOfEntry, NO_CHANGE, type MemberList } from "./membership.js";
-import { confStateOf } from "./reset-peers.js";
+import { decodeChangeContext } from "./members/change-context.js";
+import { changeOfEntry, NO_CHANGE, type MemberList } from "./members/membership.js";
+import { confStateOf } from "./members/reset-peers.js";
 
 /** A snapshot whose install record is durable. */
 export interface InstalledSnapshot {

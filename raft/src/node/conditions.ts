@@ -7,8 +7,8 @@ import type { Message, PeerId } from "../core/types.js";
 import type { DiskSpace, PeerInfo } from "./api.js";
 import { CommitPace } from "./commit-pace.js";
 import type { Group } from "./group.js";
-import { giveUpLeadership } from "./leader-hand-over.js";
-import type { Links } from "./links.js";
+import { giveUpLeadership } from "./elections/leader-hand-over.js";
+import type { Links } from "./messages/links.js";
 
 /** What a process can take on. */
 interface Condition {

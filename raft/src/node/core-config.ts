@@ -2,7 +2,7 @@
 import { raftEventLevel, type RaftEvent } from "../core/index.js";
 import type { PeerId, RaftConfig, Storage } from "../core/types.js";
 import type { HostLimits, RaftHostOptions } from "./api.js";
-import type { StoreLoads } from "./store-loads.js";
+import type { StoreLoads } from "./messages/store-loads.js";
 
 /** Committed entry bytes handed out and not yet applied. */
 const MAX_APPLYING_BYTES = 8 * 1024 * 1024;

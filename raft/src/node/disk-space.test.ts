@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { settle } from "./test-settle.js";
-import { TestWorld, type TestStore } from "./test-store.js";
+import { settle } from "./testing/test-settle.js";
+import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 const GROUPS = [31, 32, 33, 34, 35, 36];
 

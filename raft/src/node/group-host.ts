@@ -4,10 +4,10 @@ import type { HardState, Message, PeerId } from "../core/types.js";
 import type { LogRecord } from "../log/api.js";
 import type { HostLimits, PeerInfo, RaftHostOptions } from "./api.js";
 import type { InstalledSnapshot } from "./apply.js";
-import type { ProposalBudget } from "./proposal-budget.js";
-import type { SaveSlots } from "./save-slots.js";
-import type { SnapshotSchedule } from "./snapshot-schedule.js";
-import type { StoreLoads } from "./store-loads.js";
+import type { ProposalBudget } from "./clients/proposal-budget.js";
+import type { SaveSlots } from "./saved-snapshots/save-slots.js";
+import type { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
+import type { StoreLoads } from "./messages/store-loads.js";
 
 /** Messages to deliver once a turn's records are durable. */
 export interface AwaitedAppend<Group> {

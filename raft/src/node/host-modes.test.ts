@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import type { PeerInfo, UnknownPeerMessage } from "./api.js";
-import { settle } from "./test-settle.js";
-import { TestWorld, type TestStore } from "./test-store.js";
+import { settle } from "./testing/test-settle.js";
+import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 const BATCHES = RaftMethods.Messages.path;
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { settle } from "./test-settle.js";
-import { TestWorld } from "./test-store.js";
+import { settle } from "./testing/test-settle.js";
+import { TestWorld } from "./testing/test-store.js";
 
 const COUNT = 1_000;
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { settle } from "./test-settle.js";
-import { TestWorld, type TestStore } from "./test-store.js";
+import { settle } from "./testing/test-settle.js";
+import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 /** Whether an error has this code. */
 const code =

@@ -1,10 +1,10 @@
 import type { PeerId } from "../core/types.js";
 import type { GroupLog } from "../log/api.js";
 import type { ChangeOptions, NodeMetrics, NodeStatus, PeerInfo, UserLog } from "./api.js";
-import type { GroupAdmin } from "./group-admin.js";
-import type { MemberList } from "./membership.js";
-import { describeNode, nodeMetrics, type NodeFigures } from "./node-report.js";
-import { readUserLog } from "./user-log.js";
+import type { GroupAdmin } from "./members/group-admin.js";
+import type { MemberList } from "./members/membership.js";
+import { describeNode, nodeMetrics, type NodeFigures } from "./reports/node-report.js";
+import { readUserLog } from "./clients/user-log.js";
 
 /** The calls of a node's users that only pass on or put together: administration, figures, the log. */
 export abstract class NodeCalls {

@@ -1,8 +1,8 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import type { ReplicatorChange } from "./api.js";
-import { settle } from "./test-settle.js";
-import { TestWorld, type TestStore } from "./test-store.js";
+import { settle } from "./testing/test-settle.js";
+import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 describe("raft node: what its user sees", () => {
   let world: TestWorld;

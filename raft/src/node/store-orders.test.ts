@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from "@rhea/common";
 import { LOCAL_APPEND_THREAD, makeMessage } from "../core/index.js";
 import type { Entry, EntryType, HardState } from "../core/types.js";
 import type { GroupLog, LogRecord } from "../log/api.js";
-import { StagedSlot } from "./staged-slot.js";
+import { StagedSlot } from "./snapshots/staged-slot.js";
 import { StoreOrders } from "./store-orders.js";
 
 const entry = (index: number, type: EntryType = "normal"): Entry => ({ term: 2, index, type, data: EMPTY_BYTES });

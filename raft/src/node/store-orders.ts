@@ -3,7 +3,7 @@ import type { GroupLog, LogRecord } from "../log/api.js";
 import type { Entry, HardState, Message, PeerId } from "../core/types.js";
 import type { InstalledSnapshot } from "./apply.js";
 import type { AwaitedAppend, TurnOutput } from "./group-host.js";
-import type { StagedSlot } from "./staged-slot.js";
+import type { StagedSlot } from "./snapshots/staged-slot.js";
 
 /** The orders of one group. */
 export class StoreOrders {

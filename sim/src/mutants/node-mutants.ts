@@ -64,7 +64,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "answersForAnother",
-    file: `${NODE}/proposals.ts`,
+    file: `${NODE}/clients/proposals.ts`,
     find: "if (index === entry.index && term === entry.term) {",
     replace: "if (index === entry.index) {",
     breaks: "a proposal is answered with success when another one took its place",
@@ -82,7 +82,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "readBeforeApplied",
-    file: `${NODE}/read-index.ts`,
+    file: `${NODE}/clients/read-index.ts`,
     find: "const ready = this.#confirmed.filter((round) => round.index <= applied);",
     replace: "const ready = applied < 0 ? [] : this.#confirmed;",
     breaks: "a read does not wait until its index is applied here",
@@ -91,7 +91,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "snapshotNamesOldMembers",
-    file: `${NODE}/snapshots-send.ts`,
+    file: `${NODE}/snapshots/snapshot-sender.ts`,
     find: "snapshotMetaToWire(saved.index, saved.term, saved.confState, saved.peers)",
     replace:
       "snapshotMetaToWire(saved.index, saved.term, message.snapshot?.metadata.confState ?? saved.confState, saved.peers.slice(1))",
@@ -101,7 +101,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "snapshotNotSynced",
-    file: `${NODE}/snapshots-receive.ts`,
+    file: `${NODE}/snapshots/snapshot-receiver.ts`,
     find: "      await file.datasync();\n      await file.close();",
     replace: "      await file.close();",
     breaks: "a snapshot is installed whose files are not durable",
@@ -110,7 +110,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "cutBeyondDurable",
-    file: `${NODE}/log-cutter.ts`,
+    file: `${NODE}/snapshots/log-cutter.ts`,
     find: "const durable = Math.min(applied, durableIndex);",
     replace: "const durable = Math.max(applied, durableIndex);",
     breaks: "the log is cut above what the state machine has stored",

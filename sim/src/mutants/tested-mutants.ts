@@ -29,7 +29,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "forkIsFollowed",
-    file: "raft/src/node/group-admin.ts",
+    file: "raft/src/node/members/group-admin.ts",
     find: "core?.findFork(message) ?? 0",
     replace: "0",
     breaks: "a follower acknowledges a log that contradicts what it has committed",
@@ -73,15 +73,15 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: "{ ...this.#own, ...condition }",
     replace: "{ ...this.#own, ...condition, isLeaving: false }",
     breaks: "stores that stop pass leaderships back and forth",
-    test: ["raft/src/node/leaving.test.ts", "do not pass leaderships back and forth"],
+    test: ["raft/src/node/elections/leaving.test.ts", "do not pass leaderships back and forth"],
   },
   {
     name: "slowFirstElection",
-    file: "raft/src/node/first-election.ts",
+    file: "raft/src/node/elections/first-election.ts",
     find: "this.#waiting.add(group);",
     replace: "",
     breaks: "after a restart of all, groups wait for an election timeout",
-    test: ["raft/src/node/elections.test.ts", "come at once when all processes were restarted"],
+    test: ["raft/src/node/elections/elections.test.ts", "come at once when all processes were restarted"],
   },
   {
     name: "waitsForSilentLeader",

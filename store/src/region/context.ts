@@ -1,4 +1,4 @@
-/** What a region uses of the store around it. The store engine provides it; nothing here reaches back up. */
+/** What a region uses of the store around it. The store engine provides it, and is called back through it. */
 import type { RheaError } from "@rhea/common";
 import type { RaftHost } from "@rhea/raft";
 import type { StoreEnvironment, StoreLimits } from "../engine/api.js";

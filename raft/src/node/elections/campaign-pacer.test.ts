@@ -1,0 +1,32 @@
+import { deepEqual } from "node:assert/strict";
+import type { PeerInfo } from "../api.js";
+import { settle } from "../testing/test-settle.js";
+import { TestWorld } from "../testing/test-store.js";
+
+const HOPELESS = 1_000;
+const WINNABLE = 20;
+
+describe("groups that can elect a leader", () => {
+  it("do so although far more cannot", async () => {
+    const world = new TestWorld(settle);
+    await world.start(4, []);
+    /** Adds groups with a voter on each of these stores. */
+    const add = (first: number, count: number, ...on: readonly number[]): number[] => {
+      const peers = on.map((storeId): PeerInfo => ({ peerId: 10 + storeId, storeId, role: "voter" }));
+      const ids = Array.from({ length: count }, (_, i) => first + i);
+      for (const id of ids) for (const storeId of on) world.store(storeId).addGroup(id, 10 + storeId, peers);
+      return ids;
+    };
+    for (const lost of [3, 4]) world.net.isolate(`store-${lost}`, world.names);
+    add(10_000, HOPELESS, 1, 3, 4);
+    add(20_000, HOPELESS, 2, 3, 4);
+    const winnable = add(30_000, WINNABLE, 1, 2, 3);
+    const leaderless = () => winnable.filter((id) => world.leader(id) === undefined);
+    for (let seconds = 0; seconds < 20 && leaderless().length > 0; seconds++) await world.time.run(1_000);
+    deepEqual(leaderless(), []);
+    for (const { host, fatal } of world.stores) {
+      deepEqual(fatal, []);
+      await host.close();
+    }
+  }).timeout(120_000);
+});

@@ -1,0 +1,92 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { settle } from "../testing/test-settle.js";
+import { TestWorld, type TestStore } from "../testing/test-store.js";
+
+const ROUNDS = 40;
+
+/** Ms from a leader's silence to the next leader, with writes until the silence; ascending. */
+async function replacementTimes(delay: (round: number) => number): Promise<number[]> {
+  const times: number[] = [];
+  for (let seed = 1; seed <= ROUNDS; seed++) {
+    const world = new TestWorld(settle, seed);
+    await world.start(3);
+    await world.write("before");
+    await world.time.run(delay(seed));
+    const silent = await world.elected();
+    silent.node().apply({ data: Buffer.from("on its way") });
+    await world.time.run(seed % 3); // some followers have it, some do not
+    const sinceMs = world.time.monotonicMs();
+    world.net.isolate(silent.name, world.names);
+    await world.elected(7, silent);
+    times.push(world.time.monotonicMs() - sinceMs);
+    for (const store of world.stores) await store.host.close();
+  }
+  return times.sort((a, b) => a - b);
+}
+
+describe("raft host: elections", () => {
+  it("replace a leader that falls silent soon after an election timeout, also where candidates collide", async () => {
+    const times = await replacementTimes((round) => 200 + round * 37);
+    const median = times[ROUNDS / 2] ?? Infinity;
+    ok(median < 680, `median ${median} ms of ${times.join(", ")}`);
+    ok((times.at(-1) ?? Infinity) < 900, `worst of ${times.join(", ")}`);
+  });
+
+  it("do not replace a leader that stalls for 300 ms, whenever that is", async () => {
+    const world = new TestWorld(settle);
+    await world.start(3);
+    await world.write("one");
+    const leader = await world.elected();
+    const { term } = leader.node();
+    for (let round = 0; round < 40; round++) {
+      world.net.intercept = (_path, from, _to, bytes) => (from === leader.name ? undefined : bytes);
+      await world.time.run(300);
+      world.net.intercept = undefined;
+      await world.time.run(300 + round * 7);
+    }
+    equal(leader.node().term, term);
+    ok(leader.node().isLeader);
+  });
+
+  it("come at once when all processes were restarted, and whoever comes last gets entries, no snapshots", async () => {
+    const groups = Array.from({ length: 12 }, (_, i) => 30 + i);
+    const world = new TestWorld(settle);
+    await world.start(3, groups);
+    for (const groupId of groups) await world.write("before", world.stores, groupId);
+    for (const store of world.stores) store.kill();
+    await world.time.run(500);
+    const [first, second, last] = world.stores as [TestStore, TestStore, TestStore];
+    await first.open();
+    await world.time.run(1_900); // waits between its attempts to connect have grown
+    await second.open();
+    const sinceMs = world.time.monotonicMs();
+    for (const groupId of groups) await world.elected(groupId);
+    const tookMs = world.time.monotonicMs() - sinceMs;
+    ok(tookMs < 600, `it took ${tookMs} ms`);
+    for (const groupId of groups) await world.write("after", [first, second], groupId);
+    await world.time.run(2_000);
+    await last.open();
+    const isThere = () => groups.every((groupId) => last.machines.get(groupId)?.data.texts.includes("after") === true);
+    await world.time.until("the last one has all", isThere);
+    const snapshots = groups.flatMap((id) => last.machine(id).happened.filter((what) => what.startsWith("snapshot")));
+    deepEqual(snapshots, []);
+  });
+
+  it("come about where only one of the voters that are left reaches a majority, whatever its place among them", async () => {
+    const world = new TestWorld(settle);
+    await world.start(5);
+    await world.write("one");
+    const dead = await world.elected();
+    const [low, middle, high, alsoDead] = world.stores.filter((store) => store !== dead) as [
+      TestStore,
+      TestStore,
+      TestStore,
+      TestStore,
+    ];
+    world.net.cut(low.name, high.name);
+    await world.write("two", [low, middle, high]);
+    alsoDead.kill();
+    dead.kill();
+    equal(await world.elected(), middle);
+  });
+});

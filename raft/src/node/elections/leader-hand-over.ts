@@ -1,0 +1,93 @@
+/** Hands leaderships of a process to others, before it stops or while it is drained. */
+import type { Clock, Scheduler } from "@rhea/common";
+import type { RawNode } from "../../core/index.js";
+import type { PeerId } from "../../core/types.js";
+import type { NodeStatus, PeerStatus, RaftNode } from "../api.js";
+
+/**
+ * Picks the voter that should take over: of those heard of lately that may be elected, and of these of those with enough disk space, the one that
+ * follows closest; of equals the one of the highest priority. Undefined if there is none.
+ */
+export function pickSuccessor(
+  status: NodeStatus,
+  activeWithinMs: number,
+  among: (peer: PeerStatus) => boolean = () => true,
+): PeerId | undefined {
+  const able = status.progress.filter(
+    (peer) => mayTakeOver(status, peer, activeWithinMs) && peer.state === "replicate" && among(peer),
+  );
+  able.sort(
+    (a, b) => Number(b.hasSpace) - Number(a.hasSpace) || b.match - a.match || (b.priority ?? -1) - (a.priority ?? -1),
+  );
+  return able[0]?.peerId;
+}
+
+/** Whether a peer could lead in this one's place, now or when it has caught up. */
+function mayTakeOver({ peerId: self }: NodeStatus, peer: PeerStatus, activeWithinMs: number): boolean {
+  const { peerId, role, priority, takesLeadership, lastActiveMs } = peer;
+  return peerId !== self && role === "voter" && priority !== 0 && takesLeadership && lastActiveMs <= activeWithinMs;
+}
+
+/** What is asked of a group that is to be given away. */
+interface Leading {
+  readonly core: RawNode | undefined;
+  readonly knownIsLeader: boolean;
+  status(): NodeStatus;
+  /** Asks for a turn, and ends the group's rest. */
+  wake(): void;
+}
+
+/** Offers a leadership to the best of the voters that `among` takes; does nothing where there is none, or one has it offered already. */
+export function giveUpLeadership(
+  group: Leading,
+  activeWithinMs: number,
+  among: (peer: PeerStatus, core: RawNode) => boolean,
+): void {
+  const { core } = group;
+  if (core === undefined || !group.knownIsLeader) return;
+  const status = group.status();
+  if (status.state !== "leader") return;
+  const successor = pickSuccessor(status, activeWithinMs, (peer) => among(peer, core));
+  if (successor === undefined) return;
+  group.wake();
+  core.transferLeader(successor);
+}
+
+/** What a hand-over needs. */
+export interface HandOverOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly timeoutMs: number;
+  /** Between attempts. */
+  readonly stepMs: number;
+  /** A voter not heard of for longer takes nothing over. */
+  readonly activeWithinMs: number;
+  readonly nodes: () => Iterable<RaftNode>;
+}
+
+/** Moves all leaderships; resolves when none is left that another voter could take, or at the timeout. */
+export async function handOverLeaders(options: HandOverOptions): Promise<void> {
+  const { clock, scheduler, timeoutMs, stepMs, activeWithinMs, nodes } = options;
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const asked = new Set<number>();
+  for (;;) {
+    let remaining = 0;
+    for (const node of nodes()) {
+      if (!node.isLeader) continue;
+      const status = node.status();
+      if (!status.progress.some((peer) => mayTakeOver(status, peer, activeWithinMs))) continue;
+      remaining++;
+      const successor = asked.has(node.groupId) ? undefined : pickSuccessor(status, activeWithinMs);
+      if (successor === undefined) continue;
+      asked.add(node.groupId);
+      const again = (): void => {
+        asked.delete(node.groupId);
+      };
+      node.transferLeadershipTo(successor).then(again, again);
+    }
+    if (remaining === 0 || clock.monotonicMs() >= deadlineMs) return;
+    await new Promise<void>((resolve) => {
+      scheduler.setTimer(stepMs, resolve);
+    });
+  }
+}

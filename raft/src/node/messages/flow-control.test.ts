@@ -1,0 +1,104 @@
+import { deepEqual, ok } from "node:assert/strict";
+import { RaftMethods } from "@rhea/proto";
+import { settle } from "../testing/test-settle.js";
+import { TestWorld, type TestStore } from "../testing/test-store.js";
+
+const KIB = 1024;
+const WINDOW = 64 * KIB;
+/** What fits in the outbox to a store. */
+const OUTBOX = 8 * WINDOW;
+const LIMITS = { maxInflightBytes: WINDOW, maxMessageBytes: 8 * KIB };
+const VALUE_BYTES = 4 * KIB;
+
+describe("raft host: flow control", () => {
+  let world: TestWorld;
+  /** Bytes that the first store has sent to the third. */
+  let sentBytes: number;
+
+  beforeEach(() => {
+    world = new TestWorld(settle);
+    sentBytes = 0;
+    world.net.intercept = (path, from, to, bytes) => {
+      if (path === RaftMethods.Messages.path && from === "store-1" && to === "store-3") sentBytes += bytes.length;
+      return bytes;
+    };
+  });
+
+  afterEach(() => {
+    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
+  });
+
+  /** Starts three stores of which the first leads all groups. */
+  async function start(groups: readonly number[]): Promise<void> {
+    await world.start(3, groups, LIMITS);
+    const { host } = world.store(1);
+    for (const groupId of groups) {
+      const leader = await world.elected(groupId);
+      leader
+        .node(groupId)
+        .transferLeadershipTo(11)
+        .catch(() => undefined);
+    }
+    await world.time.until("the first store leads", () => host.stats().leaders === groups.length);
+  }
+
+  const hasAll = (store: TestStore, groups: readonly number[], count: number): boolean =>
+    groups.every((groupId) => store.texts(groupId).length === count);
+
+  /** Writes `bytes` to each group and waits until the first two stores have them; returns the number of entries. */
+  async function write(groups: readonly number[], bytes: number): Promise<number> {
+    const count = Math.ceil(bytes / VALUE_BYTES);
+    for (const groupId of groups) {
+      for (let i = 0; i < count; i++) {
+        const data = Buffer.alloc(VALUE_BYTES, `${groupId} ${i} `);
+        world.store(1).node(groupId).apply({ data });
+      }
+    }
+    const written = [world.store(1), world.store(2)];
+    await world.time.until("written", () => written.every((store) => hasAll(store, groups, count)));
+    return count;
+  }
+
+  const cases = [
+    { what: "a group", groups: [7], bytes: 3 * OUTBOX },
+    { what: "many groups", groups: Array.from({ length: 24 }, (_, i) => 100 + i), bytes: OUTBOX / 8 },
+  ];
+  for (const { what, groups, bytes } of cases) {
+    it(`sends a store that comes back what it lacks of ${what} once, though it is more than the outbox takes`, async () => {
+      await start(groups);
+      world.store(3).kill();
+      const count = await write(groups, bytes);
+      sentBytes = 0;
+      await world.store(3).open(LIMITS);
+      await world.time.until("it has caught up", () => hasAll(world.store(3), groups, count));
+      const lacked = groups.length * count * VALUE_BYTES;
+      ok(lacked >= 3 * OUTBOX);
+      ok(sentBytes >= lacked && sentBytes < 1.1 * lacked, `${sentBytes} bytes were sent for ${lacked}`);
+      for (const groupId of groups)
+        deepEqual(
+          world
+            .store(3)
+            .machine(groupId)
+            .happened.filter((event) => event.startsWith("snapshot")),
+          [],
+        );
+    });
+
+    it(`bounds what it has of ${what} on its way to a store whose disk does not answer`, async () => {
+      await start(groups);
+      const { disk } = world.store(3);
+      const waiting: (() => void)[] = [];
+      disk.intercept = (call, path) =>
+        call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
+      sentBytes = 0;
+      const count = await write(groups, bytes);
+      await world.time.run(3_000);
+      ok(sentBytes < 6 * WINDOW, `${sentBytes} bytes were sent`);
+      disk.intercept = undefined;
+      for (const release of waiting) release();
+      await world.time.until("it has caught up", () => hasAll(world.store(3), groups, count));
+      const written = groups.length * count * VALUE_BYTES;
+      ok(sentBytes < 1.2 * written, `${sentBytes} bytes were sent for ${written}`);
+    });
+  }
+});

@@ -1,0 +1,134 @@
+/** The ways to other stores: one link each, made at the first message; what a turn puts into them leaves at its end. */
+import { seldomLogger, type Logger, type RheaError } from "@rhea/common";
+import type { ProcessConditionInit } from "@rhea/proto";
+import type { PeerId } from "../../core/types.js";
+import type { IdentityBook } from "../../transport/identity.js";
+import type { Outbox } from "../../transport/outbox.js";
+import { PeerLink } from "../../transport/peer-link.js";
+import type { LinkStats, RaftHostOptions } from "../api.js";
+
+const NO_GROUPS = new Uint8Array(0);
+/**
+ * What may wait for one store, in full windows. All groups together have 4 on their way; twice that only where writes of many groups go beyond
+ * it, one message each: so a group that loses a message to a full outbox has nothing in it that would be sent again.
+ */
+const QUEUED_WINDOWS = 8;
+
+/** What the links need, and whom they tell. */
+export interface LinksOptions {
+  readonly host: RaftHostOptions;
+  /** Of one group to one follower. */
+  readonly maxInflightBytes: number;
+  readonly identities: IdentityBook;
+  /** Where a store is reached. */
+  readonly resolve: (storeId: number) => string | undefined;
+  /** A message of this group to this peer could not be sent. */
+  readonly onDropped: (groupId: number, toPeer: PeerId) => void;
+  /** A stream broke: what was sent lately may be lost. */
+  readonly onBroken: (storeId: number) => void;
+  /** The process at the other end is certainly gone. */
+  readonly onGone: (storeId: number) => void;
+  /** The process at the other end answered. */
+  readonly onUp: (storeId: number) => void;
+  /** The process at the other end has met a newer life of this one. */
+  readonly onStale: (error: RheaError) => void;
+}
+
+/** All links of a host. */
+export class Links {
+  readonly #options: LinksOptions;
+  readonly #links = new Map<number, PeerLink>();
+  readonly #touched = new Set<PeerLink>();
+  readonly #logger: Logger;
+  #messagesSent = 0;
+  #condition: ProcessConditionInit | undefined;
+
+  constructor(options: LinksOptions) {
+    this.#options = options;
+    this.#logger = seldomLogger(options.host.logger, options.host.clock);
+  }
+
+  get messagesSent(): number {
+    return this.#messagesSent;
+  }
+
+  stats(): LinkStats[] {
+    return [...this.#links.values()].map((link) => link.stats());
+  }
+
+  /** Returns the outbox to a store; what is put into it leaves with the next flush. */
+  outboxOf(storeId: number): Outbox {
+    const link = this.#links.get(storeId) ?? this.#open(storeId);
+    this.#touched.add(link);
+    return link.outbox;
+  }
+
+  /** Sends what was put into outboxes since the last flush. */
+  flush(): void {
+    if (this.#touched.size === 0) return;
+    for (const link of this.#touched) link.flush();
+    this.#touched.clear();
+  }
+
+  /** Tells all stores what this process can take on, also those that are met later. */
+  tell(condition: ProcessConditionInit): void {
+    this.#condition = condition;
+    for (const link of this.#links.values()) {
+      link.outbox.setCondition(condition);
+      this.#touched.add(link);
+    }
+  }
+
+  /** Whether messages to a store have no way at present. */
+  isDown(storeId: number): boolean {
+    return this.#links.get(storeId)?.isDown ?? false;
+  }
+
+  /** Whether there is a connection to a store on which it has answered. */
+  isUp(storeId: number): boolean {
+    return this.#links.get(storeId)?.isUp ?? false;
+  }
+
+  /** Says no more to a store than that this process is there, so that a connection comes about. */
+  greet(storeId: number): void {
+    this.outboxOf(storeId).setDigest(NO_GROUPS, []);
+  }
+
+  /** A store showed signs of life: do not wait to dial it again. */
+  wake(storeId: number): void {
+    this.#links.get(storeId)?.wake();
+  }
+
+  close(): void {
+    for (const link of this.#links.values()) link.close();
+  }
+
+  #open(storeId: number): PeerLink {
+    const { host, maxInflightBytes, identities, resolve, onDropped, onBroken, onGone, onUp, onStale } = this.#options;
+    const { net, clock, scheduler, rng } = host;
+    const link = new PeerLink({
+      storeId,
+      maxQueuedBytes: QUEUED_WINDOWS * maxInflightBytes,
+      identities,
+      net,
+      clock,
+      scheduler,
+      rng,
+      logger: this.#logger,
+      resolve,
+      onDropped: ({ groupId = 0, toPeer = 0 }) => {
+        onDropped(groupId, toPeer);
+      },
+      onBroken,
+      onGone,
+      onUp,
+      onStale,
+      onSent: (messages) => {
+        this.#messagesSent += messages;
+      },
+    });
+    this.#links.set(storeId, link);
+    if (this.#condition !== undefined) link.outbox.setCondition(this.#condition);
+    return link;
+  }
+}

@@ -1,0 +1,31 @@
+import { deepEqual, ifError } from "node:assert/strict";
+import { LifeBook, witnessSets } from "../../identity/life-book.js";
+import { TestDisk } from "../../log/test-disk.js";
+import { LogNews } from "./log-news.js";
+
+describe("the witnesses of a disk", () => {
+  it("are noted for the groups that run while others wait, and the older ones are kept until all run", async () => {
+    const disk = new TestDisk();
+    const open = () => LifeBook.open({ disk, directory: "log", onFailed: ifError });
+    const members = { all: [1, 2, 3, 4].map((storeId) => ({ storeId })) };
+    let incarnation = 0;
+    async function runBeside(storeId: number, start: { hasBegun: boolean; isSettled: boolean }) {
+      const lives = await open();
+      new LogNews({
+        admission: { authority: "pd", lives, isPdAway: () => true },
+        storeId: 1,
+        tickMs: 1_000,
+        links: { greet: () => undefined, isUp: (id) => id === storeId },
+        groups: () => [{ members }],
+        durableFrame: () => 1,
+      }).onTick(1, start);
+      lives.meet(storeId, { incarnation: ++incarnation, bootNonce: Buffer.from("a") });
+      await lives.whenDurable(storeId);
+      return witnessSets((await open()).doubt);
+    }
+    deepEqual(await runBeside(2, { hasBegun: true, isSettled: true }), [[2]]);
+    deepEqual(await runBeside(4, { hasBegun: false, isSettled: false }), [[2]]);
+    deepEqual(await runBeside(3, { hasBegun: true, isSettled: false }), [[2], [3]]);
+    deepEqual(await runBeside(4, { hasBegun: true, isSettled: true }), [[4]]);
+  });
+});

@@ -1,0 +1,291 @@
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import type { DiskFile } from "@rhea/common";
+import { RaftMethods } from "@rhea/proto";
+import type { PeerInfo } from "../api.js";
+import { deferred } from "../deferred.js";
+import type { Group } from "../group.js";
+import { settle } from "../testing/test-settle.js";
+import { TestWorld, type TestStore } from "../testing/test-store.js";
+
+const LIMITS = { maxLogEntries: 50 };
+
+describe("raft host: snapshots and truncation", () => {
+  let world: TestWorld;
+  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
+
+  /** Kills a follower, writes until the leader has cut its log, and returns both. */
+  async function leaveBehind(): Promise<{ leader: TestStore; behind: TestStore }> {
+    await world.write("one");
+    const leader = world.leader() as TestStore;
+    const [behind] = others(leader) as [TestStore];
+    behind.kill();
+    for (let i = 0; i < 60; i++) await world.write(`w${i}`, [leader]);
+    await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 40, 60_000);
+    return { leader, behind };
+  }
+
+  async function driven(request: Promise<void>): Promise<void> {
+    let isOver = false;
+    const end = (): void => {
+      isOver = true;
+    };
+    request.then(end, end);
+    await world.time.until("the request ended", () => isOver);
+    await request;
+  }
+
+  beforeEach(async () => {
+    world = new TestWorld(settle);
+    await world.start(3, [7], LIMITS);
+  });
+
+  afterEach(() => {
+    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
+  });
+
+  it("cuts the logs of all peers once everybody has the entries", async () => {
+    for (let i = 0; i < 20; i++) await world.write(`w${i}`);
+    await world.time.run(5_000);
+    for (const store of world.stores) {
+      const { truncatedIndex, applied } = store.node().status();
+      equal(truncatedIndex, applied, store.name);
+    }
+  });
+
+  it("keeps what a live follower lacks, up to the limit", async () => {
+    await world.write("one");
+    const leader = world.leader() as TestStore;
+    const [slow] = others(leader) as [TestStore];
+    const { applied } = leader.node();
+    world.net.intercept = (path, _from, to, bytes) => {
+      if (path !== RaftMethods.Messages.path || to !== slow.name) return bytes;
+      const batch = RaftMethods.Messages.decodeRequest(bytes);
+      return RaftMethods.Messages.encodeRequest({ ...batch, messages: [] });
+    };
+    for (let i = 0; i < 40; i++) await world.write(`w${i}`, [leader]);
+    await world.time.run(3_000);
+    ok(leader.node().status().truncatedIndex <= applied);
+    for (let i = 40; i < 80; i++) await world.write(`w${i}`, [leader]);
+    await world.time.run(3_000);
+    ok(leader.node().status().truncatedIndex > applied);
+  });
+
+  it("keeps a membership change that was applied before an entry that takes long: an election looks for it", async () => {
+    await world.write("one");
+    const leader = world.leader() as TestStore;
+    const [slow] = others(leader) as [TestStore];
+    const gate = deferred();
+    slow.machine().beforeApply = (entries) =>
+      entries.some(({ data }) => Buffer.from(data).toString() === "takes long") ? gate.promise : undefined;
+    world.net.isolate(slow.name, world.names);
+    for (let i = 0; i < 5; i++) await world.write(`w${i}`, [leader]);
+    await driven(leader.node().addLearners([{ peerId: 19, storeId: 9, role: "learner" }]));
+    const { applied } = leader.node();
+    await world.write("takes long", [leader]);
+    world.net.heal();
+    await world.time.until("the change is applied", () => slow.node().applied === applied);
+    const isCut = (): boolean => leader.node().status().truncatedIndex > applied;
+    await world.time.until("the leader's log was cut", isCut, 60_000);
+    await world.time.run(3_000);
+    world.net.isolate(slow.name, world.names);
+    await world.time.run(5_000);
+    deepEqual(slow.fatal, []);
+    world.net.heal();
+    gate.resolve();
+    await world.write("after");
+    deepEqual(slow.texts(), leader.texts());
+  });
+
+  it("brings a peer that was away for long back by a snapshot", async () => {
+    const { leader, behind } = await leaveBehind();
+    await behind.open(LIMITS);
+    await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
+    ok(behind.machine().happened.some((what) => what.startsWith("snapshot ")));
+    await world.write("after");
+    deepEqual(behind.texts(), leader.texts());
+    await world.time.run(100);
+    deepEqual(await behind.disk.list("snapshots"), []);
+    deepEqual(await leader.disk.list("snapshots"), []);
+    equal(leader.host.stats().sendingSnapshots, 0);
+    equal(behind.host.stats().receivingSnapshots, 0);
+  });
+
+  it("installs again after a kill between the install record and the end of loading", async () => {
+    const { leader, behind } = await leaveBehind();
+    await behind.open(LIMITS);
+    behind.machine().beforeLoad = () => new Promise(() => undefined);
+    await world.time.until("the install is recorded", () => behind.log.group(7)?.pendingInstall !== undefined);
+    await world.time.run(50);
+    behind.kill();
+    const before = behind.data.get(7)?.applied ?? 0;
+    world.net.isolate(behind.name, world.names);
+    await behind.open(LIMITS);
+    await world.time.until("loaded", () => behind.machine().happened.some((what) => what.startsWith("snapshot ")));
+    ok((behind.data.get(7)?.applied ?? 0) > before);
+    world.net.heal();
+    await world.write("after");
+    deepEqual(behind.texts(), leader.texts());
+    await world.time.run(100);
+    deepEqual(await behind.disk.list("snapshots"), []);
+    equal(behind.log.group(7)?.pendingInstall, undefined);
+  });
+
+  it("does not go back to a snapshot that was loaded before a kill: what came after it may not fit under it", async () => {
+    const { leader, behind } = await leaveBehind();
+    await behind.open(LIMITS);
+    behind.machine().beforeLoad = async () => {
+      behind.disk.intercept = (call, path) =>
+        call === "write" && path.startsWith("log") ? new Promise(() => undefined) : undefined;
+    };
+    const hasLoaded = (): boolean => behind.machine().happened.some((what) => what.startsWith("snapshot "));
+    await world.time.until("loaded", hasLoaded);
+    behind.kill();
+    world.net.isolate(behind.name, world.names);
+    await behind.open(LIMITS);
+    await world.time.until("the install has ended", () => behind.log.group(7)?.pendingInstall === undefined);
+    equal(hasLoaded(), false);
+    world.net.heal();
+    await world.write("after");
+    deepEqual(behind.texts(), leader.texts());
+    await world.time.run(100);
+    deepEqual(await behind.disk.list("snapshots"), []);
+  });
+
+  it("keeps the snapshot's members when older changes are still being applied, and changes none before it has them", async () => {
+    await world.write("one");
+    const leader = world.leader() as TestStore;
+    const [slow] = others(leader) as [TestStore];
+    const member = (storeId: number, role: PeerInfo["role"]): PeerInfo => ({ peerId: 10 + storeId, storeId, role });
+    for (let i = 0; i < 2; i++) await world.addStore(LIMITS);
+    const gate = deferred();
+    slow.machine().beforeApply = () => gate.promise;
+    await world.write("blocks", [leader]);
+    for (const storeId of [4, 5]) await driven(leader.node().addLearners([member(storeId, "learner")]));
+    const { committed } = leader.node().status();
+    await world.time.until("the changes are committed there", () => slow.node().status().committed >= committed);
+    world.net.isolate(slow.name, world.names);
+    await driven(leader.node().changePeers([1, 2, 3, 4, 5].map((storeId) => member(storeId, "voter"))));
+    for (let i = 0; i < 300; i++) leader.node().apply({ data: Buffer.from(`w${i}`) });
+    await world.time.until("cut", () => leader.node().status().truncatedIndex > committed + 10, 60_000);
+    world.net.heal();
+    await world.time.until("the install is recorded", () => slow.log.group(7)?.pendingInstall !== undefined);
+    await world.time.run(50);
+    await driven(leader.node().transferLeadershipTo(10 + slow.storeId));
+    await rejects(driven(slow.node().removePeer(14)), { code: "CONF_CHANGE_BUSY" });
+    gate.resolve();
+    await world.write("after", [slow, leader]);
+    deepEqual(slow.texts(), leader.texts());
+    const inCore = ({ host }: TestStore) => (host.group(7) as Group).core?.status().confState;
+    deepEqual(inCore(leader)?.voters, [11, 12, 13, 14, 15]);
+    deepEqual(inCore(slow), inCore(leader));
+    deepEqual(slow.node().status().confState, inCore(leader));
+    await driven(slow.node().removePeer(14));
+    deepEqual(inCore(slow)?.voters, [11, 12, 13, 15]);
+  });
+
+  it("acknowledges a snapshot only once its install record is durable", async () => {
+    const { leader, behind } = await leaveBehind();
+    await behind.open(LIMITS);
+    let release: () => void = () => undefined;
+    behind.disk.intercept = (call, path) => {
+      if (call !== "datasync" || !path.startsWith("log") || behind.log.group(7)?.pendingInstall === undefined) return;
+      return new Promise((resolve) => {
+        release = resolve;
+      });
+    };
+    await world.time.until("the install is written", () => behind.log.group(7)?.pendingInstall !== undefined);
+    await world.time.run(1_000);
+    const progress = () =>
+      leader
+        .node()
+        .status()
+        .progress.find(({ storeId }) => storeId === behind.storeId);
+    equal(progress()?.state, "snapshot");
+    ok((progress()?.match ?? 0) < 40);
+    ok(!behind.machine().happened.some((what) => what.startsWith("snapshot ")));
+    behind.disk.intercept = undefined;
+    release();
+    await world.time.until("caught up", () => progress()?.state === "replicate");
+  });
+
+  it("sends again when a chunk was damaged on its way", async () => {
+    const { leader, behind } = await leaveBehind();
+    let damaged = 0;
+    world.net.intercept = (path, _from, to, bytes) => {
+      if (path !== RaftMethods.Snapshot.path || to !== behind.name || damaged > 0) return bytes;
+      const chunk = RaftMethods.Snapshot.decodeRequest(bytes);
+      if (chunk.data.length === 0) return bytes;
+      damaged++;
+      const data = Buffer.from(chunk.data);
+      data.writeUInt8(data.readUInt8(0) ^ 1, 0);
+      return RaftMethods.Snapshot.encodeRequest({ ...chunk, data });
+    };
+    await behind.open(LIMITS);
+    await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
+    equal(damaged, 1);
+    ok(
+      behind.lines.some((line) => line.includes("CORRUPTION")),
+      behind.lines.join("\n"),
+    );
+  });
+
+  it("sends again when the transfer broke", async () => {
+    const { leader, behind } = await leaveBehind();
+    let cuts = 0;
+    world.net.intercept = (path, from, to, bytes) => {
+      if (path !== RaftMethods.Snapshot.path || to !== behind.name || cuts > 0) return bytes;
+      cuts++;
+      world.net.cut(from, to);
+      return undefined;
+    };
+    await behind.open(LIMITS);
+    await world.time.until("the transfer began", () => cuts > 0);
+    await world.time.run(500);
+    world.net.heal();
+    await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
+    await world.time.run(100);
+    deepEqual(await behind.disk.list("snapshots"), []);
+  });
+
+  it("leaves no file open when one of a snapshot's files cannot be opened, on either side", async () => {
+    const { leader, behind } = await leaveBehind();
+    const machine = leader.machine();
+    const save = machine.onSnapshotSave.bind(machine);
+    machine.onSnapshotSave = async (directory, writer) => {
+      const saved = await save(directory, writer);
+      await (await leader.disk.open(`${directory}/second`, { create: true })).close();
+      return { ...saved, names: [...saved.names, "second"] };
+    };
+    const refused: string[] = [];
+    const opened: DiskFile[] = [];
+    const refuseOnce = ({ name, disk }: TestStore, isRefused: (create: boolean) => boolean): void => {
+      const open = disk.open.bind(disk);
+      disk.open = async (path, options) => {
+        if (path.endsWith("/second") && isRefused(options.create) && !refused.includes(name)) {
+          refused.push(name);
+          throw new Error("EMFILE");
+        }
+        const file = await open(path, options);
+        if (path.startsWith("snapshots/")) opened.push(file);
+        return file;
+      };
+    };
+    refuseOnce(leader, (create) => !create);
+    refuseOnce(behind, (create) => create);
+    await behind.open(LIMITS);
+    await world.time.until("caught up", () => behind.texts().length === 61, 60_000);
+    await world.time.run(100);
+    deepEqual(refused, [leader.name, behind.name]);
+    for (const file of opened) await rejects(file.read(0, 1), /EBADF/);
+  });
+
+  it("removes what transfers of an earlier process left, and nothing else", async () => {
+    const store = world.store(1);
+    store.kill();
+    const names = ["receive-1-9", "receive-2-1", "send-1-3"];
+    for (const name of [...names, "other"]) store.disk.put(`snapshots/${name}/files/texts`, Buffer.from("x"));
+    await store.open(LIMITS);
+    await world.time.run(10);
+    deepEqual(await store.disk.list("snapshots"), ["other", "receive-2-1"]);
+  });
+});

@@ -3,7 +3,7 @@ import { fromLatin1, readWholeFile, type Disk } from "@rhea/common";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import type { KvEntry, KvSnapshot } from "../kv/engine.js";
-import { decodeSequence } from "../region/decide.js";
+import { decodeSequence } from "../region/commands/decision.js";
 import { SNAPSHOT_FILES, decodeManifest } from "../region/snapshot-format.js";
 import { readRows } from "../region/snapshot-load.js";
 import type { KeyRange } from "./pending-clears.js";

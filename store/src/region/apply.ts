@@ -8,11 +8,12 @@ import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { APPLIED, decide, requireDecidable, type Decision } from "./decide.js";
-import { strayKey, touchedKeys } from "./command-range.js";
+import { strayKey, touchedKeys } from "./commands/command-range.js";
+import { APPLIED, type Decision } from "./commands/decision.js";
+import { decide, requireDecidable, standsAlone, type AloneKind } from "./commands/table.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, keyError } from "./epoch-errors.js";
-import { ENTRY_KEYS, isCheckedFor, standsAlone } from "./proposals.js";
+import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
 import type { Region } from "./region.js";
 import { answerToRepeat } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
@@ -256,18 +257,29 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
-  if (command.kind === CommandKind.CMD_VERIFY) return applyVerify(region, entry, command, pending);
-  if (command.kind === CommandKind.CMD_QUARANTINE) return applyQuarantine(region, entry, command, pending);
-  if (command.kind === CommandKind.CMD_SPLIT) return applySplit(region, entry, command, pending);
-  if (!standsAlone(command)) return applyInSteps(region, entry, application);
-  if (command.kind === CommandKind.CMD_EXPIRE_SESSIONS)
-    region.sessions.expire(command.step, region.time.stamp, command.issuedAt === 0 ? Infinity : command.issuedAt);
-  else {
-    const range = namespaceRange(DATA, toLatin1(command.key), toLatin1(command.endKey));
+  return (standsAlone(command) ? ALONE[command.kind] : applyInSteps)(region, entry, application);
+}
+
+type ApplyAlone = (region: Region, entry: CommittedEntry, application: Application) => void | Promise<void>;
+
+/** Each sets the applied index itself. */
+const ALONE: Record<AloneKind, ApplyAlone> = {
+  [CommandKind.CMD_SPLIT]: (region, entry, { command, pending }) => applySplit(region, entry, command, pending),
+  [CommandKind.CMD_VERIFY]: (region, entry, { command, pending }) => applyVerify(region, entry, command, pending),
+  [CommandKind.CMD_QUARANTINE]: (region, entry, { command, pending }) =>
+    applyQuarantine(region, entry, command, pending),
+  [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entry, application) => {
+    const { step, issuedAt } = application.command;
+    region.sessions.expire(step, region.time.stamp, issuedAt === 0 ? Infinity : issuedAt);
+    finish(region, application, APPLIED);
+    region.advance(entry.index, entry.term);
+  },
+  [CommandKind.CMD_DELETE_RANGE]: async (region, entry, application) => {
+    const range = namespaceRange(DATA, toLatin1(application.command.key), toLatin1(application.command.endKey));
     await region.runExclusive(() => region.context.overlay.clearRange(region.regionId, range));
     region.revision++;
     region.load.invalidate();
-  }
-  finish(region, application, APPLIED);
-  region.advance(entry.index, entry.term);
-}
+    finish(region, application, APPLIED);
+    region.advance(entry.index, entry.term);
+  },
+};

@@ -2,7 +2,8 @@
 import type { Command } from "@rhea/proto";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import type { Overlay } from "../overlay/overlay.js";
-import { viewedKeys, type View } from "./decide.js";
+import type { View } from "./commands/decision.js";
+import { ruleOf } from "./commands/table.js";
 
 /** From this feature level on an entry looks at no further value when it has read, or returned, so many bytes: a thousand small commands could each ask for 6 MiB. */
 const BOUNDS_READS = 3;
@@ -30,7 +31,7 @@ export class EntryView {
     // The first command needs none of it: nothing is applied before it.
     const keys = new Set<string>();
     for (const command of commands.slice(1))
-      if (command !== undefined) for (const key of viewedKeys(command)) keys.add(key);
+      if (command !== undefined) for (const key of ruleOf(command).views(command)) keys.add(key);
     let bytes = 0;
     for (const key of [...keys].sort()) {
       if (bytes > this.#maxBytes) this.#unread.add(key);
@@ -42,7 +43,9 @@ export class EntryView {
   admits(command: Command, position: number): boolean {
     const hasRoom = this.#returnedBytes <= this.#maxBytes;
     if (position === 0 || (hasRoom && this.#unread.size === 0)) return true;
-    return viewedKeys(command).every((key) => hasRoom && !this.#unread.has(key));
+    return ruleOf(command)
+      .views(command)
+      .every((key) => hasRoom && !this.#unread.has(key));
   }
 
   readonly get: View = (key) => {

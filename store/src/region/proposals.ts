@@ -4,9 +4,9 @@ import { CommandKind, type Command } from "@rhea/proto";
 import type { TurnTask } from "../engine/turn-queue.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
-import { strayKey, touchedKeys } from "./command-range.js";
+import { strayKey, touchedKeys } from "./commands/command-range.js";
+import { checkCommand, ruleOf, standsAlone } from "./commands/table.js";
 import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
-import { checkCommand, levelOf } from "./limits.js";
 import type { Region } from "./region.js";
 import { refusalOfFuture } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
@@ -121,9 +121,10 @@ export class ProposalQueue implements TurnTask {
     }
     if (!region.isLeader) return notLeaderError(region);
     const { featureLevel } = region.context;
-    if (levelOf(command) > featureLevel) {
+    const { level, grows } = ruleOf(command);
+    if (level > featureLevel) {
       const why = `the cluster is at ${featureLevel} until all its stores and PD members run a version that speaks it`;
-      return new RheaError("OPERATION_REFUSED", `this takes feature level ${levelOf(command)}: ${why}`);
+      return new RheaError("OPERATION_REFUSED", `this takes feature level ${level}: ${why}`);
     }
     const present = region.descriptor.epoch;
     if (epoch !== undefined && !isCheckedFor(command, epoch, present)) {
@@ -140,7 +141,7 @@ export class ProposalQueue implements TurnTask {
         },
       );
     }
-    if (needsSpace(command) && region.context.isShortOfSpace(region.regionId)) {
+    if (grows && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
         "DISK_FULL",
         `region ${region.regionId}: store ${region.context.storeId}, or most of its stores, have too little free space; reads and deletes still work`,
@@ -187,41 +188,9 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   return entries;
 }
 
-/** Whether a command makes the store larger: a full one goes on deleting and changing members. */
-function needsSpace(command: Command): boolean {
-  switch (command.kind) {
-    case CommandKind.CMD_DELETE:
-    case CommandKind.CMD_DELETE_LIST:
-    case CommandKind.CMD_DELETE_RANGE:
-    case CommandKind.CMD_RESET_SEQUENCE:
-    case CommandKind.CMD_NOOP:
-    case CommandKind.CMD_SPLIT:
-    case CommandKind.CMD_VERIFY:
-    case CommandKind.CMD_QUARANTINE:
-    case CommandKind.CMD_EXPIRE_SESSIONS:
-      return false;
-    default:
-      return true;
-  }
-}
-
 /** Whether what was checked for epoch `asked` holds in `present`: a split also names the members, by their places. */
 export function isCheckedFor(command: Command, asked: Epoch, present: Epoch): boolean {
   return (
     asked.version === present.version && (command.kind !== CommandKind.CMD_SPLIT || asked.confVer === present.confVer)
   );
-}
-
-/** Commands whose work on the engine takes time, or that end the version that the entry's other commands were checked for. */
-const ALONE: ReadonlySet<CommandKind> = new Set([
-  CommandKind.CMD_DELETE_RANGE,
-  CommandKind.CMD_SPLIT,
-  CommandKind.CMD_VERIFY,
-  CommandKind.CMD_QUARANTINE,
-  CommandKind.CMD_EXPIRE_SESSIONS,
-]);
-
-/** Whether a command has an entry of its own. */
-export function standsAlone({ kind }: Command): boolean {
-  return ALONE.has(kind);
 }

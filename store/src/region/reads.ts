@@ -6,9 +6,9 @@ import type { TurnTask } from "../engine/turn-queue.js";
 import type { Epoch } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
-import { decodeSequence, inKeyOrder } from "./decide.js";
+import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
+import { decodeSequence, inKeyOrder } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, peerError } from "./epoch-errors.js";
-import { checkKey, checkKeyCount, checkRange } from "./limits.js";
 import type { Region } from "./region.js";
 import type { ReplySink } from "./reply-sink.js";
 

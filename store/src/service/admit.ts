@@ -11,6 +11,7 @@ import {
   type StoreHelloInit,
 } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
+import { ruleOf } from "../region/commands/table.js";
 import { mayRead, mayWrite, type Reach } from "./grants.js";
 import { clusterMismatch } from "./routes.js";
 
@@ -18,14 +19,6 @@ import { clusterMismatch } from "./routes.js";
 export const PROTOCOL_VERSION = 1;
 /** Every user may send this to any region, to find its leader: it must carry nothing into that region's log or sessions. */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
-
-/** What only the region's leader itself proposes, on the word of PD or of an administrator. */
-const ADMINISTRATIVE: ReadonlySet<CommandKind> = new Set([
-  CommandKind.CMD_SPLIT,
-  CommandKind.CMD_VERIFY,
-  CommandKind.CMD_QUARANTINE,
-  CommandKind.CMD_EXPIRE_SESSIONS,
-]);
 
 /** The store's hello; with an error where the client is refused. */
 export function answerHello(
@@ -69,7 +62,7 @@ export function admitCommand(
     if (cause instanceof TooManyFields) return tooManyKeys(LIMITS.writtenKeys);
     return new RheaError("INVALID_ARGUMENT", "a command's bytes are malformed", { cause });
   }
-  if (ADMINISTRATIVE.has(command.kind))
+  if (ruleOf(command).from === "store")
     return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} comes from the store itself alone`);
   if (reach === undefined) return command;
   if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Command, CommandKind, Read, ReadKind, type CommandInit, type ReadInit } from "@rhea/proto";
 import fc from "fast-check";
-import { decide } from "../region/decide.js";
+import { decide } from "../region/commands/table.js";
 import { mayRead, mayWrite, reachOf } from "./grants.js";
 
 const command = (init: CommandInit) => Command.decode(Command.encode(init).finish());

@@ -1,6 +1,7 @@
-/** Whether a user's grants cover all that a command or read touches. Pure. A kind that is not named here is refused. */
+/** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
 import { isInRange, toLatin1 } from "@rhea/common";
-import { CommandKind, ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+import { ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+import { ruleOf } from "../region/commands/table.js";
 
 /** [start, end), Latin-1; an empty end is the end of the keyspace. */
 interface Span {
@@ -21,25 +22,17 @@ export function reachOf(grants: readonly Grant[]): Reach {
 
 /** Whether all keys that the command may change can be written. */
 export function mayWrite({ writable }: Reach, command: Command): boolean {
-  switch (command.kind) {
-    case CommandKind.CMD_PUT:
-    case CommandKind.CMD_PUT_IF_ABSENT:
-    case CommandKind.CMD_GET_AND_PUT:
-    case CommandKind.CMD_COMPARE_AND_PUT:
-    case CommandKind.CMD_DELETE:
-    case CommandKind.CMD_GET_SEQUENCE:
-    case CommandKind.CMD_RESET_SEQUENCE:
+  const { from, keys } = ruleOf(command);
+  if (from !== "client") return false;
+  switch (keys) {
+    case "key":
       return hasKey(writable, command.key);
-    case CommandKind.CMD_COMPARE_AND_PUT_ALL:
-    case CommandKind.CMD_PUT_LIST:
-    case CommandKind.CMD_DELETE_LIST:
+    case "entries":
       return command.entries.every(({ key }) => hasKey(writable, key));
-    case CommandKind.CMD_DELETE_RANGE:
+    case "range":
       return hasRange(writable, command);
-    case CommandKind.CMD_NOOP:
+    case "none":
       return true;
-    default:
-      return false;
   }
 }
 

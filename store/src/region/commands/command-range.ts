@@ -1,6 +1,7 @@
 /** Which keys a command touches, and whether a region owns them all. The same on every replica: it looks at nothing but its arguments. */
 import { toLatin1 } from "@rhea/common";
-import { CommandKind, type Command } from "@rhea/proto";
+import type { Command } from "@rhea/proto";
+import { ruleOf } from "./table.js";
 
 /** A region's range: Latin-1, an empty end is the end of the keyspace. */
 export interface OwnedRange {
@@ -13,23 +14,17 @@ export interface OwnedRange {
  * split is judged by `planSplit`. Runs twice for every command, so it makes no strings.
  */
 export function strayKey(command: Command, range: OwnedRange): Uint8Array | undefined {
-  switch (command.kind) {
-    case CommandKind.CMD_COMPARE_AND_PUT_ALL:
-    case CommandKind.CMD_PUT_LIST:
-    case CommandKind.CMD_DELETE_LIST:
+  switch (ruleOf(command).keys) {
+    case "key":
+      return owns(range, command.key) ? undefined : command.key;
+    case "entries":
       for (const { key } of command.entries) if (!owns(range, key)) return key;
       return undefined;
-    case CommandKind.CMD_DELETE_RANGE:
+    case "range":
       if (!owns(range, command.key)) return command.key;
       return endsWithin(range, command.endKey) ? undefined : command.endKey;
-    case CommandKind.CMD_SPLIT:
-    case CommandKind.CMD_NOOP:
-    case CommandKind.CMD_VERIFY:
-    case CommandKind.CMD_QUARANTINE:
-    case CommandKind.CMD_EXPIRE_SESSIONS:
+    case "none":
       return undefined;
-    default:
-      return owns(range, command.key) ? undefined : command.key;
   }
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import fc from "fast-check";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
-import { decide } from "./decide.js";
+import { decide, ruleOf, standsAlone } from "./table.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
@@ -146,5 +147,26 @@ describe("commands", () => {
 
   it("an unknown kind is never guessed at", () => {
     assert.throws(() => run({}, { kind: CommandKind.CMD_MERGE_COMMIT }), { code: "VERSION_UNSUPPORTED" });
+  });
+
+  it("each row says truly which keys it reads, and whether it grows", () => {
+    const small = fc.constantFrom("a", "b").map(bytes);
+    const fields = { key: small, value: small, expect: fc.option(small) };
+    const kind = fc.constantFrom(...Object.values(CommandKind));
+    const commands = fc.record({ kind, ...fields, entries: fc.array(fc.record(fields), { maxLength: 2 }) });
+    fc.assert(
+      fc.property(commands, fc.constantFrom(undefined, Buffer.alloc(8)), (init, stored) => {
+        const command = Command.decode(Command.encode(init).finish());
+        const { from, views, grows } = ruleOf(command);
+        if (from === "nobody" || standsAlone(command)) return;
+        const view = (read: string): Buffer | undefined => {
+          assert.ok(views(command).includes(read), `kind ${command.kind} reads ${read}`);
+          return stored;
+        };
+        const { changes } = decide(view, command);
+        assert.ok(grows || changes.every(({ value }) => value === undefined), `kind ${command.kind} writes`);
+      }),
+      { numRuns: 1_000 },
+    );
   });
 });

@@ -1,0 +1,58 @@
+/** Checks of what a command or read looks like. Each throws the caller's error. */
+import { RheaError } from "@rhea/common";
+import { LIMITS, type Command } from "@rhea/proto";
+
+/** Throws KEY_TOO_LARGE unless the key has 1..4096 bytes. */
+export function checkKey(key: Uint8Array): void {
+  if (key.length < 1 || key.length > LIMITS.keyBytes) {
+    throw new RheaError("KEY_TOO_LARGE", `a key has ${key.length} bytes; 1 to ${LIMITS.keyBytes} are allowed`);
+  }
+}
+
+/** Throws BATCH_TOO_LARGE for more keys than `most`. */
+export function checkKeyCount(count: number, most: number): void {
+  if (count > most)
+    throw new RheaError("BATCH_TOO_LARGE", `a request has ${count} keys; at most ${most} are allowed: split the list`);
+}
+
+export function checkValue(value: Uint8Array | null, kind: string): void {
+  if (value === null) throw new RheaError("INVALID_ARGUMENT", `${kind} without a value`);
+  if (value.length > LIMITS.valueBytes) {
+    throw new RheaError(
+      "VALUE_TOO_LARGE",
+      `a value has ${value.length} bytes; at most ${LIMITS.valueBytes} are allowed`,
+    );
+  }
+}
+
+export function checkEntries(command: Command, kind: string): void {
+  if (command.entries.length === 0) throw new RheaError("INVALID_ARGUMENT", `${kind} without entries`);
+  for (const { key, value } of command.entries) {
+    checkKey(key);
+    checkValue(value, kind);
+  }
+}
+
+/** Throws INVALID_ARGUMENT unless start < end; an empty end is the end of the keyspace. */
+export function checkRange(start: Uint8Array, end: Uint8Array): void {
+  if (start.length > LIMITS.keyBytes || end.length > LIMITS.keyBytes) {
+    throw new RheaError("KEY_TOO_LARGE", `a bound of a range is over ${LIMITS.keyBytes} bytes`);
+  }
+  if (end.length > 0 && Buffer.compare(start, end) >= 0) {
+    throw new RheaError("INVALID_ARGUMENT", "a range needs start < end; an absent end is the end of the keyspace");
+  }
+}
+
+export function checkSession(command: Command): void {
+  if (command.clientId.length !== 16) {
+    throw new RheaError("INVALID_ARGUMENT", `a client id has ${command.clientId.length} bytes instead of 16`);
+  }
+  if (!Number.isSafeInteger(command.seq))
+    throw new RheaError("INVALID_ARGUMENT", `no client can have come to command ${command.seq}`);
+  if (command.seq < command.lowestOutstanding || command.seq - command.lowestOutstanding >= LIMITS.sessionWindow) {
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `command ${command.seq} is not within ${LIMITS.sessionWindow} of the client's lowest outstanding ${command.lowestOutstanding}`,
+    );
+  }
+}

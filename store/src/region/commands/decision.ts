@@ -1,0 +1,51 @@
+/** What a command comes to, and the pieces that several kinds share. */
+import { toLatin1 } from "@rhea/common";
+import type { CommandResultInit } from "@rhea/proto";
+
+/** Reads the value under an engine key as it is before the command; throws CORRUPTION on a bad checksum. */
+export type View = (key: string) => Buffer | undefined;
+
+/** A write: engine key and new value, undefined to delete. */
+export interface Change {
+  readonly key: string;
+  readonly value: Uint8Array | undefined;
+}
+
+export interface Decision {
+  readonly result: CommandResultInit;
+  readonly changes: readonly Change[];
+}
+
+/** The result of a command that has nothing more to say; told by identity, so that its encoding can take the short way. */
+export const APPLIED: CommandResultInit = { applied: true };
+export const NOT_APPLIED: Decision = { result: { applied: false }, changes: [] };
+
+export function applied(changes: readonly Change[]): Decision {
+  return { result: APPLIED, changes };
+}
+
+/** A small value may share its block of LevelDB with one of 6 MiB, which the cache does not keep. Read in key order, each block is unpacked once. */
+export function inKeyOrder<T extends { readonly key: Uint8Array }>(items: readonly T[]): T[] {
+  const keyed = items.map((item) => ({ item, key: toLatin1(item.key) }));
+  return keyed.sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key))).map(({ item }) => item);
+}
+
+/** Reads a stored sequence: the next number it gives out. */
+export function decodeSequence(value: Buffer | undefined): number {
+  return value === undefined ? 0 : value.readDoubleLE(0);
+}
+
+/** No expectation means: the key must be absent. */
+export function matches(present: Buffer | undefined, expect: Uint8Array | null): boolean {
+  if (present === undefined || expect === null) return present === undefined && expect === null;
+  return present.equals(expect);
+}
+
+/** Gives [n, n + step), less at the end of the numbers: a sequence saturates, it never wraps. */
+export function takeSequence(view: View, key: string, step: number): Decision {
+  const start = decodeSequence(view(key));
+  const end = Math.min(start + step, Number.MAX_SAFE_INTEGER);
+  const value = Buffer.alloc(8);
+  value.writeDoubleLE(end, 0);
+  return { result: { applied: true, sequenceStart: start, sequenceEnd: end }, changes: [{ key, value }] };
+}

@@ -1,0 +1,217 @@
+/** One row for each kind of command. A kind without a row does not compile. */
+import { RheaError, toLatin1 } from "@rhea/common";
+import { CommandKind, LIMITS, maxKeysOf, type Command } from "@rhea/proto";
+import { DATA, SEQUENCES } from "../../format/keys.js";
+import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
+import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkValue } from "./checks.js";
+import {
+  NOT_APPLIED,
+  applied,
+  inKeyOrder,
+  matches,
+  takeSequence,
+  type Change,
+  type Decision,
+  type View,
+} from "./decision.js";
+
+/** What a kind of command means. */
+export interface CommandRule {
+  /** The feature level that must be in force before it enters a log. */
+  readonly level: number;
+  /** Who may propose it. `store`: the region's leader itself, on the word of PD or an administrator. */
+  readonly from: "client" | "store" | "nobody";
+  /** Where its keys stand: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked against them. */
+  readonly keys: "key" | "entries" | "range" | "none";
+  /** Whether it can make the store larger: a full disk refuses it. */
+  readonly grows: boolean;
+  /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
+  readonly check: (command: Command) => void;
+  /** The engine keys that `decide` reads. */
+  readonly views: (command: Command) => readonly string[];
+  /** Its result and changes. `alone`: it takes long or ends the epoch, so it gets an entry of its own, and `apply.ts` carries it out. */
+  readonly decide: ((view: View, command: Command) => Decision) | "alone";
+}
+
+const NO_KEYS: readonly string[] = [];
+const NO_VALUE = Buffer.alloc(0);
+const nothing = (): readonly string[] => NO_KEYS;
+const dataKey = ({ key }: { readonly key: Uint8Array }): string => DATA + toLatin1(key);
+const sequenceKey = ({ key }: Command): string => SEQUENCES + toLatin1(key);
+const put = (item: Pick<Command, "key" | "value">): Change => ({ key: dataKey(item), value: item.value ?? NO_VALUE });
+const remove = (item: { readonly key: Uint8Array }): Change => ({ key: dataKey(item), value: undefined });
+
+function checkPut({ key, value }: Command): void {
+  checkKey(key);
+  checkValue(value, "put");
+}
+
+function refuseKind({ kind }: Command): never {
+  throw new RheaError("VERSION_UNSUPPORTED", `command kind ${kind} is not known to this store; upgrade it`);
+}
+
+const WRITES = { level: 1, from: "client", grows: true } as const;
+const DELETES = { level: 1, from: "client", grows: false, views: nothing } as const;
+const OWN = { from: "store", keys: "none", grows: false, views: nothing, decide: "alone" } as const;
+/** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
+const RESERVED: CommandRule = {
+  ...WRITES,
+  from: "nobody",
+  keys: "key",
+  check: refuseKind,
+  views: nothing,
+  decide: (_, command) => refuseKind(command),
+};
+
+const RULES = {
+  [CommandKind.CMD_PUT]: {
+    ...WRITES,
+    keys: "key",
+    check: checkPut,
+    views: nothing,
+    decide: (_, command) => applied([put(command)]),
+  },
+  [CommandKind.CMD_PUT_IF_ABSENT]: {
+    ...WRITES,
+    keys: "key",
+    check: checkPut,
+    views: (command) => [dataKey(command)],
+    decide: (view, command) => {
+      const value = view(dataKey(command));
+      return value === undefined ? applied([put(command)]) : { result: { applied: false, value }, changes: [] };
+    },
+  },
+  [CommandKind.CMD_GET_AND_PUT]: {
+    ...WRITES,
+    keys: "key",
+    check: checkPut,
+    views: (command) => [dataKey(command)],
+    decide: (view, command) => ({
+      result: { applied: true, value: view(dataKey(command)) ?? null },
+      changes: [put(command)],
+    }),
+  },
+  [CommandKind.CMD_COMPARE_AND_PUT]: {
+    ...WRITES,
+    keys: "key",
+    check: ({ key, value }) => {
+      checkKey(key);
+      if (value !== null) checkValue(value, "compareAndPut");
+    },
+    views: (command) => [dataKey(command)],
+    decide: (view, command) => {
+      const key = dataKey(command);
+      return matches(view(key), command.expect) ? applied([{ key, value: command.value ?? undefined }]) : NOT_APPLIED;
+    },
+  },
+  [CommandKind.CMD_COMPARE_AND_PUT_ALL]: {
+    ...WRITES,
+    keys: "entries",
+    check: (command) => checkEntries(command, "compareAndPutAll"),
+    views: ({ entries }) => entries.map(dataKey),
+    decide: (view, { entries }) =>
+      inKeyOrder(entries).every((entry) => matches(view(dataKey(entry)), entry.expect))
+        ? applied(entries.map(put))
+        : NOT_APPLIED,
+  },
+  [CommandKind.CMD_PUT_LIST]: {
+    ...WRITES,
+    keys: "entries",
+    check: (command) => checkEntries(command, "putList"),
+    views: nothing,
+    decide: (_, { entries }) => applied(entries.map(put)),
+  },
+  [CommandKind.CMD_GET_SEQUENCE]: {
+    ...WRITES,
+    keys: "key",
+    check: ({ key, step }) => {
+      checkKey(key);
+      if (step < 1) throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} is below 1`);
+    },
+    views: (command) => [sequenceKey(command)],
+    decide: (view, command) => takeSequence(view, sequenceKey(command), command.step),
+  },
+  [CommandKind.CMD_DELETE]: {
+    ...DELETES,
+    keys: "key",
+    check: ({ key }) => checkKey(key),
+    decide: (_, command) => applied([remove(command)]),
+  },
+  [CommandKind.CMD_DELETE_LIST]: {
+    ...DELETES,
+    keys: "entries",
+    check: (command) => checkEntries(command, "deleteList"),
+    decide: (_, { entries }) => applied(entries.map(remove)),
+  },
+  [CommandKind.CMD_DELETE_RANGE]: {
+    ...DELETES,
+    keys: "range",
+    check: ({ key, endKey }) => checkRange(key, endKey),
+    decide: "alone",
+  },
+  [CommandKind.CMD_RESET_SEQUENCE]: {
+    ...DELETES,
+    keys: "key",
+    check: ({ key }) => checkKey(key),
+    decide: (_, command) => applied([{ key: sequenceKey(command), value: undefined }]),
+  },
+  [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
+  [CommandKind.CMD_SPLIT]: {
+    ...OWN,
+    level: 1,
+    check: ({ split }) => {
+      if (split === null) throw new RheaError("INVALID_ARGUMENT", "split without its parameters");
+      checkKey(split.splitKey);
+    },
+  },
+  [CommandKind.CMD_VERIFY]: { ...OWN, level: 2, check: nothing },
+  [CommandKind.CMD_QUARANTINE]: { ...OWN, level: 2, check: nothing },
+  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSIONS_EXPIRE, check: nothing },
+  [CommandKind.CMD_NONE]: RESERVED,
+  [CommandKind.CMD_MERGE]: RESERVED,
+  [CommandKind.CMD_LOCK]: RESERVED,
+  [CommandKind.CMD_KEEP_LEASE]: RESERVED,
+  [CommandKind.CMD_UNLOCK]: RESERVED,
+  [CommandKind.CMD_EXECUTE]: RESERVED,
+  [CommandKind.CMD_MERGE_PREPARE]: RESERVED,
+  [CommandKind.CMD_MERGE_COMMIT]: RESERVED,
+  [CommandKind.CMD_MERGE_ROLLBACK]: RESERVED,
+} satisfies Record<CommandKind, CommandRule>;
+
+/** The wire can carry any number. */
+const BY_NUMBER: Partial<Record<number, CommandRule>> = RULES;
+
+/** The kinds that get an entry of their own. */
+export type AloneKind = { [K in CommandKind]: (typeof RULES)[K]["decide"] extends "alone" ? K : never }[CommandKind];
+
+export function ruleOf({ kind }: Command): CommandRule {
+  return BY_NUMBER[kind] ?? RESERVED;
+}
+
+export function standsAlone(command: Command): command is Command & { readonly kind: AloneKind } {
+  return ruleOf(command).decide === "alone";
+}
+
+/** Checks kind, sizes and session fields of a command of `bytes` encoded bytes. Throws the caller's error. */
+export function checkCommand(command: Command, bytes: number): void {
+  if (bytes > LIMITS.commandBytes) {
+    throw new RheaError(
+      "BATCH_TOO_LARGE",
+      `a command has ${bytes} bytes; at most ${LIMITS.commandBytes} are allowed: split the list`,
+    );
+  }
+  checkKeyCount(command.entries.length, maxKeysOf(command.kind));
+  if (command.clientId.length !== 0) checkSession(command);
+  ruleOf(command).check(command);
+}
+
+/** Throws VERSION_UNSUPPORTED where {@link decide} would. */
+export function requireDecidable(command: Command): void {
+  if (ruleOf(command) === RESERVED || standsAlone(command)) refuseKind(command);
+}
+
+/** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that stands alone. */
+export function decide(view: View, command: Command): Decision {
+  const rule = ruleOf(command);
+  return rule.decide === "alone" ? refuseKind(command) : rule.decide(view, command);
+}

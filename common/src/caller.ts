@@ -1,6 +1,5 @@
 /** Who is at the other end of a connection, as its certificate says: a URI among its names, `rhea://<cluster id>/<role>/<name>`. */
 import { RheaError } from "./errors.js";
-import type { RpcMethod } from "./net.js";
 
 /** One process or person of a cluster. */
 export interface Caller {
@@ -37,9 +36,15 @@ export function callerOf(subjectAltName: string | undefined): Caller | undefined
   return { clusterId: Number(clusterId), role, name };
 }
 
+/** An `RpcMethod`, as far as it says who may call it. */
+interface GuardedMethod {
+  readonly path: string;
+  readonly callers?: readonly string[];
+}
+
 /** Why `caller` may not call a method that `own` serves; undefined if it may. A server without a role takes stores and members of PD as its equals. */
 export function whyRefused(
-  { path, callers }: Pick<RpcMethod<never, never, never, never>, "path" | "callers">,
+  { path, callers }: GuardedMethod,
   caller: Caller,
   own: Caller | undefined,
 ): string | undefined {

@@ -5,8 +5,7 @@
  */
 import { errorFromWire, type RheaError } from "@rhea/common";
 import { Command, CommandKind, CommandResult } from "@rhea/proto";
-import { Operation } from "./operation.js";
-import type { StoreConnection } from "./store-connection.js";
+import { Operation, type Carrier } from "./operation.js";
 import { noteFailure } from "./trail.js";
 
 /**
@@ -24,7 +23,7 @@ export interface LeaderSearchOptions {
   /** Takes the operation that searches. */
   readonly submit: (search: Operation) => void;
   /** A command that was sent after what `silent` owes answers for has been answered. */
-  readonly onFound: (search: Operation, regionId: number, silent: StoreConnection) => void;
+  readonly onFound: (search: Operation, regionId: number, silent: Carrier) => void;
 }
 
 /** The searches of one client; one at a time for each region. */
@@ -39,7 +38,7 @@ export class LeaderSearches {
   }
 
   /** Looks at an operation that waits for its leader's answer; begins to search when that is overdue. */
-  look(operation: Operation, silent: StoreConnection, now: number): void {
+  look(operation: Operation, silent: Carrier, now: number): void {
     const { route } = operation;
     const waitedMs = now - operation.sentAtMs;
     if (operation.state !== "sent" || waitedMs < SILENCE_MS || operation.isStale) return;
@@ -63,7 +62,7 @@ export class LeaderSearches {
     running: Set<number>,
     operation: Operation,
     regionId: number,
-    silent: StoreConnection,
+    silent: Carrier,
     now: number,
     onFruitless: () => void = () => undefined,
   ): Operation {

@@ -3,7 +3,6 @@ import type { RheaError } from "@rhea/common";
 import type { KvResult, ReadInit } from "@rhea/proto";
 import type { Route } from "../routing/route.js";
 import type { Session } from "./session.js";
-import type { StoreConnection } from "./store-connection.js";
 
 /**
  * Where an operation is:
@@ -33,6 +32,20 @@ export interface WriteIdentity {
   readonly seq: number;
   /** Wall clock, Unix ms, of the first attempt: a renewed one could outlive what the stores remember. */
   readonly issuedAt: number;
+}
+
+/** The connection that carries an attempt, as those see it who wait for the answer. */
+export interface Carrier {
+  readonly storeId: number;
+  readonly address: string;
+  /** How long its answers have taken lately, ms. */
+  readonly usualMs: number;
+  /** Asks for a sign of life; returns for how long one has been owed, ms. */
+  ping(): number;
+  /** Gives the store up as silent: all attempts with it fail over. */
+  silence(waitedMs: number): void;
+  /** Forgets an attempt. */
+  abandon(operation: Operation): void;
 }
 
 /** What an operation is made of. */
@@ -85,7 +98,7 @@ export class Operation {
 
   /** The route of the present attempt. */
   route: Route | undefined = undefined;
-  connection: StoreConnection | undefined = undefined;
+  connection: Carrier | undefined = undefined;
   /** Names the attempt on its connection. */
   requestId = 0;
   attempts = 0;

@@ -17,7 +17,7 @@ import type { ClientOptions } from "../options.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Router } from "../routing/router.js";
 import { toRoute, type Route } from "../routing/route.js";
-import type { Operation } from "./operation.js";
+import type { Carrier, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
 import { Sessions } from "./session.js";
 import { StoreConnection, type ConnectionStats } from "./store-connection.js";
@@ -232,7 +232,7 @@ export class Sender {
    * Looks after an attempt that has waited for a while. A store that shows life has its reasons: a slow disk, much to do. Waiting in line there is
    * better than to begin anew, and a search finds out whether another one leads by now. One that says nothing at all is left.
    */
-  #check(operation: Operation, connection: StoreConnection, now: number): void {
+  #check(operation: Operation, connection: Carrier, now: number): void {
     const wasSent = operation.state === "sent";
     const halfMs = operation.attemptTimeoutMs / 2;
     const owedMs = connection.ping();
@@ -270,7 +270,7 @@ export class Sender {
    * Sends again what waits for a store's answer about a region when a command that was sent later has been answered: by the store that leads the
    * region now, or by this one, which has lost the earlier answers then, as it gives them in order.
    */
-  #leave(search: Operation, regionId: number, silent: StoreConnection): void {
+  #leave(search: Operation, regionId: number, silent: Carrier): void {
     const answeredFor = search.route?.regionId ?? regionId;
     const isSame = this.#router.leaderOf(answeredFor) === silent.storeId;
     if (isSame && answeredFor !== regionId) return;
@@ -458,7 +458,7 @@ export class Sender {
   }
 
   /** An attempt failed: the operation is off its connection. */
-  #failed(operation: Operation, error: RheaError, from: StoreConnection): void {
+  #failed(operation: Operation, error: RheaError, from: Carrier): void {
     operation.lastError = error;
     noteFailure(operation, from.storeId, error.code);
     const { route } = operation;
@@ -490,7 +490,7 @@ export class Sender {
     }
   }
 
-  #notLeader(operation: Operation, route: Route, error: RheaError, from: StoreConnection): void {
+  #notLeader(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
     this.#router.clearLeader(route.regionId, from.storeId);
     const { leader } = error.details;
     if (leader !== undefined && leader.storeId !== 0 && leader.storeId !== from.storeId) {
@@ -503,7 +503,7 @@ export class Sender {
     this.#elsewhere(operation, from);
   }
 
-  #moved(operation: Operation, route: Route, error: RheaError, from: StoreConnection): void {
+  #moved(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
     const regions = error.details.currentRegions ?? [];
     for (const region of regions) this.#router.learnRegion(toRoute(region), from.storeId);
     if (this.#router.get(operation.routeKey) === route) {
@@ -516,7 +516,7 @@ export class Sender {
   }
 
   /** Tries another replica at once; backs off when all have failed. */
-  #elsewhere(operation: Operation, from: StoreConnection): void {
+  #elsewhere(operation: Operation, from: Carrier): void {
     (operation.tried ??= []).push(from.storeId);
     this.#again(operation);
   }

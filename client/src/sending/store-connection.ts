@@ -22,7 +22,7 @@ import {
 } from "@rhea/proto";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
-import type { Operation } from "./operation.js";
+import type { Carrier, Operation } from "./operation.js";
 
 /** The protocol that this client speaks on the stream. */
 const PROTOCOL_VERSION = 1;
@@ -78,7 +78,7 @@ interface Group {
 }
 
 /** See the file's header. */
-export class StoreConnection {
+export class StoreConnection implements Carrier {
   readonly storeId: number;
   readonly address: string;
   readonly stats: ConnectionStats = { messages: 0, operations: 0, streams: 0 };

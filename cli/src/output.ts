@@ -1,4 +1,5 @@
 /** What commands print: aligned tables for people, JSON for programs. */
+import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
 import type { Writable } from "node:stream";
 
@@ -65,4 +66,13 @@ export function renderJson(value: unknown): string {
 /** Writes, waiting while the reader is slower. */
 export async function write(stream: Writable, chunk: string | Uint8Array): Promise<void> {
   if (!stream.write(chunk)) await once(stream, "drain");
+}
+
+/**
+ * A field of JSON output: text, or base64 where asked for. Bytes that are no text go into `<name>Base64`, so that nothing is lost; `import`
+ * reads either.
+ */
+export function jsonBytes(name: string, bytes: Buffer, isBase64: boolean): Readonly<Record<string, string>> {
+  if (isBase64) return { [name]: bytes.toString("base64") };
+  return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString("base64") };
 }

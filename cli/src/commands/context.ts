@@ -1,5 +1,4 @@
 /** What a command works with. */
-import { isUtf8 } from "node:buffer";
 import { createInterface } from "node:readline";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
@@ -48,15 +47,6 @@ export function wholeNumber(text: string, what: string, min = 1): number {
     "INVALID_ARGUMENT",
     `${what}: ${JSON.stringify(text)} given, a whole number from ${min} on is needed`,
   );
-}
-
-/**
- * A field of JSON output: text, or base64 where asked for. Bytes that are no text go into `<name>Base64`, so that nothing is lost; `import`
- * reads either.
- */
-export function jsonBytes(name: string, bytes: Buffer, isBase64: boolean): Readonly<Record<string, string>> {
-  if (isBase64) return { [name]: bytes.toString("base64") };
-  return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString("base64") };
 }
 
 /** Bytes of an argument: UTF-8, or decoded from base64 where asked for. Throws INVALID_ARGUMENT. */

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
-import { keyText, renderJson, write } from "../output.js";
-import { fromText, jsonBytes, wholeNumber, type CommandContext } from "./context.js";
+import { jsonBytes, keyText, renderJson, write } from "../output.js";
+import { fromText, wholeNumber, type CommandContext } from "./context.js";
 
 /** Options of commands that show or take bytes. */
 export interface BytesOptions {

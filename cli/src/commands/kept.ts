@@ -1,8 +1,9 @@
 /** `kept`: what stores keep of replicas that ended on them, and the way back. */
 import { RheaError } from "@rhea/common";
-import type { KeptRange, KeptRow, StoreKept } from "@rhea/client";
-import { bytesText, durationText, keyText, write } from "../output.js";
-import { jsonBytes, print, wholeNumber, type CommandContext } from "./context.js";
+import type { KeptRange, StoreKept } from "@rhea/client";
+import { exportRows } from "../export-rows.js";
+import { bytesText, durationText, jsonBytes, keyText } from "../output.js";
+import { print, wholeNumber, type CommandContext } from "./context.js";
 import { storeAddressOf } from "./which-store.js";
 
 const HOUR_MS = 3_600_000;
@@ -88,32 +89,4 @@ export async function keptDrop(context: CommandContext, store: string, id: strin
 /** `kept export STORE ID`: JSON lines that `import` reads. Rejects with CORRUPTION, after all that is good, where rows are damaged. */
 export async function keptExport(context: CommandContext, store: string, id: string): Promise<void> {
   await withStore(context, store, (kept) => exportRows(context.cli.stdout, kept.rows(wholeNumber(id, "ID"))));
-}
-
-/** Writes rows as JSON lines, and then says what was damaged. */
-export async function exportRows(
-  stdout: CommandContext["cli"]["stdout"],
-  slices: AsyncIterable<readonly KeptRow[]>,
-): Promise<void> {
-  const damaged: string[] = [];
-  for await (const rows of slices) {
-    const lines = rows.flatMap((row) => {
-      const line = lineOf(row);
-      if (line === undefined) damaged.push(keyText(row.key));
-      return line === undefined ? [] : [`${JSON.stringify(line)}\n`];
-    });
-    await write(stdout, lines.join(""));
-  }
-  if (damaged.length === 0) return;
-  throw new RheaError(
-    "CORRUPTION",
-    `${damaged.length} rows are damaged and were left out: ${damaged.slice(0, 20).join(", ")}`,
-  );
-}
-
-function lineOf({ key, value, next }: KeptRow): Readonly<Record<string, unknown>> | undefined {
-  if (value !== null)
-    return { ...jsonBytes("key", Buffer.from(key), false), ...jsonBytes("value", Buffer.from(value), false) };
-  if (next !== null) return { ...jsonBytes("sequence", Buffer.from(key), false), next };
-  return undefined;
 }

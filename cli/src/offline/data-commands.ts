@@ -3,7 +3,7 @@ import { RheaError, fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog } from "@rhea/raft/offline";
 import { withStoppedData, type StoppedReplica } from "@rhea/store/offline";
-import { exportRows } from "../commands/kept.js";
+import { exportRows } from "../export-rows.js";
 import { bytesText, keyText, renderTable, write } from "../output.js";
 import type { OfflineContext } from "./log-commands.js";
 

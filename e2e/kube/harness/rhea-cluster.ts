@@ -5,9 +5,9 @@ import { join } from "node:path";
 import type { Admin, ConnectOptions, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
+import type { ApplyOptions } from "./api.js";
 import { glance } from "./dump.js";
-import type { Condition, KubeObject, Pod, Secret } from "./kinds.js";
-import type { Lane } from "./lane.js";
+import type { Condition, Kind, KubeObject, Manifest, Pod, Secret } from "./kinds.js";
 import { until } from "./wait.js";
 
 const SECRET_LOOK_MS = 2_000;
@@ -66,16 +66,30 @@ export function conditionOf(object: RheaClusterObject | undefined, type: string)
   return object?.status?.conditions?.find((condition) => condition.type === type);
 }
 
+/** What a cluster uses of the lane that it is in. */
+interface ClusterLane {
+  readonly namespace: string;
+  get<T extends KubeObject>(kind: Kind, name: string): Promise<T | undefined>;
+  list<T extends KubeObject>(kind: Kind, labels: string): Promise<T[]>;
+  apply<T extends KubeObject>(object: Manifest, options: ApplyOptions): Promise<T>;
+  remove(kind: Kind, name: string, options: { readonly waitMs: number }): Promise<void>;
+  run(
+    pod: string,
+    command: readonly string[],
+    options: { readonly env?: Readonly<Record<string, string>>; readonly secrets?: Readonly<Record<string, string>> },
+  ): Promise<{ readonly code: number; readonly out: string }>;
+}
+
 /** See the file's header. Made by `lane.rheaCluster(name)`. */
 export class RheaClusterHandle {
-  readonly #lane: Lane;
+  readonly #lane: ClusterLane;
   readonly #clients: RheaClient[] = [];
   readonly #admins: Admin[] = [];
   #tlsFolder: string | undefined;
   #look: NodeJS.Timeout | undefined;
   readonly name: string;
 
-  constructor(lane: Lane, name: string) {
+  constructor(lane: ClusterLane, name: string) {
     this.#lane = lane;
     this.name = name;
   }

@@ -1,8 +1,9 @@
 /** Turns a planned write into the Secret to write: makes the keys and signs. The caller writes it to the API server and plans again. */
 import type { Rng } from "@rhea/common";
+import type { CertificatePolicy } from "./input.js";
 import { createCa, issue } from "./issue.js";
 import { ANNOTATIONS } from "./leaf.js";
-import type { CertificateAction, CertificatePolicy } from "./plan-certificates.js";
+import type { CertificateAction } from "./plan-certificates.js";
 
 /** A Secret's new contents. Data and annotations of others in it stay theirs. */
 export interface SecretWrite {

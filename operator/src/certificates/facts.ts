@@ -1,9 +1,11 @@
 /** What certificates in PEM say, and which of them belong together. Nothing here signs anything. */
 import { X509Certificate, createHash, createPrivateKey } from "node:crypto";
-import type { Usage } from "./issue.js";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+
+/** What a certificate's owner does with it. */
+export type Usage = "server" | "client" | "both";
 
 /** The contents of a certificate that decisions and status are made from. */
 export interface CertificateFacts {

@@ -2,7 +2,7 @@
 import { createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
 import { RheaError, type Rng } from "@rhea/common";
-import { describe } from "./facts.js";
+import { describe, type Usage } from "./facts.js";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 /** Certificates are valid from a little before now, for clocks that are behind. */
@@ -15,9 +15,6 @@ export interface KeyPair {
   /** PKCS #8. */
   readonly keyPem: string;
 }
-
-/** What a certificate's owner does with it. */
-export type Usage = "server" | "client" | "both";
 
 let loading: Promise<typeof X509> | undefined;
 

@@ -2,7 +2,8 @@
 import type { Authority, SecretContent } from "./authority.js";
 import { isSameBundle, readCertificates } from "./authority.js";
 import { canonicalAddress, describe, isPair, isSignedBy, type CertificateFacts } from "./facts.js";
-import type { CertificateInput, LeafAction, WantedLeaf } from "./plan-certificates.js";
+import type { CertificateInput, WantedLeaf } from "./input.js";
+import type { CertificateRequest, KeyPair } from "./issue.js";
 
 /** What the operator remembers on its Secrets. */
 export const ANNOTATIONS = {
@@ -13,6 +14,18 @@ export const ANNOTATIONS = {
   /** On a certificate's Secret: when it was last written, ISO 8601. */
   writtenAt: "rheakv.io/written-at",
 } as const;
+
+/** A write to a certificate's Secret. */
+export interface LeafAction {
+  readonly kind: "write-leaf";
+  readonly name: string;
+  readonly reason: string;
+  /** All of the Secret's data that is ours, but for what is to be issued. */
+  readonly data: Readonly<Record<string, string>>;
+  readonly annotations: Readonly<Record<string, string>>;
+  /** Absent: the certificate stays, its surroundings change. */
+  readonly issue: { readonly ca: KeyPair; readonly chainPem: string; readonly request: CertificateRequest } | undefined;
+}
 
 /** How a certificate's Secret stands. */
 interface Leaf {

@@ -17,57 +17,10 @@
  * `activate` makes ca an old-ca and next-ca the ca; `drop` removes old-ca. So at every moment each certificate in use is signed by a CA that is
  * in everybody's file, also in those that kubelet has not refreshed yet. An authority that has expired is no reason to wait: nothing verifies.
  */
-import type { Authority, SecretContent } from "./authority.js";
+import type { Authority } from "./authority.js";
 import { bundle, isSameAuthority, readAuthority, readCertificates, readGiven } from "./authority.js";
-import type { CertificateRequest, KeyPair } from "./issue.js";
-import { ANNOTATIONS, judgeLeaf } from "./leaf.js";
-
-/** Times of certificates. */
-export interface CertificatePolicy {
-  /** Life of an authority made here, in ms; default 10 years. */
-  readonly caValidMs: number;
-  /** Life of a certificate, in ms; default 90 days. */
-  readonly leafValidMs: number;
-  /** The part of its life that is left when it is renewed, 0..1; default 1/3. */
-  readonly renewBeforeRatio: number;
-  /** How long an old CA stays trusted after the last certificate was issued anew, for copies outside the cluster; default 1 hour. */
-  readonly overlapMs: number;
-  /** How long kubelet and the processes may take to see a changed Secret, in ms; default 120 s. */
-  readonly propagationMs: number;
-}
-
-/** The defaults of {@link CertificatePolicy}. */
-export const DEFAULT_CERTIFICATE_POLICY: CertificatePolicy = {
-  caValidMs: 3_650 * 86_400_000,
-  leafValidMs: 90 * 86_400_000,
-  renewBeforeRatio: 1 / 3,
-  overlapMs: 3_600_000,
-  propagationMs: 120_000,
-};
-
-/** A certificate that somebody needs. */
-export interface WantedLeaf extends CertificateRequest {
-  /** Name of its Secret. */
-  readonly name: string;
-}
-
-/** Everything the decision needs. */
-export interface CertificateInput {
-  readonly nowMs: number;
-  /** Name of the authority's Secret. */
-  readonly caName: string;
-  readonly ca: SecretContent | undefined;
-  /** The certificates' Secrets by name; those that do not exist are absent. */
-  readonly leaves: ReadonlyMap<string, SecretContent>;
-  readonly wanted: readonly WantedLeaf[];
-  readonly policy: CertificatePolicy;
-  /** The Secret with the user's own authority, where one is named. */
-  readonly given?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
-  /** The cluster's annotation `rheakv.io/rotate-ca`: each new value asks for a new CA once. */
-  readonly rotateCa?: string | undefined;
-  /** The cluster's annotation `rheakv.io/rotate-certificates`: each new value asks for new certificates once. */
-  readonly rotateCertificates?: string | undefined;
-}
+import type { CertificateInput, CertificatePolicy } from "./input.js";
+import { ANNOTATIONS, judgeLeaf, type LeafAction } from "./leaf.js";
 
 /** A write to the authority's Secret. */
 export interface CaAction {
@@ -80,18 +33,6 @@ export interface CaAction {
   readonly annotations: Readonly<Record<string, string>>;
   /** The authority to make, by the prefix of its keys in the data. */
   readonly make: "ca" | "next-ca" | undefined;
-}
-
-/** A write to a certificate's Secret. */
-export interface LeafAction {
-  readonly kind: "write-leaf";
-  readonly name: string;
-  readonly reason: string;
-  /** All of the Secret's data that is ours, but for what is to be issued. */
-  readonly data: Readonly<Record<string, string>>;
-  readonly annotations: Readonly<Record<string, string>>;
-  /** Absent: the certificate stays, its surroundings change. */
-  readonly issue: { readonly ca: KeyPair; readonly chainPem: string; readonly request: CertificateRequest } | undefined;
 }
 
 /** One write. */

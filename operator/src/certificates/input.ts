@@ -1,0 +1,50 @@
+/** What decisions about certificates are made from: the Secrets as they are, the certificates that are wanted, and their times. */
+import type { SecretContent } from "./authority.js";
+import type { CertificateRequest } from "./issue.js";
+
+/** Times of certificates. */
+export interface CertificatePolicy {
+  /** Life of an authority made here, in ms; default 10 years. */
+  readonly caValidMs: number;
+  /** Life of a certificate, in ms; default 90 days. */
+  readonly leafValidMs: number;
+  /** The part of its life that is left when it is renewed, 0..1; default 1/3. */
+  readonly renewBeforeRatio: number;
+  /** How long an old CA stays trusted after the last certificate was issued anew, for copies outside the cluster; default 1 hour. */
+  readonly overlapMs: number;
+  /** How long kubelet and the processes may take to see a changed Secret, in ms; default 120 s. */
+  readonly propagationMs: number;
+}
+
+/** The defaults of {@link CertificatePolicy}. */
+export const DEFAULT_CERTIFICATE_POLICY: CertificatePolicy = {
+  caValidMs: 3_650 * 86_400_000,
+  leafValidMs: 90 * 86_400_000,
+  renewBeforeRatio: 1 / 3,
+  overlapMs: 3_600_000,
+  propagationMs: 120_000,
+};
+
+/** A certificate that somebody needs. */
+export interface WantedLeaf extends CertificateRequest {
+  /** Name of its Secret. */
+  readonly name: string;
+}
+
+/** Everything the decision needs. */
+export interface CertificateInput {
+  readonly nowMs: number;
+  /** Name of the authority's Secret. */
+  readonly caName: string;
+  readonly ca: SecretContent | undefined;
+  /** The certificates' Secrets by name; those that do not exist are absent. */
+  readonly leaves: ReadonlyMap<string, SecretContent>;
+  readonly wanted: readonly WantedLeaf[];
+  readonly policy: CertificatePolicy;
+  /** The Secret with the user's own authority, where one is named. */
+  readonly given?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
+  /** The cluster's annotation `rheakv.io/rotate-ca`: each new value asks for a new CA once. */
+  readonly rotateCa?: string | undefined;
+  /** The cluster's annotation `rheakv.io/rotate-certificates`: each new value asks for new certificates once. */
+  readonly rotateCertificates?: string | undefined;
+}

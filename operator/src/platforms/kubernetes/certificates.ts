@@ -1,7 +1,6 @@
 /** Certificates of a cluster as Secrets: what the planner of ../../certificates decides, kept in the API server. */
 import { RheaError } from "@rhea/common";
 import type {
-  CertificateAction,
   CertificateInput,
   CertificatePlan,
   CertificatePolicy,
@@ -20,27 +19,12 @@ import { keep } from "./sync-objects.js";
 import type { Times } from "./times.js";
 import { attempt, type Writer } from "./writer.js";
 
-/** Decides about certificates and makes them: ../../certificates with a source of randomness. */
-export interface CertificateMaker {
-  plan(input: CertificateInput): CertificatePlan;
-  makeSecret(
-    action: CertificateAction,
-    env: { readonly nowMs: number; readonly policy: CertificatePolicy },
-  ): Promise<SecretWrite>;
-}
-
 /** What the status tells of certificates. Times are Unix milliseconds. */
 export interface CertificatesState {
   readonly caExpiresMs: number | undefined;
   readonly nextExpiryMs: number | undefined;
   /** What a change of the CA waits for. */
   readonly rotation: string | undefined;
-}
-
-/** A plan and what it was made from: it holds until that changes or its time comes. */
-export interface CertificateMemory {
-  readonly basis: string;
-  readonly plan: CertificatePlan;
 }
 
 /** What keeping certificates came to. */

@@ -18,8 +18,15 @@ import {
   type RuntimeMetrics,
 } from "../../runtime/index.js";
 import { CLUSTER_LABEL, MANAGED_BY, MANAGER } from "../../specs/index.js";
-import type { CertificateMaker } from "./certificates.js";
-import { CLUSTERS, STORES, type OperatorSettings, type PdCalls, type PdTarget, type PlatformDeps } from "./deps.js";
+import {
+  CLUSTERS,
+  STORES,
+  type CertificateMaker,
+  type OperatorSettings,
+  type PdCalls,
+  type PdTarget,
+  type PlatformDeps,
+} from "./deps.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
 

@@ -19,8 +19,14 @@ import {
 } from "../../kube/index.js";
 import type { PdView } from "../../plan/index.js";
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
-import type { SecretContent } from "../../certificates/index.js";
-import type { CertificateMaker, CertificateMemory } from "./certificates.js";
+import type {
+  CertificateAction,
+  CertificateInput,
+  CertificatePlan,
+  CertificatePolicy,
+  SecretContent,
+  SecretWrite,
+} from "../../certificates/index.js";
 import type { PlatformMetrics } from "./metrics.js";
 
 /** A RheaCluster as the API server keeps it. */
@@ -97,6 +103,15 @@ export type PdCalls = Pick<
   | "close"
 >;
 
+/** Decides about certificates and makes them: ../../certificates with a source of randomness. */
+export interface CertificateMaker {
+  plan(input: CertificateInput): CertificatePlan;
+  makeSecret(
+    action: CertificateAction,
+    env: { readonly nowMs: number; readonly policy: CertificatePolicy },
+  ): Promise<SecretWrite>;
+}
+
 /** Settings of the operator. */
 export interface OperatorSettings {
   /** Image of new pods where the RheaCluster names none; full reference. */
@@ -152,6 +167,12 @@ export interface ClusterMemory {
   givenCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
   /** Statuses as they were written last, by kind and name. */
   readonly statuses: Map<string, { readonly text: string; readonly atMs: number }>;
+}
+
+/** A plan and what it was made from: it holds until that changes or its time comes. */
+interface CertificateMemory {
+  readonly basis: string;
+  readonly plan: CertificatePlan;
 }
 
 /** A run of a container as it was first seen. Times are on the monotonic clock. */

@@ -1,7 +1,12 @@
 /** Gauges of clusters. */
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
-import type { CertificatesState } from "./certificates.js";
+
+/** When a cluster's authority expires, and the first of its certificates; Unix milliseconds. */
+interface Expiries {
+  readonly caExpiresMs: number | undefined;
+  readonly nextExpiryMs: number | undefined;
+}
 
 /** Shows what is known of each cluster. */
 export interface PlatformMetrics {
@@ -12,7 +17,7 @@ export interface PlatformMetrics {
     facts: {
       readonly storesWanted: number;
       readonly status: RheaClusterStatus;
-      readonly certificates: CertificatesState | undefined;
+      readonly certificates: Expiries | undefined;
       readonly wallMs: number;
     },
   ): void;

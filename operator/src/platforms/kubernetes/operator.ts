@@ -2,9 +2,8 @@
 import { RheaError, type Clock, type Logger, type Rng, type Scheduler } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
 import { createEventRecorder, createLeaderElection, type RuntimeMetrics } from "../../runtime/index.js";
-import type { CertificateMaker } from "./certificates.js";
 import { createClusterController, type ClusterController } from "./controller.js";
-import type { OperatorSettings, PdCalls, PdTarget } from "./deps.js";
+import type { CertificateMaker, OperatorSettings, PdCalls, PdTarget } from "./deps.js";
 import type { PlatformMetrics } from "./metrics.js";
 
 /** Everything that an operator takes from outside. */

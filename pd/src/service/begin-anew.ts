@@ -7,7 +7,6 @@ import {
   peerOnStore,
   type ClusterView,
   type StoreIdentity,
-  type StoreIntent,
   type StoreView,
 } from "../cluster/index.js";
 import { isLivePeer, proveRemoval } from "../operations/index.js";
@@ -39,12 +38,6 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
   coordinator.broadcastStore(storeId, { diskLost: true });
   coordinator.requestPlanning();
   return { waitsFor };
-}
-
-/** What was decided by {@link beginAnew} and is taken back when the store comes with its newest disk after all; undefined if nothing was. */
-export function takeBack({ drainOrigin, lifecycle }: StoreView): StoreIntent | undefined {
-  if (drainOrigin !== DRAIN_ORIGIN || lifecycle !== "draining") return undefined;
-  return { diskLost: false, diskLostReason: "", lifecycle: "up", drainTotal: 0, drainOrigin: "" };
 }
 
 function refusal(storeId: number, why: string): RheaError {

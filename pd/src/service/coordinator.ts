@@ -26,14 +26,13 @@ import { IdSource, WriteBehind, type PersistedState, type Records } from "../met
 import { OperationTable, type OperationView } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
 import { emptinessDoubt, voteDoubt } from "../schedule/index.js";
-import { takeBack } from "./begin-anew.js";
 import { FeatureLevel } from "./feature-level.js";
-import type { Listener } from "./heartbeats.js";
 import { HeldPeerClaims } from "./held-peer-claims.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
+import { takeBack } from "./left-behind.js";
 import { Planner } from "./planner.js";
 import { RecordsLoss } from "./records-loss.js";
-import { SessionTable, type SessionStream } from "./sessions.js";
+import { SessionTable, type Listener, type SessionStream } from "./sessions.js";
 import { StoreChanges } from "./store-changes.js";
 
 /** The length of a store's log is written down this often at most. */

@@ -4,12 +4,7 @@ import type { PdToStoreInit, StoreToPd } from "@rhea/proto";
 import { identityFromProto, type StoreIdentity } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { requireCluster } from "./cluster-guard.js";
-
-/** Who takes in a stream's messages once its store is admitted. */
-export interface Listener {
-  onMessage(message: StoreToPd): void;
-  onClose(): void;
-}
+import type { Listener } from "./sessions.js";
 
 /** Serves one stream. `leading` throws PD_NOT_LEADER where this member does not lead. */
 export function serveHeartbeats(

@@ -1,5 +1,5 @@
 /** What becomes of a store whose process has begun anew under another id. */
-import type { StoreIntent } from "../cluster/index.js";
+import type { StoreIntent, StoreView } from "../cluster/index.js";
 
 /** Who asked for the drain of a store that began anew. */
 export const DRAIN_ORIGIN = "store";
@@ -8,4 +8,10 @@ export const DRAIN_ORIGIN = "store";
 export function leftBehind(drainTotal: number): StoreIntent {
   const diskLostReason = "its process found that its disk is an older image";
   return { diskLost: true, diskLostReason, lifecycle: "draining", drainTotal, drainOrigin: DRAIN_ORIGIN };
+}
+
+/** What was decided by {@link leftBehind} and is taken back when the store comes with its newest disk after all; undefined if nothing was. */
+export function takeBack({ drainOrigin, lifecycle }: StoreView): StoreIntent | undefined {
+  if (drainOrigin !== DRAIN_ORIGIN || lifecycle !== "draining") return undefined;
+  return { diskLost: false, diskLostReason: "", lifecycle: "up", drainTotal: 0, drainOrigin: "" };
 }

@@ -8,6 +8,7 @@ import type {
   PdMemberInit,
   PdToStoreInit,
   StoreInit,
+  StoreToPd,
 } from "@rhea/proto";
 
 /** The sending side of a store's stream. */
@@ -15,6 +16,12 @@ export interface SessionStream {
   send(message: PdToStoreInit): unknown;
   /** Ends the stream after what was sent. */
   close(): void;
+}
+
+/** Who takes in a stream's messages once its store is admitted. */
+export interface Listener {
+  onMessage(message: StoreToPd): void;
+  onClose(): void;
 }
 
 interface Outbox {

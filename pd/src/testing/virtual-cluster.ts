@@ -24,7 +24,7 @@ import { MemberBook } from "../members/index.js";
 import { MemoryMetadata } from "../metadata/index.js";
 import { bootstrap } from "../service/cluster-api.js";
 import { createPd, type Coordinator, type Pd } from "../service/index.js";
-import type { Listener } from "../service/heartbeats.js";
+import type { Listener } from "../service/sessions.js";
 import { executeStep, firstRegion, reportOf, type VirtualRegion } from "./virtual-region.js";
 import { VirtualTime } from "./virtual-time.js";
 

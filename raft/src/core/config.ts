@@ -1,6 +1,66 @@
 import { RheaError } from "@rhea/common";
-import { NO_PRIORITY } from "./priority.js";
-import { NO_LIMIT, type RaftConfig } from "./types.js";
+import type { RaftEvent } from "./events.js";
+import { NO_LIMIT, type PeerId, type ReadOnlyOption, type SharedLoad, type Storage } from "./types.js";
+
+/** Is the priority of a peer that campaigns without asking for priorities. */
+export const NO_PRIORITY = -1;
+
+/** Configures one peer of one group. */
+export interface RaftConfig {
+  /** Is this peer's id, above 0. */
+  readonly id: PeerId;
+  /** Is the number of ticks without a leader's sign of life before an election; must exceed `heartbeatTick` (10 times is usual). */
+  readonly electionTick: number;
+  /** Is the number of ticks between two heartbeats of a leader, at least 1. */
+  readonly heartbeatTick: number;
+  /** What is durable. */
+  readonly storage: Storage;
+  /** Is the last index the state machine already holds; entries up to it are not handed out again. Default 0. */
+  readonly applied?: number;
+  /** Replaces `advance()` by storage messages that carry their own acknowledgements. Default false. */
+  readonly asyncStorageWrites?: boolean;
+  /** Bounds the entry bytes of one append message; 0 means one entry per message. Default no limit. */
+  readonly maxSizePerMsg?: number;
+  /** Bounds the committed entry bytes handed out and not yet applied; default (or 0) `maxSizePerMsg`. */
+  readonly maxCommittedSizePerReady?: number;
+  /** Bounds the payload bytes in a leader's uncommitted tail; beyond it proposals are dropped. Default (or 0) no limit. */
+  readonly maxUncommittedEntriesSize?: number;
+  /** Bounds the append messages in flight to one follower, at least 1. Default 256. */
+  readonly maxInflightMsgs?: number;
+  /** Bounds the entry bytes in flight to one follower; at least `maxSizePerMsg`. Default (or 0) no limit. */
+  readonly maxInflightBytes?: number;
+  /**
+   * Finds what peers of several groups in the process of peer `id` have in flight together: the more others have, the less may be in flight to
+   * it. Default: groups know nothing of each other. A peer that is given up must be told so (`RawNode.close`), as it would count for ever.
+   */
+  readonly loadOf?: ((id: PeerId) => SharedLoad) | undefined;
+  /** Makes a leader step down when it has not heard from a quorum for an election timeout, and peers with a live leader refuse votes. Default false. */
+  readonly checkQuorum?: boolean;
+  /** Makes a candidate ask whether it could win before it raises its term (thesis 9.6). Default false. */
+  readonly preVote?: boolean;
+  /** Default "safe". All peers of a group must have the same. */
+  readonly readOnlyOption?: ReadOnlyOption;
+  /**
+   * Is this peer's election priority: -1 does without (the default), 0 is never elected unless leadership is handed over to it, above 0
+   * it campaigns only if no voter has a higher one (see `RawNode.setPriorities`), or none of those got elected for a while.
+   */
+  readonly priority?: number;
+  /** Drops proposals on followers instead of forwarding them to the leader. Default false. */
+  readonly disableProposalForwarding?: boolean;
+  /** Lets membership changes into the log that do not fit the membership in effect; the host must then serialise them itself. Default false. */
+  readonly disableConfChangeValidation?: boolean;
+  /**
+   * Tells the commit index with each request for a pre-vote, as raft-rs does. Without it two of three voters may never elect a leader: where the one with
+   * the longer log does not know that the other's promotion is committed. Default false.
+   */
+  readonly commitWithPreVote?: boolean;
+  /** Makes a leader step down when it is removed or becomes a learner. Default false. */
+  readonly stepDownOnRemoval?: boolean;
+  /** Returns a uniform integer of [0, n). It spreads election timeouts. */
+  readonly random: (n: number) => number;
+  /** Receives what a log file would: called synchronously, must not call back into the core. */
+  readonly onEvent?: (event: RaftEvent) => void;
+}
 
 /** Is a configuration with all defaults filled in. */
 export type ResolvedRaftConfig = Required<Omit<RaftConfig, "onEvent" | "loadOf">> & Pick<RaftConfig, "loadOf">;

@@ -5,6 +5,7 @@
  */
 export { RawNode } from "./raw-node.js";
 export type { StepResult } from "./raw-node.js";
+export type { RaftConfig } from "./config.js";
 export { MemoryStorage } from "./memory-storage.js";
 export {
   ProposalDroppedError,
@@ -45,7 +46,6 @@ export type {
   PeerId,
   ProgressState,
   ProgressStatus,
-  RaftConfig,
   RaftStateType,
   RaftStatus,
   ReadOnlyOption,

@@ -1,10 +1,9 @@
 import { RheaError } from "@rhea/common";
+import { NO_PRIORITY } from "./config.js";
 import { voterIds } from "./tracker.js";
 import type { Raft } from "./raft.js";
 import type { PeerId } from "./types.js";
 
-/** Is the priority of a peer that campaigns without asking for priorities. */
-export const NO_PRIORITY = -1;
 const LEAST_PRIORITY = 1;
 const LEAST_DECAY = 10;
 

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, InvariantError, RheaError } from "@rhea/common";
 import { applyConfChangeTo, restoreMembership, type ChangedMembership, type NewMemberOptions } from "./conf-change.js";
-import { resolveRaftConfig, type ResolvedRaftConfig } from "./config.js";
+import { resolveRaftConfig, type RaftConfig, type ResolvedRaftConfig } from "./config.js";
 import { entriesSize, payloadSize } from "./entry-size.js";
 import { FIRST_RESET_TERM, generationOf } from "./generation.js";
 import { makeMessage, waitsForStorage } from "./message.js";
@@ -24,7 +24,6 @@ import type {
   HardState,
   Message,
   PeerId,
-  RaftConfig,
   RaftStateType,
   ReadState,
   Snapshot,

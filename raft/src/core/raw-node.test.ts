@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import type { RaftConfig } from "./config.js";
 import { makeMessage } from "./message.js";
 import { MemoryStorage } from "./memory-storage.js";
 import { RawNode } from "./raw-node.js";
 import { Group } from "./testing/group.js";
-import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, type Message, type RaftConfig } from "./types.js";
+import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, type Message } from "./types.js";
 
 function single(
   options: Partial<RaftConfig> = {},

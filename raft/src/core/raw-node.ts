@@ -1,5 +1,6 @@
 import { assertSafeUint, InvariantError, RheaError } from "@rhea/common";
 import { encodeConfChange, encodeConfChangeV2 } from "./conf-change-codec.js";
+import type { RaftConfig } from "./config.js";
 import { entriesSize } from "./entry-size.js";
 import { ProposalDroppedError } from "./errors.js";
 import { isLocalMessage, isResponseMessage, makeMessage } from "./message.js";
@@ -18,7 +19,6 @@ import type {
   Message,
   PeerId,
   ProgressStatus,
-  RaftConfig,
   RaftStateType,
   RaftStatus,
   ReadState,

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import type { RaftConfig } from "./config.js";
 import { MemoryStorage } from "./memory-storage.js";
 import { makeMessage } from "./message.js";
 import { RawNode } from "./raw-node.js";
 import { Group, texts } from "./testing/group.js";
-import type { ConfState, Entry, HardState, RaftConfig } from "./types.js";
+import type { ConfState, Entry, HardState } from "./types.js";
 
 const MEMBERS: ConfState = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 

@@ -1,6 +1,7 @@
 /** How the host runs the core. */
+import type { RaftConfig } from "../core/config.js";
 import { raftEventLevel, type RaftEvent } from "../core/index.js";
-import type { PeerId, RaftConfig, Storage } from "../core/types.js";
+import type { PeerId, Storage } from "../core/types.js";
 import type { HostLimits, RaftHostOptions } from "./api.js";
 import type { StoreLoads } from "./messages/store-loads.js";
 

@@ -47,7 +47,7 @@ export class Group extends NodeCalls implements RaftNode {
   /** Whether the host has it on its list for the next turn. Owned by the host. */
   isDirty = false;
   /** Its part in resting. Owned by the host. */
-  readonly quiet = new QuietSlot();
+  readonly quiet = new QuietSlot<Group>();
   readonly #logger: Logger;
   readonly #applier: Applier;
   readonly #requests: ClientRequests;

@@ -2,7 +2,6 @@
 import type { PeerId } from "../../core/types.js";
 import type { HostLimits } from "../api.js";
 import type { MemberList } from "../members/membership.js";
-import type { QuietSlot } from "../quiet/quiet-slot.js";
 
 /** The host's time. */
 export interface HostTime {
@@ -10,6 +9,12 @@ export interface HostTime {
   /** Monotonic. */
   readonly nowMs: number;
   readonly limits: HostLimits;
+}
+
+/** What is heard of peers while the group rests. */
+interface Digests {
+  /** Tick at which a digest last spoke for a peer; -Infinity if that is not how it is heard of. */
+  heardTick(peerId: PeerId): number;
 }
 
 interface Contact {
@@ -21,12 +26,12 @@ interface Contact {
 /** Knows where peers are: by their own messages, else by the membership. */
 export class Contacts {
   readonly #members: MemberList;
-  readonly #quiet: QuietSlot;
+  readonly #quiet: Digests;
   readonly #time: HostTime;
   readonly #byPeer = new Map<PeerId, Contact>();
   readonly #sinceMs: number;
 
-  constructor(members: MemberList, quiet: QuietSlot, time: HostTime) {
+  constructor(members: MemberList, quiet: Digests, time: HostTime) {
     this.#members = members;
     this.#quiet = quiet;
     this.#time = time;

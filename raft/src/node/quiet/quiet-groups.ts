@@ -22,8 +22,8 @@ export interface QuietOptions {
 export class QuietGroups {
   readonly #options: QuietOptions;
   readonly #awake = new Set<Group>();
-  readonly #led = new Map<number, LedSet>();
-  readonly #followed = new Map<number, FollowedSet>();
+  readonly #led = new Map<number, LedSet<Group>>();
+  readonly #followed = new Map<number, FollowedSet<Group>>();
 
   constructor(options: QuietOptions) {
     this.#options = options;
@@ -155,7 +155,7 @@ export class QuietGroups {
     const compared = digest.length > 0;
     const set = this.#followed.get(fromStore);
     const comparison = compared
-      ? (set ?? new FollowedSet(fromStore, 0)).compare(digest, this.#options.tick())
+      ? (set ?? new FollowedSet<Group>(fromStore, 0)).compare(digest, this.#options.tick())
       : undefined;
     if (set !== undefined) for (const { groupId } of comparison?.groups ?? []) this.#dismiss(set, groupId);
     const differing = comparison?.differing ?? [];
@@ -180,9 +180,9 @@ export class QuietGroups {
     if (!isSame || !core.isSettled() || !group.mayRest) return 0;
     let set = this.#followed.get(storeId);
     if (set !== undefined && set.incarnation > incarnation) return 0;
-    if (set === undefined) this.#followed.set(storeId, (set = new FollowedSet(storeId, incarnation)));
+    if (set === undefined) this.#followed.set(storeId, (set = new FollowedSet<Group>(storeId, incarnation)));
     const sinceTick = this.#options.tick();
-    const entry: FollowedEntry = { group, groupId, leader, follower, term, commit, sinceTick, isResting: true };
+    const entry: FollowedEntry<Group> = { group, groupId, leader, follower, term, commit, sinceTick, isResting: true };
     set.add(entry);
     quiet.rest = { kind: "follows", entry, set };
     this.#awake.delete(group);
@@ -217,7 +217,7 @@ export class QuietGroups {
   }
 
   /** Takes an entry out of a followed set, and wakes its group if it rests by it. */
-  #dismiss(set: FollowedSet, groupId: number): void {
+  #dismiss(set: FollowedSet<Group>, groupId: number): void {
     const entry = set.get(groupId);
     if (entry === undefined) return;
     if (entry.isResting) this.wake(entry.group, set.storeId);
@@ -230,8 +230,8 @@ export class QuietGroups {
     if (core === undefined) return;
     const { voters, learners } = group.confState;
     const resting = new Set<PeerId>([peerId]);
-    const agreed: { readonly follower: PeerId; readonly set: LedSet; readonly incarnation: number }[] = [];
-    const away: LedSet[] = [];
+    const agreed: { readonly follower: PeerId; readonly set: LedSet<Group>; readonly incarnation: number }[] = [];
+    const away: LedSet<Group>[] = [];
     for (const follower of [...voters, ...learners]) {
       if (follower === peerId) continue;
       const agreement = quiet.agreements?.get(follower);
@@ -246,7 +246,7 @@ export class QuietGroups {
     }
     if (!core.isMajority(resting)) return;
     const sinceTick = this.#options.tick();
-    const entries: LedEntry[] = [];
+    const entries: LedEntry<Group>[] = [];
     for (const { follower, set, incarnation } of agreed) {
       if (set.incarnation !== incarnation) {
         for (const other of set.all()) this.wake(other);
@@ -260,9 +260,9 @@ export class QuietGroups {
     this.#awake.delete(group);
   }
 
-  #ledSet(storeId: number): LedSet {
+  #ledSet(storeId: number): LedSet<Group> {
     let set = this.#led.get(storeId);
-    if (set === undefined) this.#led.set(storeId, (set = new LedSet(storeId)));
+    if (set === undefined) this.#led.set(storeId, (set = new LedSet<Group>(storeId)));
     return set;
   }
 }

@@ -1,22 +1,21 @@
 /** The leader's side of resting: of the groups led here, those that rest with a follower on one store. */
-import type { Group } from "../group.js";
 import { BUCKETS, bucketOf, RestSet, type RestTerms } from "./quiet-set.js";
 
 /** One resting group and follower. */
-export interface LedEntry extends RestTerms {
-  readonly group: Group;
-  readonly set: LedSet;
+export interface LedEntry<G> extends RestTerms {
+  readonly group: G;
+  readonly set: LedSet<G>;
   readonly sinceTick: number;
 }
 
-/** Groups that rest with followers on one store. */
-export class LedSet {
+/** Groups that rest with followers on one store. `G`: the host's group, which is only kept and handed back. */
+export class LedSet<G> {
   readonly storeId: number;
   /** The life of the store that agreed to all of it. */
   incarnation = 0;
-  readonly entries = new RestSet<LedEntry>();
+  readonly entries = new RestSet<LedEntry<G>>();
   /** Groups that rest without their follower there, as the store cannot be reached. */
-  readonly away = new Set<Group>();
+  readonly away = new Set<G>();
   readonly #confirmed = new Float64Array(BUCKETS);
   readonly #provenMs = new Float64Array(BUCKETS);
   #woken: number[] = [];
@@ -30,16 +29,16 @@ export class LedSet {
     return this.entries.size > 0 || this.#woken.length > 0 || this.away.size > 0;
   }
 
-  heardTick({ groupId, sinceTick }: LedEntry): number {
+  heardTick({ groupId, sinceTick }: LedEntry<G>): number {
     return Math.max(sinceTick, this.#confirmed[bucketOf(groupId)] ?? 0);
   }
 
   /** Time, on this process's monotonic clock, at which a digest was sent that the follower has confirmed; 0 if none. */
-  provenMs({ groupId }: LedEntry): number {
+  provenMs({ groupId }: LedEntry<G>): number {
     return this.#provenMs[bucketOf(groupId)] ?? 0;
   }
 
-  add(entry: LedEntry): void {
+  add(entry: LedEntry<G>): void {
     const bucket = bucketOf(entry.groupId);
     if (this.entries.isEmptyBucket(bucket)) {
       this.#confirmed[bucket] = entry.sinceTick;
@@ -68,8 +67,8 @@ export class LedSet {
   }
 
   /** Returns the groups of buckets that were not confirmed for `ticks`. */
-  silent(tick: number, ticks: number): readonly Group[] {
-    const silent: Group[] = [];
+  silent(tick: number, ticks: number): readonly G[] {
+    const silent: G[] = [];
     if (this.entries.size === 0) return silent;
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
       if (this.entries.isEmptyBucket(bucket) || tick - (this.#confirmed[bucket] ?? 0) < ticks) continue;
@@ -79,7 +78,7 @@ export class LedSet {
   }
 
   /** Returns all groups here, those that rest without this store among them. */
-  all(): readonly Group[] {
+  all(): readonly G[] {
     const all = [...this.away];
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
       for (const { group } of this.entries.entriesOf(bucket)) all.push(group);

@@ -17,20 +17,20 @@ export interface Offer extends Agreement {
 }
 
 /** How a group rests. */
-export type Rest =
+export type Rest<G> =
   | {
       readonly kind: "leads";
       /** One for each follower that rests. */
-      readonly entries: readonly LedEntry[];
+      readonly entries: readonly LedEntry<G>[];
       /** The stores of followers that cannot be reached. */
-      readonly away: readonly LedSet[];
+      readonly away: readonly LedSet<G>[];
     }
-  | { readonly kind: "follows"; readonly entry: FollowedEntry; readonly set: FollowedSet };
+  | { readonly kind: "follows"; readonly entry: FollowedEntry<G>; readonly set: FollowedSet<G> };
 
-/** One group's part. Owned by the host's QuietGroups. */
-export class QuietSlot {
+/** One group's part. Owned by the host's QuietGroups. `G`: the host's group. */
+export class QuietSlot<G> {
   /** Absent while the group is awake. */
-  rest: Rest | undefined;
+  rest: Rest<G> | undefined;
   /** On a leader: since which tick these have been what they are, with nothing pending. */
   calmTerm = 0;
   calmCommit = 0;

@@ -5,13 +5,13 @@
 import { RheaError, asBuffer, crc32, type RpcStream, type TimerHandle } from "@rhea/common";
 import { LIMITS, requestParts, type KvResponsesInit, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
-import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import type { Region } from "../region/region.js";
 import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
 import { admitCommand, answerHello, refusalOfRead, tooManyKeys } from "./admit.js";
 import { Answers } from "./answers.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
+import type { ServedEngine } from "./served-engine.js";
 import type { UserShare, UserShares } from "./user-share.js";
 
 /** A longer message waits for its user's allowance. */
@@ -34,7 +34,7 @@ const LATER_MS = { byte: 6 / 2 ** 20, command: 0.02, key: 0.005 } as const;
 
 /** What the streams of a store share. */
 interface Store {
-  readonly engine: StoreEngineCore;
+  readonly engine: ServedEngine;
   readonly options: StoreEngineOptions;
   readonly replies: TurnQueue;
   readonly turns: FairTurns;

@@ -2,16 +2,16 @@
 import type { RpcServer } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
-import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import { ClientStream } from "./client-stream.js";
 import { FairTurns } from "./fair-turns.js";
 import { listRoutes } from "./routes.js";
+import type { ServedEngine } from "./served-engine.js";
 import { UserShares } from "./user-share.js";
 
 /** Makes the Kv service of a store; the function registers it on a server. */
 export function createKvService(
-  engine: StoreEngineCore,
+  engine: ServedEngine,
   options: StoreEngineOptions,
   replies: TurnQueue,
 ): (server: RpcServer) => void {

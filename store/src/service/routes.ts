@@ -2,8 +2,8 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { PeerRole, type StoreRoutesRequest, type StoreRoutesResponseInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
-import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorToProto, overlaps } from "../format/descriptor.js";
+import type { ServedEngine } from "./served-engine.js";
 
 /** Routes in one answer at most. */
 const MAX_ROUTES = 20_000;
@@ -22,7 +22,7 @@ export function clusterMismatch(
 
 /** Lists the live regions here that overlap the range, by start key, and the address book. */
 export function listRoutes(
-  engine: StoreEngineCore,
+  engine: ServedEngine,
   options: StoreEngineOptions,
   request: StoreRoutesRequest,
 ): StoreRoutesResponseInit {

@@ -4,8 +4,7 @@ import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionRange } from "../format/keys.js";
 import { decodeApplyState, decodeRegionRecord, type ApplyState } from "../format/region-record.js";
-import type { KvEntry, KvRange, KvSnapshot } from "../kv/engine.js";
-import type { Region } from "./region.js";
+import type { KvEngine, KvEntry, KvRange, KvSnapshot } from "../kv/engine.js";
 
 /** Rows asked of the engine at a time. */
 const SLICE_ROWS = 512;
@@ -33,8 +32,14 @@ export interface RowSlice {
   readonly rows: readonly KvEntry[];
 }
 
+/** Which region's state is pinned, and in which engine. */
+interface PinnedRegion {
+  readonly regionId: number;
+  readonly context: { readonly kv: KvEngine };
+}
+
 /** Pins a region's state as it is in the engine at the call, after a flush: then it is what was applied. Nothing may be working on the engine itself. */
-export async function pinState({ context, regionId }: Region): Promise<FixedState> {
+export async function pinState({ context, regionId }: PinnedRegion): Promise<FixedState> {
   const snapshot = context.kv.snapshot();
   try {
     const record = snapshot.get(regionKey(regionId));

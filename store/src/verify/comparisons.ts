@@ -1,12 +1,12 @@
 /** The comparisons of one store: of the regions that it leads, on a schedule and when asked; and its share in those of others. */
 import { RheaError, type TimerHandle } from "@rhea/common";
-import type { DigestRequest, DigestResponse } from "@rhea/proto";
+import { DigestStatus, type DigestRequest, type DigestResponse } from "@rhea/proto";
 import { execute } from "../engine/region-handle.js";
 import type { Region } from "../region/region.js";
 import { compareRegion, type ComparingStore, type Comparison } from "./compare-region.js";
+import { digestToProto } from "./digest.js";
 import type { FixedStates } from "./fixed-states.js";
 import { CompareSchedule } from "./schedule.js";
-import { answerDigest } from "./verify-service.js";
 
 /** What is needed of the store. */
 export interface ComparisonsOptions extends Omit<ComparingStore, "execute" | "placeOf" | "digest"> {
@@ -154,4 +154,27 @@ export class Comparisons {
         : "the odd replica is quarantined and will be replaced";
     logger.log("error", `region ${regionId}: its replicas differ: ${found}: ${outcomeText}`, { regionId });
   }
+}
+
+/** Says what is known here of a comparison's digest. `region`: this store's peer, undefined if there is none. */
+function answerDigest(states: FixedStates, region: Region | undefined, request: DigestRequest): DigestResponse {
+  const { regionId, peerId, comparisonId, index } = request;
+  const applied = region?.appliedIndex ?? 0;
+  const answer = (status: DigestStatus, message = ""): DigestResponse => ({ status, message, applied, digest: null });
+  if (region?.peerId !== peerId) return answer(DigestStatus.DIGEST_MISSING, `peer ${peerId} is not here`);
+  const known = states.answer(regionId, comparisonId);
+  switch (known?.kind) {
+    case "reading":
+      return answer(DigestStatus.DIGEST_READING);
+    case "done":
+      return { ...answer(DigestStatus.DIGEST_DONE), digest: digestToProto(known.digest) };
+    case "missing":
+      return answer(DigestStatus.DIGEST_MISSING, known.why);
+    case undefined:
+      break;
+  }
+  if (region.fault !== undefined) return answer(DigestStatus.DIGEST_MISSING, region.fault.message);
+  if (applied < index) return answer(DigestStatus.DIGEST_BEHIND);
+  const why = `it passed index ${index} in a snapshot or before a restart`;
+  return answer(DigestStatus.DIGEST_MISSING, why);
 }

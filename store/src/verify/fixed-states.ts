@@ -6,8 +6,9 @@ import { RheaError, type Clock, type Logger, type Scheduler, type TimerHandle } 
 import type { ConfState } from "@rhea/raft";
 import { createBackgroundPacer } from "../engine/pacer.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
+import type { KvEngine } from "../kv/engine.js";
+import type { Overlay } from "../overlay/overlay.js";
 import { pinState, type FixedState } from "../region/fixed-state.js";
-import type { Region } from "../region/region.js";
 import { digestState, type RegionDigest } from "./digest.js";
 
 /** A state that nobody asked for in this time is given up; whoever compares asks twice a second. */
@@ -40,6 +41,15 @@ interface Entry extends FixedPlace {
 
 const READING: DigestAnswer = { kind: "reading" };
 
+/** What is needed of a region to fix its state. */
+interface ComparedRegion {
+  readonly regionId: number;
+  readonly appliedIndex: number;
+  readonly descriptor: RegionDescriptor;
+  readonly confState: ConfState;
+  readonly context: { readonly kv: KvEngine; readonly overlay: Pick<Overlay, "flush"> };
+}
+
 /** One store's fixed states, the newest of each region. */
 export class FixedStates {
   readonly #clock: Clock;
@@ -57,7 +67,7 @@ export class FixedStates {
   }
 
   /** Fixes what a region has applied; its next entries wait for as long as a flush takes. */
-  async fix(region: Region, comparisonId: number): Promise<void> {
+  async fix(region: ComparedRegion, comparisonId: number): Promise<void> {
     const { regionId, appliedIndex: index, descriptor, confState } = region;
     if (this.#isClosed) return;
     this.#forget(regionId);

@@ -17,6 +17,13 @@ const ARROWS = {
 };
 const PACKAGES = Object.keys(ARROWS);
 
+/** The files whose types may refer to each other; `no-cycles` says why. Any other file that joins their circle is refused. */
+const KNOTS = [
+  "^raft/src/core/(?:raft|priority|reads|replication|step-(?:candidate|follower|leader))\\.ts$",
+  "^store/src/region/(?:region|context|proposals|reads|repeats|epoch-errors)\\.ts$",
+  "^operator/src/platforms/simulated/placement/(?:placement|schedule)\\.ts$",
+];
+
 /** The doors of a package: the source files its `exports` name. */
 function doors(folder) {
   let manifest;
@@ -78,9 +85,19 @@ module.exports = {
     {
       name: "no-cycles",
       comment:
-        "A cycle means that two files are one idea. Types may refer to each other: such an import is gone at run time.",
+        "Files do not import each other in a circle, not even for types: move what both need, or name what the lower one needs in an interface. " +
+        "Excepted are Raft with its steps, Region with its queues and context, and the simulated Placement with its schedule: " +
+        "each is one state machine in several files, and an interface between them would only copy the class.",
       severity: "error",
-      from: {},
+      from: { pathNot: KNOTS },
+      to: { circular: true },
+    },
+    {
+      name: "no-run-time-cycles",
+      comment:
+        "Where no-cycles makes an exception, only types may close the circle: such an import is gone at run time.",
+      severity: "error",
+      from: { path: KNOTS },
       to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
     },
     {

@@ -11,6 +11,7 @@ import {
   tlsSecretName,
   type Component,
 } from "../../specs/index.js";
+import { asksPd, executeOnPd } from "../pd-actions.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { STORES, type PdCalls, type PlatformDeps } from "./deps.js";
 import { claimsOf, hasLogVolume, volumesOf } from "./member-volumes.js";
@@ -28,13 +29,15 @@ export interface ExecuteContext {
   readonly pd: () => PdCalls;
 }
 
-const origin = { origin: "operator" } as const;
 /** What was decided before a longer wait may not hold any more. */
 const CONFIRM_TIMEOUT_MS = 2_000;
 
 /** @throws {RheaError} what PD or the API server answered, DISK_LOST where a volume that held data is gone */
 export async function execute(context: ExecuteContext, action: Action): Promise<void> {
-  const { pd } = context;
+  if (asksPd(action)) {
+    await executeOnPd(context.pd(), action);
+    return;
+  }
   switch (action.kind) {
     case "addPd":
     case "startPd":
@@ -51,67 +54,6 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
       return deleteMember(context, "pd", action.name);
     case "deleteStore":
       return deleteMember(context, "store", action.name);
-    case "removePdMember":
-      return pd().removeMember(action.name, origin);
-    case "transferPdLeader":
-      return pd().transferPdLeader(action.toName, origin);
-    case "evictLeaders":
-      await pd().evictLeaders(action.storeId, { ...origin, ttlMs: action.ttlMs });
-      return;
-    case "releaseLeaders":
-      await pd().releaseLeaders(action.storeId, origin);
-      return;
-    case "drainStore":
-      await pd().drainStore(action.storeId, origin);
-      return;
-    case "cancelDrain":
-      await pd().cancelDrain(action.storeId, origin);
-      return;
-    case "removeStore":
-      await pd().removeStore(action.storeId, { ...origin, force: action.force });
-      return;
-    case "replacePeer":
-      await pd().addOperation({
-        kind: "replace-peer",
-        regionId: action.regionId,
-        fromStoreId: action.fromStoreId,
-        storeId: action.toStoreId,
-        origin: "operator",
-        reason: action.reason,
-      });
-      return;
-    case "reportDiskLost":
-      await pd().reportDiskLost(action.storeId, { ...origin, reason: action.reason });
-      return;
-    case "setClusterConfig":
-      await pd().setClusterConfig(action.config);
-      return;
-  }
-}
-
-/** Whether an action is a call to PD; the others are done in Kubernetes. */
-export function asksPd({ kind }: Action): boolean {
-  switch (kind) {
-    case "addPd":
-    case "startPd":
-    case "addStore":
-    case "startStore":
-    case "stopProcess":
-    case "restartProcess":
-    case "deletePd":
-    case "deleteStore":
-      return false;
-    case "removePdMember":
-    case "transferPdLeader":
-    case "evictLeaders":
-    case "releaseLeaders":
-    case "drainStore":
-    case "cancelDrain":
-    case "removeStore":
-    case "replacePeer":
-    case "reportDiskLost":
-    case "setClusterConfig":
-      return true;
   }
 }
 

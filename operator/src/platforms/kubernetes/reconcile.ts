@@ -14,7 +14,8 @@ import {
   type RheaClusterObject,
 } from "./deps.js";
 import { tellActions, tellBlocked, tellRepairs } from "./events.js";
-import { asksPd, execute, forgets, type ExecuteContext } from "./execute.js";
+import { asksPd } from "../pd-actions.js";
+import { execute, forgets, type ExecuteContext } from "./execute.js";
 import { findHiddenClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
 import { dropPd, pdCalls, pollPd } from "./pd-connection.js";

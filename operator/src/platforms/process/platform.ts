@@ -7,6 +7,7 @@ import type { DesiredCluster } from "../../api/index.js";
 import type { Action, AutoscaleMemory, Observed, PdView, ProcessState } from "../../plan/index.js";
 import { directoryState, requireDirectory, writeClusterFile } from "./data-files.js";
 import { createLauncher } from "./launcher.js";
+import { asksPd, executeOnPd } from "../pd-actions.js";
 import { readPdView } from "../pd-view.js";
 import type { PlatformOptions } from "./platform-options.js";
 import { describeDifference, pdAddresses, pdConfig, storeConfig, storeSettings } from "./process-config.js";
@@ -174,7 +175,6 @@ export function createPlatform(options: PlatformOptions): Platform {
     });
   };
 
-  const origin = { origin: "operator" } as const;
   return {
     get state() {
       return state;
@@ -229,6 +229,12 @@ export function createPlatform(options: PlatformOptions): Platform {
       autoscale = next;
     },
     async execute(action, desired) {
+      if (asksPd(action)) {
+        if (action.kind === "drainStore") await updateStore(action.name, { drainedByOperator: true });
+        await executeOnPd(adminCalls(), action);
+        if (action.kind === "cancelDrain") await updateStore(action.name, { drainedByOperator: false });
+        return;
+      }
       switch (action.kind) {
         case "addPd": {
           const { name, ordinal, isFirst } = action;
@@ -238,12 +244,8 @@ export function createPlatform(options: PlatformOptions): Platform {
         }
         case "startPd":
           return startPd(action.name, action.isFirst, desired);
-        case "removePdMember":
-          return adminCalls().removeMember(action.name, origin);
         case "deletePd":
           return deletePd(action.name);
-        case "transferPdLeader":
-          return adminCalls().transferPdLeader(action.toName, origin);
         case "addStore": {
           const { name, ordinal } = action;
           const entry: StoreEntry = {
@@ -263,40 +265,8 @@ export function createPlatform(options: PlatformOptions): Platform {
         case "restartProcess": // once it has stopped, the plan starts it
           stopInBackground(action.name);
           return;
-        case "drainStore":
-          await updateStore(action.name, { drainedByOperator: true });
-          await adminCalls().drainStore(action.storeId, origin);
-          return;
-        case "cancelDrain":
-          await adminCalls().cancelDrain(action.storeId, origin);
-          return updateStore(action.name, { drainedByOperator: false });
-        case "removeStore":
-          await adminCalls().removeStore(action.storeId, { ...origin, force: action.force });
-          return;
         case "deleteStore":
           return deleteStore(action.name);
-        case "replacePeer":
-          await adminCalls().addOperation({
-            kind: "replace-peer",
-            regionId: action.regionId,
-            fromStoreId: action.fromStoreId,
-            storeId: action.toStoreId,
-            origin: "operator",
-            reason: action.reason,
-          });
-          return;
-        case "reportDiskLost":
-          await adminCalls().reportDiskLost(action.storeId, { ...origin, reason: action.reason });
-          return;
-        case "setClusterConfig":
-          await adminCalls().setClusterConfig(action.config);
-          return;
-        case "evictLeaders":
-          await adminCalls().evictLeaders(action.storeId, { ...origin, ttlMs: action.ttlMs });
-          return;
-        case "releaseLeaders":
-          await adminCalls().releaseLeaders(action.storeId, origin);
-          return;
       }
     },
     async stopAll() {

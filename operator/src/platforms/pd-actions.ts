@@ -1,0 +1,54 @@
+/** The plan's actions that are calls to PD: the same on every platform. Each may be repeated. */
+import type { Admin } from "@rhea/client";
+import type { Action } from "../plan/index.js";
+
+const KINDS = [
+  "removePdMember",
+  "transferPdLeader",
+  "evictLeaders",
+  "releaseLeaders",
+  "drainStore",
+  "cancelDrain",
+  "removeStore",
+  "replacePeer",
+  "reportDiskLost",
+  "setClusterConfig",
+] as const satisfies readonly Action["kind"][];
+
+type PdAction = Extract<Action, { readonly kind: (typeof KINDS)[number] }>;
+type Calls = Pick<Admin, Exclude<PdAction["kind"], "removePdMember" | "replacePeer"> | "removeMember" | "addOperation">;
+
+const OPERATOR = { origin: "operator" } as const;
+
+/** Whether an action is a call to PD; the platform does the others itself. */
+export function asksPd(action: Action): action is PdAction {
+  return KINDS.some((kind) => kind === action.kind);
+}
+
+/** @throws {RheaError} what PD answered */
+export function executeOnPd(pd: Calls, action: PdAction): Promise<unknown> {
+  switch (action.kind) {
+    case "removePdMember":
+      return pd.removeMember(action.name, OPERATOR);
+    case "transferPdLeader":
+      return pd.transferPdLeader(action.toName, OPERATOR);
+    case "evictLeaders":
+      return pd.evictLeaders(action.storeId, { ...OPERATOR, ttlMs: action.ttlMs });
+    case "releaseLeaders":
+      return pd.releaseLeaders(action.storeId, OPERATOR);
+    case "drainStore":
+      return pd.drainStore(action.storeId, OPERATOR);
+    case "cancelDrain":
+      return pd.cancelDrain(action.storeId, OPERATOR);
+    case "removeStore":
+      return pd.removeStore(action.storeId, { ...OPERATOR, force: action.force });
+    case "replacePeer": {
+      const { regionId, fromStoreId, toStoreId: storeId, reason } = action;
+      return pd.addOperation({ ...OPERATOR, kind: "replace-peer", regionId, fromStoreId, storeId, reason });
+    }
+    case "reportDiskLost":
+      return pd.reportDiskLost(action.storeId, { ...OPERATOR, reason: action.reason });
+    case "setClusterConfig":
+      return pd.setClusterConfig(action.config);
+  }
+}

@@ -59,12 +59,13 @@ const environmentSyntax = [
   { selector: "CallExpression[callee.name='Date']", message: `The clock ${INJECTED}` },
 ];
 
-/** Syntax TypeScript cannot simply erase, and default exports (a name is given once, by its file). */
-const erasableSyntax = [
+/** Syntax that TypeScript cannot simply erase, default exports (a name is given once, by its file), and spreads that only save lines. */
+const refusedSyntax = [
   { selector: "TSEnumDeclaration", message: "Use a union of string literals: only erasable TypeScript is allowed." },
   { selector: "TSModuleDeclaration[kind='namespace']", message: "Use a module: only erasable TypeScript is allowed." },
   { selector: "TSParameterProperty", message: "Declare and assign the field: only erasable TypeScript is allowed." },
   { selector: "ExportDefaultDeclaration", message: "Use a named export." },
+  { selector: "ObjectExpression > SpreadElement > ObjectExpression", message: "Write its fields in the outer object." },
 ];
 
 const packageHomes = [
@@ -157,7 +158,7 @@ export default defineConfig(
     languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
     rules: {
       ...imports({}),
-      "no-restricted-syntax": ["error", ...erasableSyntax],
+      "no-restricted-syntax": ["error", ...refusedSyntax],
       "@typescript-eslint/consistent-type-imports": "error",
       "@typescript-eslint/no-import-type-side-effects": "error",
       "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
@@ -182,7 +183,7 @@ export default defineConfig(
       "no-console": "error",
       "no-restricted-globals": ["error", ...environmentGlobals],
       "no-restricted-properties": ["error", ...environmentProperties],
-      "no-restricted-syntax": ["error", ...erasableSyntax, ...environmentSyntax],
+      "no-restricted-syntax": ["error", ...refusedSyntax, ...environmentSyntax],
     },
   },
   {

@@ -35,7 +35,10 @@ const { values: flags } = parseArgs({
 
 function open(directory: string): Promise<RaftLog> {
   return openLog({
-    ...{ disk: nodeDisk, directory, clock: nodeClock, logger: silentLogger },
+    disk: nodeDisk,
+    directory,
+    clock: nodeClock,
+    logger: silentLogger,
     onFailed: (error) => {
       throw error;
     },

@@ -25,7 +25,10 @@ describe("a member with TLS that has not heard of a level with roles", () => {
           "tls.allowWithoutRole": isAllowed,
         },
         {
-          ...{ net: grpcNet({ tls }), logger: silentLogger, hadData, featureLevel: () => 1 },
+          net: grpcNet({ tls }),
+          logger: silentLogger,
+          hadData,
+          featureLevel: () => 1,
           addTo: (server) => server.unary(PdMethods.AllocId, () => Promise.resolve({})),
         },
       );

@@ -23,7 +23,13 @@ async function rheactl(...args: string[]): Promise<Result> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   const text = (stream: PassThrough): string => String(stream.read() ?? "");
   const code = await runCli(args, {
-    ...{ env: {}, cwd: tmpdir(), projectRoot: tmpdir(), stdin: Readable.from([]), stdout, stderr, isTerminal: false },
+    env: {},
+    cwd: tmpdir(),
+    projectRoot: tmpdir(),
+    stdin: Readable.from([]),
+    stdout,
+    stderr,
+    isTerminal: false,
     connect: () => assert.fail("no cluster is needed"),
     connectAdmin: () => assert.fail("no cluster is needed"),
     offline: async () => offline,
@@ -47,7 +53,10 @@ describe("rheactl offline log", function () {
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-offline-test-"));
     log = await openLog({
-      ...{ disk: nodeDisk, directory: directory(), clock: nodeClock, logger: silentLogger },
+      disk: nodeDisk,
+      directory: directory(),
+      clock: nodeClock,
+      logger: silentLogger,
       onFailed: (error) => assert.fail(error),
     });
     const made = (index: number, data: string) => ({
@@ -194,7 +203,10 @@ describe("rheactl offline log", function () {
       assert.equal((await rheactl("offline", "data", "export", dataDir, "kept", "3")).code, 1);
       assert.deepEqual(contents(join(dataDir, "data", engine)), before);
       const killed = await openLog({
-        ...{ disk: nodeDisk, directory: join(dataDir, "log"), clock: nodeClock, logger: silentLogger },
+        disk: nodeDisk,
+        directory: join(dataDir, "log"),
+        clock: nodeClock,
+        logger: silentLogger,
         onFailed: (error) => assert.fail(error),
       });
       const { lastIndex = 0, hardState } = killed.group(3) ?? {};

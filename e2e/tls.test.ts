@@ -33,8 +33,14 @@ describe("a cluster under TLS", function () {
     const role = /^(?:pd|store)/.exec(name)?.[0] ?? "admin";
     const { certPem, keyPem } = await issue({
       uri: callerUri({ clusterId: CLUSTER_ID, role, name }),
-      ...{ ca, commonName: name, dnsNames: [name], ipAddresses: ["127.0.0.1"], usages: "both" },
-      ...{ validMs: HOUR_MS, nowMs: Date.now(), rng: nodeRng },
+      ca,
+      commonName: name,
+      dnsNames: [name],
+      ipAddresses: ["127.0.0.1"],
+      usages: "both",
+      validMs: HOUR_MS,
+      nowMs: Date.now(),
+      rng: nodeRng,
     });
     const version = (versions.get(name) ?? -1) + 1;
     versions.set(name, version);

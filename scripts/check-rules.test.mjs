@@ -54,6 +54,7 @@ describe("rules: lint", function () {
       /Only operator\/src\/kube/,
     ],
     ["an enum", "export enum E { A }", /no-restricted-syntax.*erasable/],
+    ["a spread of a literal", "export const a = { ...{ b: 1 } };", /no-restricted-syntax.*outer object/],
     ["a namespace", "export namespace N { export const a = 1; }", /no-restricted-syntax.*erasable/],
     ["a parameter property", "export class C { constructor(readonly a: number) {} }", /no-restricted-syntax.*erasable/],
     ["a default export", "export default 1;", /no-restricted-syntax.*named export/],

@@ -307,8 +307,16 @@ describe("rheactl", () => {
     const kept: Partial<StoreKept> = {
       list: async () => [
         {
-          ...{ id: 3, region, peerId: 9, reason: "it was removed from the region", sinceMs: 0, leftMs: 300_000 },
-          ...{ unproven: false, inFiles: false, approximateSize: 2_048, approximateKeys: 2 },
+          id: 3,
+          region,
+          peerId: 9,
+          reason: "it was removed from the region",
+          sinceMs: 0,
+          leftMs: 300_000,
+          unproven: false,
+          inFiles: false,
+          approximateSize: 2_048,
+          approximateKeys: 2,
         },
       ],
       async *rows() {
@@ -359,8 +367,18 @@ describe("rheactl", () => {
   it("waits for an operation and fails when it did not succeed", async () => {
     const states = ["running", "running", "timed-out"];
     const operation = (state: string): Operation => ({
-      ...{ operationId: 9, regionId: 2, kind: "split", origin: "user", reason: "", state, steps: [], currentStep: 0 },
-      ...{ ageMs: 1, finishedMsAgo: 0, message: "no progress", epoch: null },
+      operationId: 9,
+      regionId: 2,
+      kind: "split",
+      origin: "user",
+      reason: "",
+      state,
+      steps: [],
+      currentStep: 0,
+      ageMs: 1,
+      finishedMsAgo: 0,
+      message: "no progress",
+      epoch: null,
     });
     admin.addOperation = async () => ({ operation: operation("running"), alreadyDone: false });
     admin.operations = async () => [operation(states.shift() ?? "")];
@@ -374,7 +392,12 @@ describe("rheactl", () => {
     let set: unknown;
     admin.setClusterConfig = async (config) => (set = config) as never;
     admin.clusterInfo = async () => ({
-      ...{ clusterId: 1, bootstrapped: true, featureLevel: 1, members: [], version: "0.1.0", loss: null },
+      clusterId: 1,
+      bootstrapped: true,
+      featureLevel: 1,
+      members: [],
+      version: "0.1.0",
+      loss: null,
       config: { regionMaxKeys: 100, repair: "operator", replicas: null } as never,
     });
     const { out } = await rheactl(["cluster", "--set", "regionMaxKeys=100", "--set", "schedulingPaused=true"]);
@@ -385,12 +408,14 @@ describe("rheactl", () => {
 
   describe("pd rebuild", () => {
     const survey = (change: Partial<PdSurvey> = {}): PdSurvey => ({
-      ...{
-        loss: { since: 5, evidence: "store 2 holds data", rebuiltAt: 0, whole: false },
-        regions: [],
-        conflicts: [],
-      },
-      ...{ stores: [], regionCount: 8, gaps: [], nextId: 1_000_099, ...change },
+      loss: { since: 5, evidence: "store 2 holds data", rebuiltAt: 0, whole: false },
+      regions: [],
+      conflicts: [],
+      stores: [],
+      regionCount: 8,
+      gaps: [],
+      nextId: 1_000_099,
+      ...change,
     });
     let done: unknown[];
     const answer = (found: PdSurvey) => {

@@ -85,9 +85,14 @@ function buildProgram(cli: CliEnvironment): Command {
     const clusterId = options.clusterId === undefined ? undefined : parseWhole(options.clusterId, "--cluster-id");
     const session = new Session(cli, () => ({
       ...findCluster({
-        ...{ pd: options.pd, clusterFile: options.clusterFile, dataDir: options.dataDir, clusterId },
+        pd: options.pd,
+        clusterFile: options.clusterFile,
+        dataDir: options.dataDir,
+        clusterId,
         tls: { caFile: options.caFile, certFile: options.certFile, keyFile: options.keyFile },
-        ...{ cwd: cli.cwd, projectRoot: cli.projectRoot, env: cli.env },
+        cwd: cli.cwd,
+        projectRoot: cli.projectRoot,
+        env: cli.env,
       }),
       timeoutMs,
     }));

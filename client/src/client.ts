@@ -93,7 +93,9 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const cluster = new KnownCluster(resolved.clusterId);
   const pd = new PdClient(env, resolved.pd, cluster);
   const storeRoutes: StoreRoutes = new StoreRoutes({
-    ...{ net: env.net, scheduler: env.scheduler, cluster },
+    net: env.net,
+    scheduler: env.scheduler,
+    cluster,
     known: () => [...resolved.stores, ...router.addresses().values()],
   });
   const learn = (stores: readonly Store[]): void => {

@@ -70,7 +70,15 @@ function fields(method: AnyMethod, { region, from, to }: Subject, choose: Choose
     { id: 2, read },
   ];
   return {
-    ...{ clusterId, groupId, regionId, ...keys, id: 1, name: from.name, storeId: to.storeId, peer: peerOn(to), peers },
+    clusterId,
+    groupId,
+    regionId,
+    ...keys,
+    id: 1,
+    name: from.name,
+    storeId: to.storeId,
+    peer: peerOn(to),
+    peers,
     header: { clusterId, ...raft, snapshot: { index: 1_000, term } },
     hello: { protocolVersion: 1, clusterId },
     handshake: { protocolVersion: 1, clusterId, ...life, toStoreId: to.storeId },
@@ -89,7 +97,11 @@ function fields(method: AnyMethod, { region, from, to }: Subject, choose: Choose
 function command(keys: { readonly key: Buffer }, regionId: number, choose: Choose): Uint8Array {
   const value = Buffer.from("bad");
   const valid = Command.encode({
-    ...{ kind: choose(Object.values(CommandKind)), ...keys, value, step: 1, entries: [{ key: choose(KEYS), value }] },
+    kind: choose(Object.values(CommandKind)),
+    ...keys,
+    value,
+    step: 1,
+    entries: [{ key: choose(KEYS), value }],
     clientId: Buffer.from(Array.from({ length: 16 }, () => choose([0, 1]))),
     split: { splitKey: keys.key, childRegionId: regionId, childPeerIds: [0, 0, 0] },
   });

@@ -39,7 +39,9 @@ export function suiteCluster(name: string): SuiteCluster {
     },
     start: async () => {
       running = await startLocalCluster({
-        ...{ dataDir: cluster.dataDir, source: { cluster: definition }, ports: "free" },
+        dataDir: cluster.dataDir,
+        source: { cluster: definition },
+        ports: "free",
       });
       await running.ready(READY_MS);
       client = await connect({ pd: running.status().pd });

@@ -8,8 +8,14 @@ describe("a message as a plain object", () => {
     assert.deepEqual(
       { ...health },
       {
-        ...{ regionId: 5, downPeerIds: [], pendingPeerIds: [], approximateSize: 0, approximateKeys: 0 },
-        ...{ reportedMsAgo: 0, hasQuorum: true, fullyReplicated: false },
+        regionId: 5,
+        downPeerIds: [],
+        pendingPeerIds: [],
+        approximateSize: 0,
+        approximateKeys: 0,
+        reportedMsAgo: 0,
+        hasQuorum: true,
+        fullyReplicated: false,
       },
     );
     assert.match(JSON.stringify({ ...health }), /"fullyReplicated":false/);

@@ -124,7 +124,9 @@ if (given !== undefined) {
       this.timeout(TIMEOUT_MS);
       const findings: string[] = [];
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({
-        ...{ from: i + 1, count: CLUSTER_SEEDS / PROCESSES, step: PROCESSES },
+        from: i + 1,
+        count: CLUSTER_SEEDS / PROCESSES,
+        step: PROCESSES,
         flavour: "twoClusters",
       }));
       await run(parts, ({ seed, failure }) => {

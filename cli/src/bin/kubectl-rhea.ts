@@ -1,6 +1,5 @@
 /** The main of `kubectl rhea`: kubectl runs any `kubectl-rhea` in the PATH. */
 import { fileURLToPath } from "node:url";
-import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { createKubeClient, createPortForward, loadKubeConfig } from "@rhea/operator/kube";
 import { runPlugin, type KubeAccess, type KubeChoice } from "../kubernetes/index.js";
@@ -12,8 +11,11 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 function openKube({ namespace, ...choice }: KubeChoice): KubeAccess {
   const endpoint = loadKubeConfig(choice);
   const client = createKubeClient(endpoint, {
-    ...{ clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, logger: silentLogger },
-    ...{ userAgent: "kubectl-rhea", fieldManager: "kubectl-rhea" },
+    clock: nodeClock,
+    scheduler: nodeScheduler,
+    rng: nodeRng,
+    userAgent: "kubectl-rhea",
+    fieldManager: "kubectl-rhea",
   });
   const forward = createPortForward(endpoint);
   const chosen = namespace ?? endpoint.namespace;

@@ -143,7 +143,9 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
   const isKeysOnly = options.keysOnly === true;
   const client = await context.client();
   const entries = client.iterator({
-    ...{ start, end, limit },
+    start,
+    end,
+    limit,
     reverse: options.reverse === true,
     returnValue: !isKeysOnly,
     bufSize: 1_000,

@@ -54,17 +54,21 @@ export async function keptList(context: CommandContext, store: string | undefine
     kept.reason,
   ]);
   const json = found.map(({ store: name, kept }) => ({
-    ...{ store: name, id: kept.id, regionId: kept.region?.regionId, peerId: kept.peerId, epoch: kept.region?.epoch },
+    store: name,
+    id: kept.id,
+    regionId: kept.region?.regionId,
+    peerId: kept.peerId,
+    epoch: kept.region?.epoch,
     ...jsonBytes("startKey", Buffer.from(kept.region?.startKey ?? []), false),
     ...jsonBytes("endKey", Buffer.from(kept.region?.endKey ?? []), false),
-    ...{
-      reason: kept.reason,
-      sinceMs: kept.sinceMs,
-      leftMs: kept.leftMs,
-      unproven: kept.unproven,
-      inFiles: kept.inFiles,
-    },
-    ...{ approximateSize: kept.approximateSize, approximateKeys: kept.approximateKeys },
+
+    reason: kept.reason,
+    sinceMs: kept.sinceMs,
+    leftMs: kept.leftMs,
+    unproven: kept.unproven,
+    inFiles: kept.inFiles,
+    approximateSize: kept.approximateSize,
+    approximateKeys: kept.approximateKeys,
   }));
   await print(context, json, ["STORE", "ID", "REGION", "START", "END", "EPOCH", "SIZE", "SINCE", "UNTIL", "WHY"], rows);
   if (firstError !== undefined) throw firstError;

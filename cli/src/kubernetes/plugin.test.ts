@@ -122,7 +122,13 @@ describe("kubectl rhea", () => {
     } as unknown as RheaClient;
     const code = await runPlugin(args, {
       cli: {
-        ...{ env: {}, cwd, projectRoot: cwd, stdin: Readable.from([input]), stdout, stderr, isTerminal: false },
+        env: {},
+        cwd,
+        projectRoot: cwd,
+        stdin: Readable.from([input]),
+        stdout,
+        stderr,
+        isTerminal: false,
         connect: async (target) => {
           note(target);
           return client;

@@ -84,7 +84,13 @@ describe("administration", () => {
     const { net, time, admin } = members;
     const server = net.createServer();
     const list = ["pd-0:1", "pd-1:1", "pd-2:1"].map((address, i) => ({
-      ...{ memberId: i + 1, name: `pd-${i}`, address, leader: i === 0, voter: true, healthy: true, state: "member" },
+      memberId: i + 1,
+      name: `pd-${i}`,
+      address,
+      leader: i === 0,
+      voter: true,
+      healthy: true,
+      state: "member",
     }));
     server.unary(PdMethods.GetMembers, async () => ({ members: list }));
     await server.listen("pd-0:1");

@@ -250,7 +250,10 @@ export function createAdminCalls(
     evictLeaders: (storeId, options) =>
       evictCall(
         {
-          ...{ header, storeId, ttlMs: options?.ttlMs ?? 0, release: options?.release ?? false },
+          header,
+          storeId,
+          ttlMs: options?.ttlMs ?? 0,
+          release: options?.release ?? false,
           origin: options?.origin ?? "user",
         },
         options,

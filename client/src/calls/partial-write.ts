@@ -91,7 +91,10 @@ export class WriteRecord<P extends Piece> {
       unknown: targetsOf(unknown),
     };
     const failures = failed.map(({ regionId, pieces, maybeApplied, error }) => ({
-      ...{ regionId, count: pieces.length, maybeApplied, error },
+      regionId,
+      count: pieces.length,
+      maybeApplied,
+      error,
     }));
     throw new PartialWriteError(this.#name, outcome, failures, first.error);
   }

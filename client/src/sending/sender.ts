@@ -411,7 +411,13 @@ export class Sender {
     const { net, clock, scheduler } = this.#env;
     const { maxMessageBytes, maxInflightPerStore, isBatching } = this.#options;
     const connection = new StoreConnection({
-      ...{ storeId, address, net, clock, scheduler, maxMessageBytes, isBatching },
+      storeId,
+      address,
+      net,
+      clock,
+      scheduler,
+      maxMessageBytes,
+      isBatching,
       cluster: this.#cluster,
       maxInflight: maxInflightPerStore,
       clientId: this.sessions.current().clientId,

@@ -154,7 +154,9 @@ export class GrpcServer implements RpcServer {
       const verdict = this.#judge(call, method);
       const caller = verdict instanceof RheaError ? undefined : verdict;
       const flow = this.#flows.open(streamOf(call), {
-        ...{ path, maxRequestBytes, isUnary: kind === "unary" },
+        path,
+        maxRequestBytes,
+        isUnary: kind === "unary",
         owner: caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`,
         judgeAgain: verdict === undefined ? () => this.#judgeUnproven(call, method) : undefined,
         onCut: (error) => {

@@ -13,8 +13,15 @@ import { memberNet } from "./member-net.js";
 
 const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Array) => Buffer.from(bytes).toString()];
 const Vote: RpcMethod<string, string, string, string> = {
-  ...{ path: "/test.T/Vote", kind: "unary", callers: [SAME_ROLE], isForPeers: true, maxRequestBytes: 100 },
-  ...{ encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode },
+  path: "/test.T/Vote",
+  kind: "unary",
+  callers: [SAME_ROLE],
+  isForPeers: true,
+  maxRequestBytes: 100,
+  encodeRequest: encode,
+  decodeRequest: decode,
+  encodeResponse: encode,
+  decodeResponse: decode,
 };
 const CONFIG = { name: "a", address: "127.0.0.1:0", advertiseAddress: undefined };
 
@@ -34,7 +41,10 @@ describe("a member without TLS", () => {
   };
   const serve = async (level: number) => {
     ports = await openMemberPorts(CONFIG, {
-      ...{ net: netOf(key("ours")), logger: silentLogger, hadData: false, featureLevel: () => level },
+      net: netOf(key("ours")),
+      logger: silentLogger,
+      hadData: false,
+      featureLevel: () => level,
       addTo: (server) => server.unary(Vote, (_, { caller }) => Promise.resolve(caller?.role ?? "anybody")),
     });
     return ports.advertised;
@@ -83,7 +93,10 @@ describe("a member without TLS", () => {
     const Talk: typeof Vote = { ...Vote, kind: "stream" };
     let level = 2;
     ports = await openMemberPorts(CONFIG, {
-      ...{ net: netOf(key("ours")), logger: silentLogger, hadData: false, featureLevel: () => level },
+      net: netOf(key("ours")),
+      logger: silentLogger,
+      hadData: false,
+      featureLevel: () => level,
       addTo: (server) =>
         server.stream(Talk, (stream) =>
           stream.listen({ onMessage: (text) => void stream.send(text), onClose: () => undefined }),

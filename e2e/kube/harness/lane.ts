@@ -142,7 +142,9 @@ export class Lane {
     const secrets = Object.entries(options.secrets ?? {});
     const writable = options.writable ?? [];
     await this.apply({
-      ...{ apiVersion: "v1", kind: "Pod", metadata: { name, labels: options.labels ?? {} } },
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name, labels: options.labels ?? {} },
       spec: {
         restartPolicy: "Never",
         automountServiceAccountToken: false,

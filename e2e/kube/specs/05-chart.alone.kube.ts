@@ -131,7 +131,9 @@ describe("chart", () => {
 
   it("leaves the kinds and the clusters when it is uninstalled, and takes them over again", async () => {
     await lane.apply({
-      ...{ apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "left" } },
+      apiVersion: "rheakv.io/v1alpha1",
+      kind: "RheaCluster",
+      metadata: { name: "left" },
       spec: { mode: "Paused", stores: { replicas: 3 } },
     });
     try {

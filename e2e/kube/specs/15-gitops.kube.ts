@@ -48,9 +48,13 @@ describe("gitops", () => {
     }));
     const schema = { openAPIV3Schema: { type: "object", properties, "x-kubernetes-validations": rules } };
     const crd = {
-      ...{ apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition", metadata: { name: CRD } },
+      apiVersion: "apiextensions.k8s.io/v1",
+      kind: "CustomResourceDefinition",
+      metadata: { name: CRD },
       spec: {
-        ...{ group: GROUP, scope: "Namespaced", names: { kind: "FluxProbe", plural: "fluxprobes" } },
+        group: GROUP,
+        scope: "Namespaced",
+        names: { kind: "FluxProbe", plural: "fluxprobes" },
         versions: [{ name: "v1", served: true, storage: true, schema }],
       },
     };
@@ -75,8 +79,11 @@ describe("gitops", () => {
   for (const [what, status, expected] of rows) {
     it(`for Flux, which asks in this order, a cluster that ${what} is: ${expected[0] ?? "none of the three"}`, async () => {
       const probe = {
-        ...{ apiVersion: `${GROUP}/v1`, kind: "FluxProbe", metadata: { name: "probe", namespace: lane.namespace } },
-        ...{ generation: 2, told: status },
+        apiVersion: `${GROUP}/v1`,
+        kind: "FluxProbe",
+        metadata: { name: "probe", namespace: lane.namespace },
+        generation: 2,
+        told: status,
         ...Object.fromEntries(KINDS.map((kind) => [kind, expected.includes(kind)])),
       };
       const { code, err } = await runProgram("kubectl", ["create", "--dry-run=server", "-f", "-"], {

@@ -96,7 +96,9 @@ describe("the operator in one file", () => {
   it("keeps to the restricted profile", () => {
     const { securityContext, containers } = (named("Deployment", "rhea-operator") as Deployment).spec.template.spec;
     assert.deepEqual(securityContext, {
-      ...{ runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532 },
+      runAsNonRoot: true,
+      runAsUser: 65532,
+      runAsGroup: 65532,
       seccompProfile: { type: "RuntimeDefault" },
     });
     assert.deepEqual(containers[0]?.securityContext, {

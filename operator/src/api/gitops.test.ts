@@ -121,8 +121,14 @@ describe("health of a RheaCluster in Argo CD", () => {
 
 describe("health of a RheaStore in Argo CD", () => {
   const expected: Readonly<Record<string, string>> = {
-    ...{ Pending: "Progressing", Starting: "Progressing", Up: "Healthy", Silent: "Progressing", Down: "Degraded" },
-    ...{ Dead: "Degraded", Draining: "Progressing", Removed: "Progressing" },
+    Pending: "Progressing",
+    Starting: "Progressing",
+    Up: "Healthy",
+    Silent: "Progressing",
+    Down: "Degraded",
+    Dead: "Degraded",
+    Draining: "Progressing",
+    Removed: "Progressing",
   };
 
   it("is there for every state of the CRD", () => {

@@ -34,8 +34,13 @@ describe("defaults", () => {
       stores: { replicas: 5, autoscale: { maxReplicas: 9 } },
     });
     assert.deepEqual(autoscale, {
-      ...{ minReplicas: 5, maxReplicas: 9, targetRegionsPerStore: 200, scaleInDelayMs: 1_800_000 },
-      ...{ cooldownMs: 120_000, maxStep: 1, mode: "Auto" },
+      minReplicas: 5,
+      maxReplicas: 9,
+      targetRegionsPerStore: 200,
+      scaleInDelayMs: 1_800_000,
+      cooldownMs: 120_000,
+      maxStep: 1,
+      mode: "Auto",
     });
   });
 

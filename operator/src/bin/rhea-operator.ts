@@ -75,7 +75,9 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
   });
   const operator = startOperator({
     ...environment,
-    ...{ client, logger, connectPd },
+    client,
+    logger,
+    connectPd,
     certificates: {
       plan: planCertificates,
       makeSecret: (action, { nowMs, policy }) => makeSecret(action, { nowMs, policy, rng: nodeRng }),

@@ -43,8 +43,15 @@ async function contents(
   const { bundle = ca.certPem, dnsNames = ["demo-store-0.demo-stores.ns.svc"], ipAddresses = ["127.0.0.1"] } = options;
   const { uri = "rhea://7/store/demo-store-0" } = options;
   const leaf = await issue({
-    ...{ ca, commonName: "demo-store-0", dnsNames, ipAddresses, uri, usages: "both" },
-    ...{ validMs: HOUR_MS, nowMs: options.nowMs ?? Date.now(), rng: nodeRng },
+    ca,
+    commonName: "demo-store-0",
+    dnsNames,
+    ipAddresses,
+    uri,
+    usages: "both",
+    validMs: HOUR_MS,
+    nowMs: options.nowMs ?? Date.now(),
+    rng: nodeRng,
   });
   return { "ca.crt": bundle, "tls.crt": leaf.certPem, "tls.key": leaf.keyPem };
 }
@@ -84,8 +91,13 @@ function shownSerial(address: string, files: Contents): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = tls.connect(
       {
-        ...{ host, port: Number(port), ca: files["ca.crt"], cert: files["tls.crt"], key: files["tls.key"] },
-        ...{ checkServerIdentity: () => undefined, ALPNProtocols: ["h2"] },
+        host,
+        port: Number(port),
+        ca: files["ca.crt"],
+        cert: files["tls.crt"],
+        key: files["tls.key"],
+        checkServerIdentity: () => undefined,
+        ALPNProtocols: ["h2"],
       },
       () => {
         resolve(socket.getPeerCertificate().serialNumber);

@@ -111,7 +111,9 @@ export function judgeLeaf(
   if (due !== undefined && canIssue) {
     const { commonName, dnsNames, ipAddresses, uri, usages } = wanted;
     action = {
-      ...{ ...common, reason: due, data: { "ca.crt": trust.join("") } },
+      ...common,
+      reason: due,
+      data: { "ca.crt": trust.join("") },
       annotations: rotateCertificates === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: rotateCertificates },
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
@@ -123,13 +125,19 @@ export function judgeLeaf(
     const { "tls.crt": crt = "", "tls.key": key = "" } = secret.data;
     const remembered = secret.annotations[ANNOTATIONS.rotatedCertificates];
     action = {
-      ...{ ...common, reason: stale, data: { "ca.crt": trust.join(""), "tls.crt": crt, "tls.key": key } },
+      ...common,
+      reason: stale,
+      data: { "ca.crt": trust.join(""), "tls.crt": crt, "tls.key": key },
       annotations: remembered === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: remembered },
       issue: undefined,
     };
   }
   return {
-    ...{ name, exists: secret !== undefined, trusts, writtenMs, action },
+    name,
+    exists: secret !== undefined,
+    trusts,
+    writtenMs,
+    action,
     isOfActive: certificate !== undefined && isSignedBy(certificate, active.certificates[0] ?? ""),
     dueMs: facts === undefined ? Infinity : dueMsOf(facts, active, input.policy.renewBeforeRatio),
     notAfterMs: facts?.notAfterMs,

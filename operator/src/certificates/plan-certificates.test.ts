@@ -33,7 +33,11 @@ function createRng(seed: number): Rng {
 const rng = createRng(1);
 
 const leafNamed = (name: string, more: Partial<WantedLeaf> = {}): WantedLeaf => ({
-  ...{ name, commonName: name, dnsNames: [`${name}.demo.svc`], ipAddresses: ["::1"], usages: "both" },
+  name,
+  commonName: name,
+  dnsNames: [`${name}.demo.svc`],
+  ipAddresses: ["::1"],
+  usages: "both",
   uri: `rhea://7/store/${name}`,
   ...more,
 });
@@ -77,7 +81,11 @@ describe("the plan of certificates", function () {
     more: Partial<CertificateInput> = {},
   ): CertificatePlan =>
     planCertificates({
-      ...{ nowMs: NOW_MS, caName: "demo-ca", ca, wanted: [wanted], policy: POLICY },
+      nowMs: NOW_MS,
+      caName: "demo-ca",
+      ca,
+      wanted: [wanted],
+      policy: POLICY,
       leaves: new Map(leaf === undefined ? [] : [[wanted.name, leaf]]),
       ...more,
     });
@@ -183,7 +191,10 @@ describe("the plan of certificates", function () {
     const both = () => [a.certPem, b.certPem];
     const state = (more: Record<string, string> = {}) =>
       caSecret({
-        ...{ "ca.crt": a.certPem, "ca.key": a.keyPem, "next-ca.crt": b.certPem, "next-ca.key": b.keyPem },
+        "ca.crt": a.certPem,
+        "ca.key": a.keyPem,
+        "next-ca.crt": b.certPem,
+        "next-ca.key": b.keyPem,
         ...more,
       });
 
@@ -323,8 +334,11 @@ describe("the plan of certificates", function () {
     const seed = Number(process.env["SEED"] ?? 11);
     const choice = createRng(seed);
     const policy = {
-      ...{ caValidMs: 40 * 3_600_000, leafValidMs: 8 * 3_600_000, renewBeforeRatio: 1 / 3 },
-      ...{ overlapMs: 300_000, propagationMs: 120_000 },
+      caValidMs: 40 * 3_600_000,
+      leafValidMs: 8 * 3_600_000,
+      renewBeforeRatio: 1 / 3,
+      overlapMs: 300_000,
+      propagationMs: 120_000,
     };
     let nowMs = NOW_MS;
     let ca: SecretContent | undefined;
@@ -364,10 +378,15 @@ describe("the plan of certificates", function () {
       else if (event === 4 && ca !== undefined) ca = undefined; // somebody deletes it
       nowMs += event > 50 ? choice.int(1_800_000) : choice.int(90_000);
       const result = planCertificates({
-        ...{ nowMs, caName: "demo-ca", ca, leaves, policy },
+        nowMs,
+        caName: "demo-ca",
+        ca,
+        leaves,
+        policy,
         wanted: names.map((name) => leafNamed(name)),
         ...(input.isGiven ? given(user) : {}),
-        ...{ rotateCa: input.rotateCa, rotateCertificates: input.rotateCertificates },
+        rotateCa: input.rotateCa,
+        rotateCertificates: input.rotateCertificates,
       });
       assert.equal(result.blocked, undefined);
       for (const action of result.actions) {

@@ -5,8 +5,13 @@ import { KILLED, NOW, actionsOf, observed, pdStore, record, region, view, wanted
 import { plan, type Plan } from "./plan.js";
 
 const AUTOSCALE: AutoscaleDemand = {
-  ...{ minReplicas: 3, maxReplicas: 6, targetRegionsPerStore: 10, scaleInDelayMs: 60_000, cooldownMs: 30_000 },
-  ...{ maxStep: 1, mode: "Auto" },
+  minReplicas: 3,
+  maxReplicas: 6,
+  targetRegionsPerStore: 10,
+  scaleInDelayMs: 60_000,
+  cooldownMs: 30_000,
+  maxStep: 1,
+  mode: "Auto",
 };
 
 function scaled(change: Partial<AutoscaleDemand> = {}, more: Partial<DesiredCluster> = {}): DesiredCluster {

@@ -27,7 +27,10 @@ const PD = {
 
 const LOST: Host = { name: "h3", state: "notReady", sinceMs: NOW - 400_000, isCordoned: false, labels: {} };
 const pending = (cause: "unschedulable" | "image", more: { outdated?: string } = {}): ProcessState => ({
-  ...{ kind: "pending", sinceMs: NOW - 400_000, cause, why: "it waits" },
+  kind: "pending",
+  sinceMs: NOW - 400_000,
+  cause,
+  why: "it waits",
   ...more,
 });
 

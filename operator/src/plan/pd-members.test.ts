@@ -154,7 +154,10 @@ describe("PD members", () => {
     });
     assert.deepEqual(plan(lost(gone, gone, gone), three, NOW).actions, [
       {
-        ...{ kind: "addPd", name: "demo-pd-3", ordinal: 3, isFirst: true },
+        kind: "addPd",
+        name: "demo-pd-3",
+        ordinal: 3,
+        isFirst: true,
         reason: "the placement driver's data are gone everywhere",
         proof: "nothing is left to restore, and the stores go on serving what they have",
         undo: "it is stopped with the cluster",

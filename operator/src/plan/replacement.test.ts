@@ -226,8 +226,15 @@ describe("plan of replacement", () => {
     ];
     const lost = { diskLost: true, state: "down" } as const;
     const running = {
-      ...{ operationId: 1, regionId: 5, kind: "replace-peer", origin: "operator" },
-      ...{ isRunning: true, succeeded: false, finishedMsAgo: 0, fromStoreId: 11, reason: "" },
+      operationId: 1,
+      regionId: 5,
+      kind: "replace-peer",
+      origin: "operator",
+      isRunning: true,
+      succeeded: false,
+      finishedMsAgo: 0,
+      fromStoreId: 11,
+      reason: "",
     };
     const known = [pdStore(0, lost), pdStore(1, lost), pdStore(2), pdStore(3), pdStore(4)];
     const regions = [region(5, [1, 2, 3]), region(6, [0, 2, 3]), region(7, [1, 2, 3])];

@@ -20,7 +20,10 @@ import { plan } from "./plan.js";
 const OLD: ProcessState = { ...RUNNING, outdated: "image v1 -> v2" } as ProcessState;
 const YOUNG: ProcessState = { kind: "running", sinceMs: NOW - 5_000 };
 const noImage = (outdated?: string): ProcessState => ({
-  ...{ kind: "pending", sinceMs: NOW - 30_000, cause: "image", why: "image v2 cannot be pulled: set another" },
+  kind: "pending",
+  sinceMs: NOW - 30_000,
+  cause: "image",
+  why: "image v2 cannot be pulled: set another",
   ...(outdated === undefined ? {} : { outdated }),
 });
 

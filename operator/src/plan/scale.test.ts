@@ -153,7 +153,9 @@ describe("plan of scaling", () => {
   });
 
   const on = (zone: string, isCordoned = false): Host => ({
-    ...{ name: zone, state: "ready", isCordoned },
+    name: zone,
+    state: "ready",
+    isCordoned,
     labels: { zone },
   });
   const zoned = (zones: readonly string[], changes: Partial<Record<number, Partial<StoreRecord>>> = {}): Observed =>

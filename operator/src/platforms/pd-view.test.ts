@@ -9,7 +9,10 @@ describe("view of PD", () => {
     const admin: Partial<Admin> = {
       clusterInfo: () =>
         Promise.resolve({
-          ...{ clusterId: 1, bootstrapped: true, featureLevel: 1, members: [] },
+          clusterId: 1,
+          bootstrapped: true,
+          featureLevel: 1,
+          members: [],
           config: null,
           loss: null,
           version: "",
@@ -21,8 +24,11 @@ describe("view of PD", () => {
         const count = Math.min(limit, total - first);
         const routes = Array.from({ length: count }, (_, i) => ({
           region: {
-            ...{ regionId: first + i + 1, startKey: keyOf(first + i), endKey: keyOf(first + i + 1) },
-            ...{ epoch: null, peers: [] },
+            regionId: first + i + 1,
+            startKey: keyOf(first + i),
+            endKey: keyOf(first + i + 1),
+            epoch: null,
+            peers: [],
           },
           leader: null,
         }));

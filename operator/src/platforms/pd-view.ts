@@ -43,7 +43,11 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
     ...(recordsLost === undefined ? {} : { recordsLost }),
     ...(info.loss?.whole === false ? { isPartial: true as const } : {}),
     members: info.members.map(({ memberId, name, leader, voter, healthy }) => ({
-      ...{ memberId, name, isLeader: leader, isVoter: voter, isHealthy: healthy },
+      memberId,
+      name,
+      isLeader: leader,
+      isVoter: voter,
+      isHealthy: healthy,
     })),
     config: {
       replicas: info.config?.replicas ?? 0,

@@ -34,7 +34,13 @@ export function buildPdPod(input: PdPodInput): Pod {
   const { cluster, desired, name, image, intent, isFirst, isInitialised, hasServed, others } = input;
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];
   return buildPod({
-    ...{ cluster, desired, component: "pd", name, image, intent, hasLogVolume: false },
+    cluster,
+    desired,
+    component: "pd",
+    name,
+    image,
+    intent,
+    hasLogVolume: false,
     command: "rhea-pd",
     args: [
       ...clusterArgs(cluster),

@@ -30,7 +30,10 @@ describe("pod of a store", () => {
     });
     const probe = (path: string, periodSeconds: number, failureThreshold: number) => ({
       httpGet: { path, port: "status", scheme: "HTTP" },
-      ...{ successThreshold: 1, periodSeconds, timeoutSeconds: 5, failureThreshold },
+      successThreshold: 1,
+      periodSeconds,
+      timeoutSeconds: 5,
+      failureThreshold,
     });
     assert.deepEqual(buildStorePod({ ...inputOf(object), name: "demo-store-0" }), {
       apiVersion: "v1",
@@ -51,8 +54,14 @@ describe("pod of a store", () => {
         ],
         annotations: {
           "rheakv.io/intent": JSON.stringify({
-            ...{ resources: "", nodeSelector: "", tolerations: "", restartedAt: "" },
-            ...{ "raft.tickMs": "50", "raft.electionTicks": "", "raft.heartbeatTicks": "", image: "rhea:1" },
+            resources: "",
+            nodeSelector: "",
+            tolerations: "",
+            restartedAt: "",
+            "raft.tickMs": "50",
+            "raft.electionTicks": "",
+            "raft.heartbeatTicks": "",
+            image: "rhea:1",
           }),
         },
       },
@@ -64,7 +73,10 @@ describe("pod of a store", () => {
         automountServiceAccountToken: false,
         enableServiceLinks: false,
         securityContext: {
-          ...{ runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532 },
+          runAsNonRoot: true,
+          runAsUser: 65532,
+          runAsGroup: 65532,
+          fsGroup: 65532,
           fsGroupChangePolicy: "OnRootMismatch",
           seccompProfile: { type: "RuntimeDefault" },
         },
@@ -127,7 +139,9 @@ describe("pod of a store", () => {
             livenessProbe: probe("/livez", 10, 6),
             readinessProbe: probe("/readyz", 2, 3),
             securityContext: {
-              ...{ allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, runAsNonRoot: true },
+              allowPrivilegeEscalation: false,
+              readOnlyRootFilesystem: true,
+              runAsNonRoot: true,
               capabilities: { drop: ["ALL"] },
               seccompProfile: { type: "RuntimeDefault" },
             },

@@ -20,7 +20,13 @@ export interface StorePodInput {
 export function buildStorePod({ cluster, desired, name, image, intent, ...more }: StorePodInput): Pod {
   const { hasLogVolume = desired.logStorage !== undefined } = more;
   return buildPod({
-    ...{ cluster, desired, component: "store", name, image, intent, hasLogVolume },
+    cluster,
+    desired,
+    component: "store",
+    name,
+    image,
+    intent,
+    hasLogVolume,
     command: "rhea-store",
     args: [
       ...clusterArgs(cluster),

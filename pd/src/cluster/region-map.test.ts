@@ -153,22 +153,19 @@ describe("RegionMap", () => {
 
 function report(leaderPeerId: number, leaderStoreId: number, megabytes: number) {
   return {
-    ...{
-      leaderPeerId,
-      leaderStoreId,
-      term: 6,
-      downPeerIds: [],
-      pendingPeerIds: [],
-      caughtUpPeerIds: [],
-      reportedAtMs: 1,
-    },
-    ...{
-      approximateSize: megabytes * 1e6,
-      approximateKeys: 1,
-      bytesWritten: 0,
-      bytesRead: 0,
-      keysWritten: 0,
-      keysRead: 0,
-    },
+    leaderPeerId,
+    leaderStoreId,
+    term: 6,
+    downPeerIds: [],
+    pendingPeerIds: [],
+    caughtUpPeerIds: [],
+    reportedAtMs: 1,
+
+    approximateSize: megabytes * 1e6,
+    approximateKeys: 1,
+    bytesWritten: 0,
+    bytesRead: 0,
+    keysWritten: 0,
+    keysRead: 0,
   };
 }

@@ -29,14 +29,25 @@ class Group {
     const from = options.join === true ? this.addresses() : [];
     const pd = await startMember(
       {
-        ...{ ...header, name, address, advertiseAddress: undefined, dataDir: join(this.root, name) },
-        ...{ join: from, isExpected: options.isExpected ?? false, settings: DEFAULT_SETTINGS },
-        ...{ version: "test", featureLevel: options.featureLevel ?? 1 },
+        ...header,
+        name,
+        address,
+        advertiseAddress: undefined,
+        dataDir: join(this.root, name),
+        join: from,
+        isExpected: options.isExpected ?? false,
+        settings: DEFAULT_SETTINGS,
+        version: "test",
+        featureLevel: options.featureLevel ?? 1,
       },
       {
         env: {
-          ...{ clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk },
-          ...{ net: this.cable.of(name), logger: silentLogger },
+          clock: nodeClock,
+          scheduler: nodeScheduler,
+          rng: nodeRng,
+          disk: nodeDisk,
+          net: this.cable.of(name),
+          logger: silentLogger,
         },
         openKv: (directory) => openMemoryKv({ disk: nodeDisk, directory }),
         openStatus: async () => ({ address: "", close: async () => undefined }),
@@ -289,8 +300,13 @@ describe("PD's members in one process", function () {
     await group.startThree();
     const { firstId: storeId } = await group.askLeader(PdMethods.AllocId, { header, count: 1 });
     const store: StoreInit = {
-      ...{ storeId, name: "s1", address: "127.0.0.1:1", uuid: Buffer.alloc(16, 7), incarnation: 1 },
-      ...{ bootNonce: Buffer.alloc(16), featureLevel: 1 },
+      storeId,
+      name: "s1",
+      address: "127.0.0.1:1",
+      uuid: Buffer.alloc(16, 7),
+      incarnation: 1,
+      bootNonce: Buffer.alloc(16),
+      featureLevel: 1,
     };
     await group.askLeader(PdMethods.PutStore, { header, store });
     const { leader } = await group.settled(3);

@@ -36,14 +36,16 @@ export async function startPd(
       copyOf: config.copyOf.map(Number),
       isExpected: config.initialState === "existing",
       beginsWithoutRecords: config.initialState === "lost",
-      ...{ version: VERSION, featureLevel: FEATURE_LEVEL },
+      version: VERSION,
+      featureLevel: FEATURE_LEVEL,
     },
     {
       env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
       openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
       openStatus: (member) =>
         startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(member, refusals) }),
-      ...{ onFatal, onLogLevel },
+      onFatal,
+      onLogLevel,
     },
   );
 }

@@ -33,7 +33,9 @@ const withoutKeys = (name: string, value: unknown): unknown => (name.endsWith("K
 
 function refusedCalls(refusals: ReadonlyMap<string, number>): Metric {
   return {
-    ...{ name: "rhea_pd_refused_calls_total", type: "counter", help: "Calls that were refused for who called." },
+    name: "rhea_pd_refused_calls_total",
+    type: "counter",
+    help: "Calls that were refused for who called.",
     samples: [...refusals].map(([method, value]) => ({ labels: { method }, value })),
   };
 }
@@ -72,21 +74,23 @@ function pdMetrics(member: Pd | undefined): readonly Metric[] {
   const coordinator = member?.leading;
   const flags: readonly Metric[] = [
     {
-      ...{ name: "rhea_pd_is_leader", type: "gauge", help: "1 while this member leads." },
+      name: "rhea_pd_is_leader",
+      type: "gauge",
+      help: "1 while this member leads.",
       samples: [{ value: coordinator === undefined ? 0 : 1 }],
     },
     {
-      ...{ name: "rhea_pd_is_ready", type: "gauge", help: "1 while this member leads or hears the leader as a voter." },
+      name: "rhea_pd_is_ready",
+      type: "gauge",
+      help: "1 while this member leads or hears the leader as a voter.",
       samples: [{ value: readinessOf(member).isReady ? 1 : 0 }],
     },
   ];
   if (coordinator === undefined) return flags;
   const loss: Metric = {
-    ...{
-      name: "rhea_pd_records_lost",
-      type: "gauge",
-      help: "1 while PD has lost its records: run rheactl pd rebuild.",
-    },
+    name: "rhea_pd_records_lost",
+    type: "gauge",
+    help: "1 while PD has lost its records: run rheactl pd rebuild.",
     samples: [{ value: coordinator.loss.isOpen ? 1 : 0 }],
   };
   return [...flags, loss, ...memberMetrics(coordinator), ...clusterMetrics(coordinator), ...workMetrics(coordinator)];
@@ -100,11 +104,15 @@ function memberMetrics(coordinator: Coordinator): readonly Metric[] {
   }
   return [
     {
-      ...{ name: "rhea_pd_members", type: "gauge", help: "PD's members by state; unreachable: not heard of lately." },
+      name: "rhea_pd_members",
+      type: "gauge",
+      help: "PD's members by state; unreachable: not heard of lately.",
       samples: [...byState].map(([state, value]) => ({ labels: { state }, value })),
     },
     {
-      ...{ name: "rhea_pd_feature_level", type: "gauge", help: "Feature level in force." },
+      name: "rhea_pd_feature_level",
+      type: "gauge",
+      help: "Feature level in force.",
       samples: [{ value: coordinator.featureLevel() }],
     },
   ];
@@ -121,15 +129,21 @@ function clusterMetrics(coordinator: Coordinator): readonly Metric[] {
   return [
     { name: "rhea_pd_regions", type: "gauge", help: "Regions known.", samples: [{ value: cluster.regions.size }] },
     {
-      ...{ name: "rhea_pd_regions_reported", type: "gauge", help: "Regions that reported since this member leads." },
+      name: "rhea_pd_regions_reported",
+      type: "gauge",
+      help: "Regions that reported since this member leads.",
       samples: [{ value: cluster.regions.reportedCount }],
     },
     {
-      ...{ name: "rhea_pd_stores", type: "gauge", help: "Stores by state." },
+      name: "rhea_pd_stores",
+      type: "gauge",
+      help: "Stores by state.",
       samples: [...byState].map(([state, value]) => ({ labels: { state }, value })),
     },
     {
-      ...{ name: "rhea_pd_sessions", type: "gauge", help: "Open heartbeat streams." },
+      name: "rhea_pd_sessions",
+      type: "gauge",
+      help: "Open heartbeat streams.",
       samples: [{ value: coordinator.sessions.size }],
     },
   ];
@@ -139,31 +153,39 @@ function workMetrics(coordinator: Coordinator): readonly Metric[] {
   const { counters, operations, pipeline, writeBehind } = coordinator;
   return [
     {
-      ...{ name: "rhea_pd_region_reports_total", type: "counter", help: "Region reports taken in." },
+      name: "rhea_pd_region_reports_total",
+      type: "counter",
+      help: "Region reports taken in.",
       samples: [{ value: counters.reports }],
     },
     {
-      ...{
-        name: "rhea_pd_region_reports_refused_total",
-        type: "counter",
-        help: "Region reports refused as stale or malformed.",
-      },
+      name: "rhea_pd_region_reports_refused_total",
+      type: "counter",
+      help: "Region reports refused as stale or malformed.",
       samples: [{ value: counters.refused }],
     },
     {
-      ...{ name: "rhea_pd_heartbeat_handler_failures_total", type: "counter", help: "Throws by heartbeat handler." },
+      name: "rhea_pd_heartbeat_handler_failures_total",
+      type: "counter",
+      help: "Throws by heartbeat handler.",
       samples: pipeline.counters().map(({ name, failed }) => ({ labels: { handler: name }, value: failed })),
     },
     {
-      ...{ name: "rhea_pd_operations_running", type: "gauge", help: "Running operations." },
+      name: "rhea_pd_operations_running",
+      type: "gauge",
+      help: "Running operations.",
       samples: [{ value: operations.runningCount }],
     },
     {
-      ...{ name: "rhea_pd_operations_total", type: "counter", help: "Finished operations by kind and state." },
+      name: "rhea_pd_operations_total",
+      type: "counter",
+      help: "Finished operations by kind and state.",
       samples: operations.totals().map(({ kind, state, count }) => ({ labels: { kind, state }, value: count })),
     },
     {
-      ...{ name: "rhea_pd_metadata_writes_pending", type: "gauge", help: "Metadata changes that are not durable yet." },
+      name: "rhea_pd_metadata_writes_pending",
+      type: "gauge",
+      help: "Metadata changes that are not durable yet.",
       samples: [{ value: writeBehind.pending }],
     },
   ];

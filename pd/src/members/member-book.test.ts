@@ -4,7 +4,14 @@ import { MemberBook } from "./member-book.js";
 import type { MemberView } from "./member.js";
 
 const told = (incarnation: number, address: string, over: Partial<MemberView> = {}): MemberView => ({
-  ...{ memberId: 5, name: "m5", address, incarnation, version: "1", featureLevel: 1, state: "member", ...over },
+  memberId: 5,
+  name: "m5",
+  address,
+  incarnation,
+  version: "1",
+  featureLevel: 1,
+  state: "member",
+  ...over,
 });
 
 /** The little of a disk that a book uses. */

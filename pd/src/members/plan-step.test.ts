@@ -5,10 +5,20 @@ import { pickHeir, planStep, removalRefusal } from "./plan-step.js";
 
 const LEADER = 1;
 const record = (memberId: number, state: MemberState, address = "x:1"): MemberRecord => ({
-  ...{ memberId, name: `m${memberId}`, address, incarnation: 1, version: "", featureLevel: 1, state, uuid: "00" },
+  memberId,
+  name: `m${memberId}`,
+  address,
+  incarnation: 1,
+  version: "",
+  featureLevel: 1,
+  state,
+  uuid: "00",
 });
 const peer = (memberId: number, over: Partial<GroupProgress> = {}): GroupProgress => ({
-  ...{ memberId, isVoter: true, isCaughtUp: true, silentMs: memberId === LEADER ? 0 : 50 },
+  memberId,
+  isVoter: true,
+  isCaughtUp: true,
+  silentMs: memberId === LEADER ? 0 : 50,
   ...over,
 });
 const silent = { silentMs: 3_000 };

@@ -259,8 +259,10 @@ function engineGroup(engine: StoreEngine): MemberGroup {
       (node()?.listPeers() ?? []).map(({ peerId, role }) => ({ memberId: peerId, isVoter: role === "voter" })),
     progress: () =>
       (node()?.status().progress ?? []).map(({ peerId, role, isCaughtUp, lastActiveMs }) => ({
-        ...{ memberId: peerId, isVoter: role === "voter" },
-        ...{ isCaughtUp, silentMs: lastActiveMs },
+        memberId: peerId,
+        isVoter: role === "voter",
+        isCaughtUp,
+        silentMs: lastActiveMs,
       })),
     addPeer: async (memberId, role) => requireRegion(engine).addPeer({ peerId: memberId, storeId: memberId, role }),
     removePeer: async (memberId) => requireRegion(engine).removePeer(memberId),

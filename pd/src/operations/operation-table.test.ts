@@ -12,8 +12,13 @@ import { PRIORITY, type Proposal } from "./operation.js";
 import type { Step } from "./step.js";
 
 const proposal = (steps: readonly Step[], more: Partial<Proposal> = {}): Proposal => ({
-  ...{ regionId: 7, kind: "balance-region", origin: "scheduler", priority: PRIORITY.balance, reason: "test" },
-  ...{ steps, ...more },
+  regionId: 7,
+  kind: "balance-region",
+  origin: "scheduler",
+  priority: PRIORITY.balance,
+  reason: "test",
+  steps,
+  ...more,
 });
 const transferTo2: Step = { kind: "transferLeader", storeId: 2, peerId: 702 };
 const move: readonly Step[] = [
@@ -191,9 +196,15 @@ describe("OperationTable", () => {
     assert.ok(added.kind === "added");
     const { operationId } = added.operation;
     const result = (code: string) => ({
-      ...{ operationId, regionId: 7, stepIndex: 0 },
+      operationId,
+      regionId: 7,
+      stepIndex: 0,
       error: {
-        ...{ code, message: "no key", regionId: 7, currentRegions: [], leader: null },
+        code,
+        message: "no key",
+        regionId: 7,
+        currentRegions: [],
+        leader: null,
         leaderAddress: "",
         retryAfterMs: 0,
         maybeApplied: false,

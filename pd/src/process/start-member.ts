@@ -133,8 +133,14 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
       });
     };
     const metadata = await openEngineMetadata({
-      ...{ env, kv, clusterId, memberId, incarnation, bootNonce: rng.bytes(16) },
-      ...{ logDirectory: `${dataDir}/log`, snapshotDirectory: `${dataDir}/snapshots` },
+      env,
+      kv,
+      clusterId,
+      memberId,
+      incarnation,
+      bootNonce: rng.bytes(16),
+      logDirectory: `${dataDir}/log`,
+      snapshotDirectory: `${dataDir}/snapshots`,
       expect: identity.isReady ? "known" : memberId === FIRST_MEMBER ? "first" : "joining",
       resolve: (id) => book.resolve(id),
       resolveRaft: (id) => book.resolveRaft(id),
@@ -147,7 +153,9 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
     closers.push(() => metadata.close());
     noteChange();
     const announcer = new Announcer({
-      ...{ net: env.net, book, join: config.join },
+      net: env.net,
+      book,
+      join: config.join,
       request: () => ({ header: { clusterId }, ...self(), uuid: Buffer.from(uuid, "hex") }),
       onRefused: (error) => {
         // Later starts know it without asking anybody.
@@ -157,7 +165,16 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
     });
     closers.push(() => made.ports?.close(CLOSE_GRACE_MS));
     const member = createPd({
-      ...{ clusterId, copyOf, self, book, settings, metadata, clock, scheduler, logger, onLogLevel },
+      clusterId,
+      copyOf,
+      self,
+      book,
+      settings,
+      metadata,
+      clock,
+      scheduler,
+      logger,
+      onLogLevel,
       announce: () => announcer.announce(),
       askElder: (address) => announcer.ask(address),
       beginsWithoutRecords: config.beginsWithoutRecords === true,
@@ -210,8 +227,11 @@ async function idOf(
     );
   }
   const request = {
-    ...{ name, address: config.advertiseAddress ?? "", uuid: Buffer.from(identity.uuid, "hex") },
-    ...{ version: config.version, featureLevel: config.featureLevel },
+    name,
+    address: config.advertiseAddress ?? "",
+    uuid: Buffer.from(identity.uuid, "hex"),
+    version: config.version,
+    featureLevel: config.featureLevel,
   };
   const joining = { ...env, addresses: config.join, clusterId: identity.clusterId, request };
   const { clusterId, memberId, members } = await joinMembers(joining);

@@ -2,11 +2,26 @@ import assert from "node:assert/strict";
 import { judgeReport, judgeStore, type Knowledge } from "./evidence.js";
 
 const store = (storeId: number, uuid = `u${storeId}`) => ({
-  ...{ storeId, uuid, name: `s${storeId}`, address: "a:1", statusAddress: "", raftAddress: "", incarnation: 1 },
-  ...{ bootNonce: "", labels: {}, version: "", featureLevel: 1 },
+  storeId,
+  uuid,
+  name: `s${storeId}`,
+  address: "a:1",
+  statusAddress: "",
+  raftAddress: "",
+  incarnation: 1,
+  bootNonce: "",
+  labels: {},
+  version: "",
+  featureLevel: 1,
 });
 const knows = (more: Partial<Knowledge> = {}): Knowledge => ({
-  ...{ isBootstrapped: true, wasRebuilt: false, nextId: 100, knownUuid: "u5", holders: 3, strangers: 0, ...more },
+  isBootstrapped: true,
+  wasRebuilt: false,
+  nextId: 100,
+  knownUuid: "u5",
+  holders: 3,
+  strangers: 0,
+  ...more,
 });
 const empty = { isBootstrapped: false, nextId: 2, knownUuid: undefined, holders: 0 };
 

@@ -11,7 +11,11 @@ export function surveyToProto(survey: Survey, loss: PdLossInit): PdSurveyInit {
   return {
     loss,
     stores: survey.stores.map(({ store, isHeard, peers, leaders, problem }) => ({
-      ...{ store: storeForAll(store, 0), heard: isHeard, peers, leaders, problem },
+      store: storeForAll(store, 0),
+      heard: isHeard,
+      peers,
+      leaders,
+      problem,
     })),
     regionCount: survey.regions.length,
     regions: survey.regions.slice(0, MAX_REGIONS).map(regionToProto),

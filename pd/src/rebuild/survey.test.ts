@@ -5,24 +5,35 @@ import { isIncomplete, makeSurvey } from "./survey.js";
 import type { Testimony } from "./testimonies.js";
 
 const identity = (storeId: number, more: Partial<StoreIdentity> = {}): StoreIdentity => ({
-  ...{
-    storeId,
-    uuid: `u${storeId}`,
-    name: `s${storeId}`,
-    address: `s${storeId}:1`,
-    statusAddress: "",
-    raftAddress: "",
-  },
-  ...{ incarnation: 3, bootNonce: "", labels: {}, version: "", featureLevel: 1, ...more },
+  storeId,
+  uuid: `u${storeId}`,
+  name: `s${storeId}`,
+  address: `s${storeId}:1`,
+  statusAddress: "",
+  raftAddress: "",
+  incarnation: 3,
+  bootNonce: "",
+  labels: {},
+  version: "",
+  featureLevel: 1,
+  ...more,
 });
 const region = (regionId: number, startKey: string, endKey: string, version = 2, confVer = 5): RegionDescriptor => ({
-  ...{ regionId, startKey, endKey, version, confVer },
+  regionId,
+  startKey,
+  endKey,
+  version,
+  confVer,
   peers: [1, 2, 3].map((storeId) => ({ peerId: regionId * 10 + storeId, storeId, role: 0 as const })),
 });
 const says = (store: StoreIdentity, led: readonly RegionDescriptor[], more: Partial<Testimony> = {}): Testimony => ({
-  ...{ featureLevel: 1, hasHistory: true },
-  ...{ store, led: new Map(led.map((one) => [one.regionId, one])), knows: [1, 2, 3].map((id) => identity(id)) },
-  ...{ held: [{ regionId: 7, peerId: 70 + store.storeId, confVer: 5 }], ...more },
+  featureLevel: 1,
+  hasHistory: true,
+  store,
+  led: new Map(led.map((one) => [one.regionId, one])),
+  knows: [1, 2, 3].map((id) => identity(id)),
+  held: [{ regionId: 7, peerId: 70 + store.storeId, confVer: 5 }],
+  ...more,
 });
 const names = ({ stores }: ReturnType<typeof makeSurvey>) =>
   stores.filter(({ isTaken }) => isTaken).map(({ store }) => store.name);

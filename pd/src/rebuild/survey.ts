@@ -169,7 +169,11 @@ function silentStores(
   const byWeight = [...found.values()].sort((a, b) => b.count - a.count);
   const firstOfId = new Map(byWeight.toReversed().map((one) => [one.store.storeId, one]));
   return [...firstOfId.values()].map(({ store, count }) => ({
-    ...{ store, isHeard: false, peers: 0, leaders: 0, problem: "" },
+    store,
+    isHeard: false,
+    peers: 0,
+    leaders: 0,
+    problem: "",
     isTaken: books.length === 0 || count * 2 > testimonies.length,
   }));
 }

@@ -3,16 +3,14 @@ import { addSampleRegion, sampleCluster, sampleContext, sampleDescriptor } from 
 import { planRequest, type OperationRequest } from "./requests.js";
 
 const request = (more: Partial<OperationRequest>): OperationRequest => ({
-  ...{
-    kind: "add-peer",
-    regionId: 7,
-    storeId: 0,
-    fromStoreId: 0,
-    peerId: 0,
-    splitKey: "",
-    origin: "operator",
-    reason: "test",
-  },
+  kind: "add-peer",
+  regionId: 7,
+  storeId: 0,
+  fromStoreId: 0,
+  peerId: 0,
+  splitKey: "",
+  origin: "operator",
+  reason: "test",
   ...more,
 });
 

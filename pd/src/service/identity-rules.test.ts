@@ -5,17 +5,17 @@ import type { StoreIdentity } from "../cluster/index.js";
 import { requireAdmissible } from "./identity-rules.js";
 
 const known: StoreIdentity = {
-  ...{
-    storeId: 1,
-    name: "s1",
-    address: "s1:1",
-    statusAddress: "",
-    raftAddress: "",
-    uuid: "u1",
-    incarnation: 1,
-    bootNonce: "b",
-  },
-  ...{ labels: {}, version: "", featureLevel: 1 },
+  storeId: 1,
+  name: "s1",
+  address: "s1:1",
+  statusAddress: "",
+  raftAddress: "",
+  uuid: "u1",
+  incarnation: 1,
+  bootNonce: "b",
+  labels: {},
+  version: "",
+  featureLevel: 1,
 };
 
 function admit(

@@ -10,7 +10,12 @@ import { drainStore, removeStore } from "./stores-api.js";
 
 const header = { clusterId: 1 };
 const ask = (more: { preview?: boolean; incomplete?: boolean; since?: number } = {}) => ({
-  ...{ header, preview: false, incomplete: false, since: 0, origin: "user", ...more },
+  header,
+  preview: false,
+  incomplete: false,
+  since: 0,
+  origin: "user",
+  ...more,
 });
 
 async function startCluster(count: number, regions: number, settings: Partial<ClusterSettings> = {}) {
@@ -25,8 +30,17 @@ async function startCluster(count: number, regions: number, settings: Partial<Cl
 }
 
 const identityOf = (storeId: number, uuid: string) => ({
-  ...{ storeId, uuid, name: `s${storeId}`, address: `s${storeId}:1`, statusAddress: "", raftAddress: "" },
-  ...{ incarnation: 1, bootNonce: "01", labels: {}, version: "", featureLevel: 1 },
+  storeId,
+  uuid,
+  name: `s${storeId}`,
+  address: `s${storeId}:1`,
+  statusAddress: "",
+  raftAddress: "",
+  incarnation: 1,
+  bootNonce: "01",
+  labels: {},
+  version: "",
+  featureLevel: 1,
 });
 
 /** A store that never was in the cluster. */
@@ -35,7 +49,10 @@ const newcomerOf = (storeId: number) => ({ ...identityOf(storeId, "ff"), name: "
 /** A store begins a cluster with a region that has the next two ids. */
 function begin({ leading }: VirtualCluster, { storeId }: { readonly storeId: number }, isNew = true) {
   const region = {
-    ...{ regionId: storeId + 1, startKey: Buffer.alloc(0), endKey: Buffer.alloc(0), epoch: { confVer: 1, version: 1 } },
+    regionId: storeId + 1,
+    startKey: Buffer.alloc(0),
+    endKey: Buffer.alloc(0),
+    epoch: { confVer: 1, version: 1 },
     peers: [{ peerId: storeId + 2, storeId, role: 0 as const }],
   };
   return bootstrap(leading, { header, store: null, region, isNew }, 0);

@@ -42,7 +42,11 @@ describe("the life of a store", () => {
     const store = await addWhileJoining(world);
     await drainStore(world.leading, requestFor(store));
     const { operations = [] } = listOperations(world.leading, {
-      ...{ header, includeFinished: false, regionId: 0, operationId: 0, limit: 0 },
+      header,
+      includeFinished: false,
+      regionId: 0,
+      operationId: 0,
+      limit: 0,
     });
     await cancelOperation(world.leading, { header, operationId: operations[0]!.operationId!, origin: "user" });
     world.leading.tick();

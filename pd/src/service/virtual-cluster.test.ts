@@ -143,16 +143,15 @@ describe("virtual cluster", () => {
     assert.equal(info(world, stores[0]!).diskLost, true);
     await assert.rejects(removeStore(world.leading, storeRequest(stores[0]!)), /peers of 4 regions/);
     const request = (regionId: number) => ({
-      ...{
-        header,
-        kind: "replace-peer",
-        regionId,
-        storeId: spare.storeId,
-        fromStoreId: dead,
-        peerId: 0,
-        splitKey: new Uint8Array(),
-      },
-      ...{ origin: "operator", reason: `store ${dead} is dead` },
+      header,
+      kind: "replace-peer",
+      regionId,
+      storeId: spare.storeId,
+      fromStoreId: dead,
+      peerId: 0,
+      splitKey: new Uint8Array(),
+      origin: "operator",
+      reason: `store ${dead} is dead`,
     });
     for (const regionId of world.regions.keys()) {
       const first = await addOperation(world.leading, request(regionId));
@@ -314,8 +313,15 @@ describe("virtual cluster", () => {
     const [region] = world.regions.values();
     const spare = [...world.stores.keys()].find((storeId) => region!.peers.every((peer) => peer.storeId !== storeId))!;
     const request = {
-      ...{ header, kind: "add-peer", regionId: region!.regionId, storeId: spare, fromStoreId: 0, peerId: 0 },
-      ...{ splitKey: new Uint8Array(), origin: "user", reason: "" },
+      header,
+      kind: "add-peer",
+      regionId: region!.regionId,
+      storeId: spare,
+      fromStoreId: 0,
+      peerId: 0,
+      splitKey: new Uint8Array(),
+      origin: "user",
+      reason: "",
     };
     const { operation } = await addOperation(world.leading, request);
     await cancelOperation(world.leading, { header, operationId: operation!.operationId!, origin: "user" });
@@ -339,15 +345,16 @@ describe("virtual cluster", () => {
 });
 
 const emptyConfig = {
-  ...{
-    replicas: null,
-    repair: null,
-    regionMaxBytes: null,
-    regionMaxKeys: null,
-    maxDownTimeMs: null,
-    disconnectedAfterMs: null,
-    logLevel: null,
-    users: null,
-  },
-  ...{ operationLimit: null, schedulingPaused: null, leaderBalanceLimit: null, regionBalanceLimit: null },
+  replicas: null,
+  repair: null,
+  regionMaxBytes: null,
+  regionMaxKeys: null,
+  maxDownTimeMs: null,
+  disconnectedAfterMs: null,
+  logLevel: null,
+  users: null,
+  operationLimit: null,
+  schedulingPaused: null,
+  leaderBalanceLimit: null,
+  regionBalanceLimit: null,
 };

@@ -55,10 +55,20 @@ export function addSampleRegion(
   cluster.regions.put(descriptor);
   const [leader] = descriptor.peers;
   cluster.regions.report(descriptor.regionId, {
-    ...{ leaderPeerId: leader?.peerId ?? 0, leaderStoreId: leader?.storeId ?? 0, term: 6 },
-    ...{ downPeerIds: [], pendingPeerIds: [], caughtUpPeerIds: descriptor.peers.map(({ peerId }) => peerId) },
-    ...{ approximateSize: 0, approximateKeys: 0, bytesWritten: 0, bytesRead: 0, keysWritten: 0, keysRead: 0 },
-    ...{ reportedAtMs: NOW, ...report },
+    leaderPeerId: leader?.peerId ?? 0,
+    leaderStoreId: leader?.storeId ?? 0,
+    term: 6,
+    downPeerIds: [],
+    pendingPeerIds: [],
+    caughtUpPeerIds: descriptor.peers.map(({ peerId }) => peerId),
+    approximateSize: 0,
+    approximateKeys: 0,
+    bytesWritten: 0,
+    bytesRead: 0,
+    keysWritten: 0,
+    keysRead: 0,
+    reportedAtMs: NOW,
+    ...report,
   });
 }
 

@@ -36,7 +36,13 @@ const FULL_ROUND_EVERY = 30;
 export const MIB = 1024 ** 2;
 
 const SELF = {
-  ...{ memberId: 1, name: "pd-1", address: "pd:1", incarnation: 1, uuid: "01", version: "0", featureLevel: 1 },
+  memberId: 1,
+  name: "pd-1",
+  address: "pd:1",
+  incarnation: 1,
+  uuid: "01",
+  version: "0",
+  featureLevel: 1,
 };
 
 /** A simulated store process. */
@@ -68,9 +74,18 @@ export interface VirtualStore {
 function wireOf({ storeId, name = `s${storeId}`, incarnation, labels }: VirtualStore): Store {
   return {
     diskLost: false,
-    ...{ storeId, name, address: `${name}:1`, statusAddress: "", raftAddress: "" },
-    ...{ uuid: Buffer.alloc(16, storeId), incarnation, bootNonce: Buffer.alloc(8, incarnation) },
-    ...{ state: 0, labels, version: "0", featureLevel: 1 },
+    storeId,
+    name,
+    address: `${name}:1`,
+    statusAddress: "",
+    raftAddress: "",
+    uuid: Buffer.alloc(16, storeId),
+    incarnation,
+    bootNonce: Buffer.alloc(8, incarnation),
+    state: 0,
+    labels,
+    version: "0",
+    featureLevel: 1,
   };
 }
 
@@ -136,19 +151,17 @@ export class VirtualCluster {
     await this.time.settle();
     const storeId = await this.leading.ids.allocate(1);
     const store: VirtualStore = {
-      ...{
-        storeId,
-        labels,
-        incarnation: 1,
-        isAlive: true,
-        received: [],
-        held: new Map(),
-        faults: [],
-        beats: 0,
-        keepsData: false,
-        keepsVotes: false,
-        countsPeers: true,
-      },
+      storeId,
+      labels,
+      incarnation: 1,
+      isAlive: true,
+      received: [],
+      held: new Map(),
+      faults: [],
+      beats: 0,
+      keepsData: false,
+      keepsVotes: false,
+      countsPeers: true,
       stream: { send: () => undefined, close: () => undefined },
     };
     store.stream = this.#newStream(store);
@@ -178,14 +191,12 @@ export class VirtualCluster {
       if (last === undefined) throw new Error("no last region");
       const ids = await this.leading.ids.allocate(1 + last.peers.length);
       const step = {
-        ...{
-          kind: StepKind.SPLIT,
-          operationId: 0,
-          stepIndex: 0,
-          regionId: last.regionId,
-          peer: null,
-          childRegionId: ids,
-        },
+        kind: StepKind.SPLIT,
+        operationId: 0,
+        stepIndex: 0,
+        regionId: last.regionId,
+        peer: null,
+        childRegionId: ids,
         epoch: { confVer: last.confVer, version: last.version },
         splitKey: Buffer.from(`k${String(i).padStart(4, "0")}`),
         childPeerIds: last.peers.map((_, at) => ids + 1 + at),
@@ -254,8 +265,14 @@ export class VirtualCluster {
 
   #startPd(): Pd {
     return createPd({
-      ...{ clusterId: 1, self: () => SELF, book: new MemberBook(silentLogger), settings: this.#settings },
-      ...{ metadata: new MemoryMetadata(this.metadata), clock: this.time, scheduler: this.time, logger: silentLogger },
+      clusterId: 1,
+      self: () => SELF,
+      book: new MemberBook(silentLogger),
+      settings: this.#settings,
+      metadata: new MemoryMetadata(this.metadata),
+      clock: this.time,
+      scheduler: this.time,
+      logger: silentLogger,
     });
   }
 
@@ -298,13 +315,11 @@ export class VirtualCluster {
 
   #beat(store: VirtualStore, isFullRound: boolean): void {
     const stats: StoreStatsInit = {
-      ...{
-        storeId: store.storeId,
-        capacity: 1e12,
-        available: 5e11,
-        regionCount: store.held.size,
-        faults: store.faults,
-      },
+      storeId: store.storeId,
+      capacity: 1e12,
+      available: 5e11,
+      regionCount: store.held.size,
+      faults: store.faults,
       leaderRegionCount: this.leadersOn(store.storeId),
       isEmpty: store.held.size === 0 && store.faults.length === 0 && !store.keepsData,
       peers: store.countsPeers ? { count: [...store.held.values()].reduce((sum, { size }) => sum + size, 0) } : null,

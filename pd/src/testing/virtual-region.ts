@@ -29,7 +29,15 @@ const refused = (code: string, message: string): StepOutcome => ({ kind: "refuse
 /** Makes the first region: one voter, the whole keyspace, epoch (1,1). */
 export function firstRegion(regionId: number, peerId: number, storeId: number, size: number): VirtualRegion {
   return {
-    ...{ regionId, startKey: "", endKey: "", confVer: 1, version: 1, leaderPeerId: peerId, term: 6, size, keys: 1000 },
+    regionId,
+    startKey: "",
+    endKey: "",
+    confVer: 1,
+    version: 1,
+    leaderPeerId: peerId,
+    term: 6,
+    size,
+    keys: 1000,
     peers: [{ peerId, storeId, role: PeerRole.VOTER }],
     caughtUp: new Set([peerId]),
   };
@@ -86,14 +94,16 @@ function split(region: VirtualRegion, step: OperationStep): StepOutcome {
   const peers = region.peers.map((member, i) => ({ ...member, peerId: step.childPeerIds[i] ?? 0 }));
   const leaderIndex = region.peers.findIndex((member) => member.peerId === region.leaderPeerId);
   const child: VirtualRegion = {
-    ...{
-      regionId: step.childRegionId,
-      startKey: key,
-      endKey: region.endKey,
-      confVer: region.confVer,
-      version: region.version + 1,
-    },
-    ...{ peers, leaderPeerId: peers[leaderIndex]?.peerId ?? 0, term: 6, size, keys },
+    regionId: step.childRegionId,
+    startKey: key,
+    endKey: region.endKey,
+    confVer: region.confVer,
+    version: region.version + 1,
+    peers,
+    leaderPeerId: peers[leaderIndex]?.peerId ?? 0,
+    term: 6,
+    size,
+    keys,
     caughtUp: new Set(peers.map(({ peerId }) => peerId)),
   };
   Object.assign(region, {

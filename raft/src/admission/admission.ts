@@ -375,7 +375,9 @@ export class Admission {
       if (doubt !== undefined) return new RheaError("UNAVAILABLE", doubt.message, { cause: doubt });
       if (this.#state === "asking") for (const end of logEnds) this.floors.raise(end.groupId, storeId, end);
       return later.map(({ groupId, confVer, voterStores, hasAsker }) => ({
-        ...{ groupId, confVer, voterStores },
+        groupId,
+        confVer,
+        voterStores,
         hasSelf: hasAsker,
       }));
     } catch (error) {

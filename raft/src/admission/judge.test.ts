@@ -79,8 +79,16 @@ describe("admission of a restarted peer", () => {
   for (const [what, facts, waitsFor] of CASES) {
     it(`${what}: ${waitsFor === undefined ? "takes part" : `waits for ${waitsFor.join(" and ") || "PD"}`}`, () => {
       const verdict = judgeAdmission({
-        ...{ storeId: 1, authority: "pd", own: members(5, 1, 2, 3), told: undefined, answers: new Map() },
-        ...{ isAccepted: false, isPatienceOver: false, doubt: NO_DOUBT, lost: new Set<number>(), ...facts },
+        storeId: 1,
+        authority: "pd",
+        own: members(5, 1, 2, 3),
+        told: undefined,
+        answers: new Map(),
+        isAccepted: false,
+        isPatienceOver: false,
+        doubt: NO_DOUBT,
+        lost: new Set<number>(),
+        ...facts,
       });
       deepEqual(verdict, waitsFor === undefined ? { kind: "admitted" } : { kind: "waits", stores: waitsFor });
     });

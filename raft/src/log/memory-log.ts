@@ -217,9 +217,17 @@ class MemoryLog implements RaftLog {
     let liveBytes = 0;
     for (const group of this.#groups.values()) liveBytes += group.liveBytes;
     return {
-      ...{ segments: 0, fileBytes: 0, liveBytes, deadBytes: 0 },
-      ...{ appends: this.#appends, syncs: 0, syncSeconds: 0, oldestPendingMs: 0 },
-      ...{ removedSegments: 0, rewrittenBytes: 0, isSync: false },
+      segments: 0,
+      fileBytes: 0,
+      liveBytes,
+      deadBytes: 0,
+      appends: this.#appends,
+      syncs: 0,
+      syncSeconds: 0,
+      oldestPendingMs: 0,
+      removedSegments: 0,
+      rewrittenBytes: 0,
+      isSync: false,
     };
   }
 

@@ -55,7 +55,10 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
     const { segment, head } = planSegment(recovered.nextFrame);
     segment.file = await createSegmentFile(disk, directory, segment.path, head);
     mark = await openDurableMark({
-      ...{ disk, directory, clock, reading: recovered.mark },
+      disk,
+      directory,
+      clock,
+      reading: recovered.mark,
       mark: { logId, segment: segment.sequence, frame: recovered.nextFrame - 1 },
       onFailed: (cause) => pipeline?.fail(markFailed(directory, cause)),
     });
@@ -74,7 +77,13 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
     });
     const opened = pipeline;
     const purger = new Purger({
-      ...{ disk, directory, logger, segments, table, pipeline, segmentBytes },
+      disk,
+      directory,
+      logger,
+      segments,
+      table,
+      pipeline,
+      segmentBytes,
       rewrite: (group, entries) => putRewritten(opened, group, entries),
     });
     purger.check();

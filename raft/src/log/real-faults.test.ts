@@ -27,7 +27,11 @@ interface Opened {
 async function open(directory: string, disk: Disk = nodeDisk): Promise<Opened> {
   const failures: RheaError[] = [];
   const log = await openLog({
-    ...{ disk, directory, clock: nodeClock, logger: silentLogger, segmentBytes: 2 * MIB },
+    disk,
+    directory,
+    clock: nodeClock,
+    logger: silentLogger,
+    segmentBytes: 2 * MIB,
     onFailed: (error) => failures.push(error),
   });
   return { log, failures };

@@ -114,16 +114,12 @@ class Host implements RaftHost, GroupHost<Group> {
       identities,
       resolve,
       onDropped: (groupId, toPeer) => this.#groups.get(groupId)?.onUnreachable(toPeer),
-      onBroken: (id) => {
-        this.#onBroken(id);
-      },
+      onBroken: (id) => this.#onBroken(id),
       onGone: (id) => {
         this.#onBroken(id);
         if (this.#state === "running") this.#succession.onGone(id);
       },
-      onUp: (id) => {
-        this.#quiet.onReachable(id);
-      },
+      onUp: (id) => this.#quiet.onReachable(id),
       onStale: (error) => {
         if (admission !== undefined) this.#fatal(error);
       },
@@ -133,24 +129,23 @@ class Host implements RaftHost, GroupHost<Group> {
       storeId,
       activeWithinMs: this.limits.tickMs * this.limits.electionTicks,
       groups: () => this.#groups.values(),
-      schedule: () => {
-        this.#schedule();
-      },
+      schedule: () => this.#schedule(),
     });
     this.#admission = new Admission({
-      ...{ settings: admission, identities, net, scheduler, logger, resolve },
+      settings: admission,
+      identities,
+      net,
+      scheduler,
+      logger,
+      resolve,
       membersOf: knownMembers(options, this.#groups),
       groups: this.#groups,
       onFatal: (error) => this.#fatal(error),
     });
     this.#quiet = new QuietGroups({ limits: this.limits, links: this.#links, tick: () => this.tick });
     this.#turn = new Turn({
-      schedule: () => {
-        this.#schedule();
-      },
-      write: ({ records, awaited }) => {
-        this.#turnLog.append(records, awaited);
-      },
+      schedule: () => this.#schedule(),
+      write: ({ records, awaited }) => this.#turnLog.append(records, awaited),
       flush: () => {
         if (this.#owesDigests) this.#quiet.sendDigests();
         this.#owesDigests = false;
@@ -173,12 +168,14 @@ class Host implements RaftHost, GroupHost<Group> {
       },
     });
     this.#succession = new Succession({
-      ...{ rng, scheduler, limits: this.limits, links: this.#links, groups },
+      rng,
+      scheduler,
+      limits: this.limits,
+      links: this.#links,
+      groups,
       takesLeadership: () => this.conditions.takesLeadership,
       mayCampaign: (group) => this.mayCampaign(group),
-      run: (step) => {
-        this.#runNow(step);
-      },
+      run: (step) => this.#runNow(step),
     });
     this.#receiving = new Receiving({
       host: options,
@@ -186,15 +183,12 @@ class Host implements RaftHost, GroupHost<Group> {
       quiet: this.#quiet,
       floors: this.#admission.floors,
       isRunning: () => this.#state === "running",
-      onCondition: (from, life, condition) => {
-        this.conditions.hear(from, life, condition);
-      },
-      discardStaged: (snapshot) => {
-        this.discardStaged(snapshot);
-      },
+      onCondition: (from, life, condition) => this.conditions.hear(from, life, condition),
+      discardStaged: (snapshot) => this.discardStaged(snapshot),
     });
     this.#inbound = new Inbound({
-      ...{ identities, logger },
+      identities,
+      logger,
       onConnected: (from, life) => {
         this.#links.wake(from);
         this.conditions.onStore(from, life);
@@ -219,9 +213,7 @@ class Host implements RaftHost, GroupHost<Group> {
       net,
       scheduler,
       resolve,
-      onDone: ({ groupId, message }, status) => {
-        this.#groups.get(groupId)?.onSnapshotSent(message.to, status);
-      },
+      onDone: ({ groupId, message }, status) => this.#groups.get(groupId)?.onSnapshotSent(message.to, status),
     });
     this.#receiver = new SnapshotReceiver({
       ...shared,
@@ -245,7 +237,8 @@ class Host implements RaftHost, GroupHost<Group> {
     addCliService(server, {
       group: (groupId) => this.#groups.get(groupId),
       describeGroup: (groupId) => this.options.describeGroup?.(groupId),
-      ...{ resolve: this.#resolve, membersBy },
+      resolve: this.#resolve,
+      membersBy,
     });
   }
 
@@ -340,7 +333,9 @@ class Host implements RaftHost, GroupHost<Group> {
     const { tickMs, electionTicks } = this.limits;
     this.conditions.change({ isLeaving: true });
     return handOverLeaders({
-      ...{ clock, scheduler, timeoutMs },
+      clock,
+      scheduler,
+      timeoutMs,
       stepMs: tickMs,
       activeWithinMs: tickMs * electionTicks,
       nodes: () => this.#groups.values(),
@@ -375,7 +370,9 @@ class Host implements RaftHost, GroupHost<Group> {
   describe(): string {
     const { clusterId, storeId, incarnation, log } = this.options;
     return describeHost({
-      ...{ clusterId, storeId, incarnation },
+      clusterId,
+      storeId,
+      incarnation,
       stats: this.stats(),
       log: log.stats(),
       groups: this.#groups.values(),

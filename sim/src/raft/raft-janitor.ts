@@ -179,11 +179,17 @@ export function createJanitor(setting: JanitorSetting): Janitor {
     describe: () =>
       JSON.stringify({
         stores: setting.stores().map(({ storeId, isLost, isOutlaw, isUp, condemned }) => ({
-          ...{ storeId, isLost, isOutlaw, isUp, condemned: [...condemned] },
+          storeId,
+          isLost,
+          isOutlaw,
+          isUp,
+          condemned: [...condemned],
         })),
         groups: setting.groups.map((groupId) => ({
           peers: setting.stores().flatMap(({ host }) => host?.group(groupId)?.status() ?? []),
-          ...{ groupId, known: known.get(groupId), isBusy: busy.has(groupId) },
+          groupId,
+          known: known.get(groupId),
+          isBusy: busy.has(groupId),
         })),
       }),
     get isTidy() {

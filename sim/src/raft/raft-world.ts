@@ -99,7 +99,12 @@ export async function runRaftWorld(seed: number, options: RaftWorldOptions = {})
     createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).clock,
   );
   const clients = createRaftClients({
-    ...{ queue, random, history, groups, mark, stores: allStores },
+    queue,
+    random,
+    history,
+    groups,
+    mark,
+    stores: allStores,
     ...shape.clients,
   });
   /** Power loss within 3 ms, and rather sooner than later. */
@@ -113,7 +118,12 @@ export async function runRaftWorld(seed: number, options: RaftWorldOptions = {})
     });
   };
   const setting: RaftSetting = {
-    ...{ queue, random, net, checker, mark, initialGroups },
+    queue,
+    random,
+    net,
+    checker,
+    mark,
+    initialGroups,
     shape: shape.process,
     logger: options.logger,
     addressOf: (storeId) => `s${storeId}:${ports.get(storeId) ?? 7410}`,
@@ -168,7 +178,10 @@ export async function runRaftWorld(seed: number, options: RaftWorldOptions = {})
   };
   const addStore = (): RaftProcess => createRaftProcess(setting, ++lastStoreId);
   const janitor = createJanitor({
-    ...{ groups, newPeerId, mark, stores: allStores },
+    groups,
+    newPeerId,
+    mark,
+    stores: allStores,
     replicas: shape.replicas,
     nowMs: () => queue.nowMs,
     replace: (lost) => {
@@ -178,7 +191,15 @@ export async function runRaftWorld(seed: number, options: RaftWorldOptions = {})
     },
   });
   const nemesis = createRaftNemesis({
-    ...{ queue, random, net, walls, janitor, groups, hasMet, newPeerId, mark },
+    queue,
+    random,
+    net,
+    walls,
+    janitor,
+    groups,
+    hasMet,
+    newPeerId,
+    mark,
     stores: allStores,
     weights: shape.weights,
     restMs: shape.restMs,

@@ -28,7 +28,11 @@ function machine(seed: number) {
   const open = (segmentBytes = 1 << 20): Promise<RaftLog> =>
     run(() =>
       openLog({
-        ...{ disk: disk.view(), directory: DIRECTORY, clock, logger: silentLogger, segmentBytes },
+        disk: disk.view(),
+        directory: DIRECTORY,
+        clock,
+        logger: silentLogger,
+        segmentBytes,
         onFailed: () => undefined,
       }),
     );

@@ -14,7 +14,8 @@ async function outcomes(
   for (let seed = 1; seed <= 60; seed++) {
     const queue = createEventQueue();
     const process = createProcessTime(queue, createRandom(seed), {
-      ...{ rate: 1, wallOffsetMs: 0 },
+      rate: 1,
+      wallOffsetMs: 0,
       ...(pace === undefined ? {} : { pace }),
     });
     const words: string[] = [];

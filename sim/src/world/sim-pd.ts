@@ -20,15 +20,15 @@ export function createSimPd(
   return createSimProcess(setting, node, ({ env, onFatal }) =>
     startMember(
       {
-        ...{
-          clusterId: setting.clusterId,
-          name: node,
-          address: `${node}:7400`,
-          advertiseAddress: undefined,
-          dataDir: "/pd",
-          join,
-        },
-        ...{ isExpected: false, version: "sim", featureLevel: FEATURE_LEVEL },
+        clusterId: setting.clusterId,
+        name: node,
+        address: `${node}:7400`,
+        advertiseAddress: undefined,
+        dataDir: "/pd",
+        join,
+        isExpected: false,
+        version: "sim",
+        featureLevel: FEATURE_LEVEL,
         settings: { ...DEFAULT_SETTINGS, ...setting.settings },
         raft: { tickMs: 50 },
       },

@@ -40,9 +40,15 @@ export function createSimStore(setting: StoreSetting, node: string): SimStore {
   const { safety, raft } = setting;
   let storeId = 0;
   const flags = {
-    ...{ name: node, address: `${node}:7410`, "status-address": `${node}:7411`, pd: setting.pd.join(",") },
-    ...{ "data-dir": "/store", engine: "memory", "raft.tick-ms": raft.tickMs },
-    ...{ "raft.election-ticks": raft.electionTicks, "raft.heartbeat-ticks": raft.heartbeatTicks },
+    name: node,
+    address: `${node}:7410`,
+    "status-address": `${node}:7411`,
+    pd: setting.pd.join(","),
+    "data-dir": "/store",
+    engine: "memory",
+    "raft.tick-ms": raft.tickMs,
+    "raft.election-ticks": raft.electionTicks,
+    "raft.heartbeat-ticks": raft.heartbeatTicks,
     // Shorter than many a fault, so that retries and late messages meet sessions that are gone.
     "sessions.idle-ms": 2_000,
     "verify.interval-ms": setting.compareMs,

@@ -76,7 +76,9 @@ export async function runWorld(seed: number, options: WorldOptions = {}): Promis
   let stores: SimStore[] = [];
   let lastStore = 0;
   const storeSetting: StoreSetting = {
-    ...{ ...setting, safety, pd },
+    ...setting,
+    safety,
+    pd,
     raft: isStormy ? QUICK : drawLimits(random),
     compareMs: seed % 2 === 0 ? 500 : 0,
     onLeader: (store, groupId, term) => {
@@ -103,7 +105,13 @@ export async function runWorld(seed: number, options: WorldOptions = {}): Promis
   const wanted = options.operations ?? 1_000;
   const clients = createClients({ queue, random, net, pd, wanted, onViolation, pauseMs: isStormy ? 15 : 50 });
   const nemesis = createNemesis({
-    ...{ queue, random, net, admin, members, isStormy, focus: options.focus },
+    queue,
+    random,
+    net,
+    admin,
+    members,
+    isStormy,
+    focus: options.focus,
     stores: () => stores,
     isWhole: () => stores.every((store) => store.isUp && !store.mayEnd) && isConverged(stores, "members") === "",
     rush: (start, end) => {

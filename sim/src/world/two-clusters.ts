@@ -107,14 +107,12 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
   const sum = (of: (clients: Clients) => number): number => of(clusters[0].clients) + of(clusters[1].clients);
   const completed = sum((clients) => clients.completed);
   return {
-    ...{
-      seed,
-      failure: violations[0]?.message,
-      virtualMs: Math.round(queue.nowMs),
-      events: queue.count,
-      completed,
-      faults,
-    },
+    seed,
+    failure: violations[0]?.message,
+    virtualMs: Math.round(queue.nowMs),
+    events: queue.count,
+    completed,
+    faults,
     operations: sum(({ history }) => history.operations().length),
     trace: `${queue.count}/${net.delivered}/${completed}/${net.digest}`,
   };

@@ -108,7 +108,9 @@ export class PeerEnds {
     const wasLive = region.state === "live";
     let isLanding = false;
     this.#store.options.env.logger.log("info", "a peer ends: its region goes on without it", {
-      ...{ regionId: region.regionId, peerId: region.peerId, ...epoch },
+      regionId: region.regionId,
+      peerId: region.peerId,
+      ...epoch,
       proof: this.hasNothing(region) ? "it holds nothing" : "the committed membership of this epoch",
     });
     region.state = "destroyed";

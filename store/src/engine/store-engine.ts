@@ -82,8 +82,12 @@ export class StoreEngineCore implements StoreEngine {
     this.#turns = new TurnQueue(options.env.scheduler);
     this.#room = new DiskRoom(options.env.disk);
     this.#givenUp = new GivenUp({
-      ...{ env: options.env, clusterId: options.clusterId, storeId: options.storeId },
-      ...{ kv: options.kv, overlay, onFailed: fatal },
+      env: options.env,
+      clusterId: options.clusterId,
+      storeId: options.storeId,
+      kv: options.kv,
+      overlay,
+      onFailed: fatal,
       directory: options.keptDirectory ?? `${options.snapshotDirectory}-kept`,
       keepMs: limits.keepMs,
       room: this.#room,
@@ -95,13 +99,19 @@ export class StoreEngineCore implements StoreEngine {
       allStores: () => (options.storeBook?.() ?? []).map(({ storeId }) => storeId ?? 0),
     });
     this.#ends = new PeerEnds({
-      ...{ options, log: parts.log, overlay, fatal, ranges: this.#ranges, givenUp: this.#givenUp },
+      options,
+      log: parts.log,
+      overlay,
+      fatal,
+      ranges: this.#ranges,
+      givenUp: this.#givenUp,
       host: () => this.host,
       isClosing: () => this.#isClosing,
       onGone: (regionId) => this.#regions.delete(regionId),
     });
     this.#space = new SpaceWatch({
-      ...{ env: options.env, reserveBytes: limits.reserveBytes },
+      env: options.env,
+      reserveBytes: limits.reserveBytes,
       directories: [options.logDirectory, options.snapshotDirectory],
       onMeasured: (freeBytes) => this.#givenUp.tick(freeBytes < SHORT_OF_SPACE * limits.reserveBytes),
       onChanged: (space) => this.host.setDiskSpace(space),
@@ -110,7 +120,10 @@ export class StoreEngineCore implements StoreEngine {
     this.#addKvService = createKvService(this, options, parts.replies);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({
-      ...{ env: options.env, clusterId: options.clusterId, storeId: options.storeId, states: this.#fixedStates },
+      env: options.env,
+      clusterId: options.clusterId,
+      storeId: options.storeId,
+      states: this.#fixedStates,
       intervalMs: options.compareIntervalMs ?? 0,
       resolveStore: (storeId) => options.resolveStore(storeId),
       region: (regionId) => this.#regions.get(regionId),

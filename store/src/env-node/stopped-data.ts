@@ -76,11 +76,22 @@ async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<Stoppe
   const regions = (await loadRegions(kv))
     .filter(({ record }) => !record.awaitingSnapshot)
     .map(({ record: { descriptor, peerId }, applied }): StoppedReplica => ({
-      ...{ kind: "region", id: descriptor.regionId, peerId, descriptor, isWhole },
-      ...{ appliedIndex: applied.index, bytes: applied.approximateSize, rows: rowsHere(descriptor) },
+      kind: "region",
+      id: descriptor.regionId,
+      peerId,
+      descriptor,
+      isWhole,
+      appliedIndex: applied.index,
+      bytes: applied.approximateSize,
+      rows: rowsHere(descriptor),
     }));
   const kept = (await loadKept(kv)).map(({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
-    ...{ kind: "kept", id, peerId, descriptor, appliedIndex: applied.index, bytes: applied.approximateSize },
+    kind: "kept",
+    id,
+    peerId,
+    descriptor,
+    appliedIndex: applied.index,
+    bytes: applied.approximateSize,
     isWhole: isWhole || place !== "engine",
     rows: place === "engine" ? rowsHere(descriptor) : () => rowsInFiles(nodeDisk, `${keptDirectory}/${id}`),
   }));

@@ -56,7 +56,15 @@ export class GivenUp {
     const kept = (range: KeyRange): KeyRange[] => this.kept.inEngine(range);
     this.clears = new PendingClears({ kv, overlay, owned: liveRegions, kept, logger: env.logger, onFailed });
     this.kept = new KeptData({
-      ...{ env, kv, overlay, clears: this.clears, directory, keepMs, room, reserveBytes, onFailed },
+      env,
+      kv,
+      overlay,
+      clears: this.clears,
+      directory,
+      keepMs,
+      room,
+      reserveBytes,
+      onFailed,
       isHeldElsewhere: (region) => this.#isHeldElsewhere(region),
     });
   }

@@ -71,10 +71,21 @@ describe("kept data", () => {
     const keptIn = (range: KeyRange): KeyRange[] => subject.kept.inEngine(range);
     const clears = new PendingClears({ kv, overlay, owned: () => [], kept: keptIn, logger: env.logger, onFailed });
     const subject: Subject = {
-      ...{ env, kv, clears, isHeldElsewhere: true, asked: 0 },
+      env,
+      kv,
+      clears,
+      isHeldElsewhere: true,
+      asked: 0,
       kept: new KeptData({
-        ...{ env, kv, overlay, clears, directory, keepMs: KEEP_MS, onFailed },
-        ...{ room: new DiskRoom(env.disk), reserveBytes: 1_000 },
+        env,
+        kv,
+        overlay,
+        clears,
+        directory,
+        keepMs: KEEP_MS,
+        onFailed,
+        room: new DiskRoom(env.disk),
+        reserveBytes: 1_000,
         isHeldElsewhere: async () => {
           subject.asked++;
           await subject.answer;

@@ -106,7 +106,14 @@ export class KeptData {
     const dueMs = untilDropped ? null : this.#time.now() + keepMs;
     const sinceMs = Math.floor(env.clock.wallMs());
     const { record: kept } = this.#add(id, {
-      ...{ descriptor, confState, applied, peerId, reason, sinceMs, dueMs, place: "engine" },
+      descriptor,
+      confState,
+      applied,
+      peerId,
+      reason,
+      sinceMs,
+      dueMs,
+      place: "engine",
     });
     overlay.put(keptKey(id), encodeKeptRecord(kept));
     for (const [clientId, session] of sessions.copy().takeDirty()) overlay.put(keptSessionKey(id, clientId), session);
@@ -239,7 +246,9 @@ export class KeptData {
     if (kept.askAfterMs === 0) {
       const { descriptor, reason } = kept.record;
       this.#options.env.logger.log("warn", "kept data are due, but no quorum elsewhere holds their range: they stay", {
-        ...{ id: kept.id, regionId: descriptor.regionId, reason },
+        id: kept.id,
+        regionId: descriptor.regionId,
+        reason,
       });
     }
     kept.askAfterMs = this.#time.now() + kept.pauseMs;

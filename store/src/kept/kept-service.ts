@@ -75,7 +75,13 @@ class RowSender implements StreamListener<KeptRowsRequest> {
 function toWire(info: KeptInfo): KeptRangeInit {
   const { id, descriptor, peerId, reason, sinceMs, leftMs, isUnproven, place, applied } = info;
   return {
-    ...{ id, peerId, reason, sinceMs, leftMs, unproven: isUnproven, inFiles: place === "files" },
+    id,
+    peerId,
+    reason,
+    sinceMs,
+    leftMs,
+    unproven: isUnproven,
+    inFiles: place === "files",
     region: descriptorToProto(descriptor),
     approximateSize: Math.round(applied.approximateSize),
     approximateKeys: Math.round(applied.approximateKeys),

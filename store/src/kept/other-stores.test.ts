@@ -12,7 +12,9 @@ describe("the other stores of a cluster", () => {
     const { scheduler } = createVirtualEnv();
     const others = new OtherStores({
       scheduler,
-      ...{ net: storesThatHold(new Map([[3, [region]]])), clusterId: 1, storeId: 1 },
+      net: storesThatHold(new Map([[3, [region]]])),
+      clusterId: 1,
+      storeId: 1,
       resolveStore: (storeId) => `store-${storeId === 2 ? 3 : storeId}:1`,
     });
     const holdings = await others.holdings(region, [2, 3, 4]);

@@ -17,7 +17,10 @@ function inquire(toldOf: readonly number[], others: Parameters<typeof storesThat
   const answers = new Map<number, RegionDescriptor[]>();
   const env = createVirtualEnv(undefined, storesThatHold(answers, others));
   const stores = new OtherStores({
-    ...{ net: env.net, scheduler: env.scheduler, clusterId: 1, storeId: 1 },
+    net: env.net,
+    scheduler: env.scheduler,
+    clusterId: 1,
+    storeId: 1,
     resolveStore: (storeId) => `store-${storeId}:1`,
   });
   const inquiries = new RemovalInquiries(stores, env.scheduler, silentLogger);

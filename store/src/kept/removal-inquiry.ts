@@ -78,13 +78,18 @@ export class RemovalInquiries {
       if (contradictions === MAX_CONTRADICTIONS) {
         const confirmedAt = verdict.kind === "member" ? verdict.by.epoch.confVer : 0;
         this.#logger.log("warn", "a peer was said to be removed, but its region's quorum has it: it stays", {
-          ...{ regionId, peerId, confVer: confirmedAt },
+          regionId,
+          peerId,
+          confVer: confirmedAt,
         });
         return undefined;
       }
       if (pauseMs >= 1_000 && pauseMs < 2_000) {
         this.#logger.log("info", "a peer is said to be removed; it stays until a quorum of its region confirms that", {
-          ...{ regionId, peerId, confVer, answers: holdings.size },
+          regionId,
+          peerId,
+          confVer,
+          answers: holdings.size,
         });
       }
       await new Promise<void>((resolve) => this.#scheduler.setTimer(pauseMs, resolve));

@@ -27,11 +27,15 @@ describe("PdClient", () => {
     const env = createVirtualEnv();
     const regions = Array.from({ length: COUNT }, (_, at) => longRegion(at + 1));
     const internal = {
-      ...{ node: { status: () => ({ progress: [] }) }, membersSinceMs: 0 },
+      node: { status: () => ({ progress: [] }) },
+      membersSinceMs: 0,
       load: new RegionLoad(0, 0),
     };
     const engine = {
-      ...{ regions: () => regions, internal: () => internal, featureLevel: 1, hasHistory: () => true },
+      regions: () => regions,
+      internal: () => internal,
+      featureLevel: 1,
+      hasHistory: () => true,
       meter: new SizeMeter(),
       heldPeers: () => [{ regionId: 1, peerId: 1, confVer: 1 }],
     };
@@ -43,13 +47,19 @@ describe("PdClient", () => {
     };
     const lost = () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test"));
     const options = {
-      ...{ env, engine, clusterId: 1, store: { storeId: 1 }, addresses: { all: () => [] }, dataDirectory: "data" },
+      env,
+      engine,
+      clusterId: 1,
+      store: { storeId: 1 },
+      addresses: { all: () => [] },
+      dataDirectory: "data",
       pd: {
         call: lost,
         heartbeats: () => ({ send, listen: () => undefined, close: () => undefined }),
         close: () => undefined,
       },
-      ...{ measure: () => lost(), onRefused: () => undefined },
+      measure: () => lost(),
+      onRefused: () => undefined,
     };
     const client = new PdClient(options as unknown as PdClientOptions);
     void client.start();
@@ -74,8 +84,14 @@ describe("PdClient", () => {
   it("tells PD at once that its last peer has ended, and again after PD has told it to destroy one; within a second that its log has grown", async () => {
     const env = createVirtualEnv();
     const engine = {
-      ...{ regions: () => [], region: () => undefined, heldPeers: () => [], destroyPeer: async () => false },
-      ...{ peerCount: 1, featureLevel: 1, hasHistory: () => true, raiseFeatureLevel: async () => undefined },
+      regions: () => [],
+      region: () => undefined,
+      heldPeers: () => [],
+      destroyPeer: async () => false,
+      peerCount: 1,
+      featureLevel: 1,
+      hasHistory: () => true,
+      raiseFeatureLevel: async () => undefined,
       durableFrame: () => 0,
     };
     const said: (number | undefined)[] = [];
@@ -86,11 +102,16 @@ describe("PdClient", () => {
       close: () => undefined,
     };
     const options = {
-      ...{ env, engine, clusterId: 1, store: { storeId: 1 }, dataDirectory: "data" },
+      env,
+      engine,
+      clusterId: 1,
+      store: { storeId: 1 },
+      dataDirectory: "data",
       addresses: { all: () => [], hear: () => [] },
       pd: {
         call: () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test")),
-        ...{ heartbeats: () => stream, close: () => undefined },
+        heartbeats: () => stream,
+        close: () => undefined,
       },
       measure: async () => ({ peers: { count: engine.peerCount } }),
     };

@@ -287,7 +287,9 @@ export class PdClient {
     for (let from = 0; from === 0 || from < regions.length; from += REGIONS_PER_MESSAGE) {
       const to = from + REGIONS_PER_MESSAGE;
       this.#stream?.send({
-        ...{ header, ...(from === 0 ? more : {}), regions: regions.slice(from, to) },
+        header,
+        ...(from === 0 ? more : {}),
+        regions: regions.slice(from, to),
         stepResults: to >= regions.length ? stepResults : [],
       });
     }

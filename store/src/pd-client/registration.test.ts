@@ -119,7 +119,11 @@ describe("registration", () => {
 
   const regionIds = ({ engine }: Awaited<ReturnType<typeof openStore>>) => engine.regions().map((one) => one.regionId);
   const elsewhere = (): Region => ({
-    ...{ regionId: 7, startKey: Buffer.alloc(0), endKey: Buffer.alloc(0), epoch: null, peers: [] },
+    regionId: 7,
+    startKey: Buffer.alloc(0),
+    endKey: Buffer.alloc(0),
+    epoch: null,
+    peers: [],
   });
 
   it("begins no cluster for an empty PD when it was a spare store of one", async () => {

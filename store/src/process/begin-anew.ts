@@ -45,7 +45,8 @@ export async function beginAnew(options: {
       }
       await setAside(places, identity, isPinned);
       logger.log("warn", "the data of an older disk are set aside: begins anew", {
-        ...{ storeId, name },
+        storeId,
+        name,
         ...(isPinned ? { pinned: `delete them by hand in ${places.dataDirectory} when nobody needs them` } : {}),
       });
       return true;

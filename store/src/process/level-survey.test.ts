@@ -16,7 +16,9 @@ async function start(levels: Map<number, number>) {
   const kv = createFakeKv({});
   const overlay = new Overlay({
     pause: () => Promise.resolve(),
-    ...{ kv, markers: (await openTurnMarkers(kv)).markers, maxBytes: 1_000 },
+    kv,
+    markers: (await openTurnMarkers(kv)).markers,
+    maxBytes: 1_000,
     onFailed: (error) => assert.ifError(error),
   });
   const level = new LevelInForce(1, overlay);

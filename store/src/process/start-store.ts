@@ -175,7 +175,10 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const ports = await openMemberPorts(
       { ...config, raftAddress: config.raftAddress ?? listed },
       {
-        ...{ net, logger, hadData: !isNew, hasOnePort: fakePd !== undefined && listed === undefined },
+        net,
+        logger,
+        hadData: !isNew,
+        hasOnePort: fakePd !== undefined && listed === undefined,
         featureLevel: () => engine.featureLevel,
         addTo: (server) => engine.addServices(server),
       },
@@ -208,7 +211,9 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     }
     const endSurvey = fakePd && startLevelSurvey({ net, scheduler, engine, clusterId, stores: fakePd.stores });
     const deletion = await deleteOlderLater({
-      ...{ places, scheduler, logger },
+      places,
+      scheduler,
+      logger,
       keepMs: config["kept.ms"],
       reserveBytes: config["disk.reserveBytes"],
     });

@@ -11,8 +11,13 @@ async function openAt(level: number): Promise<Subject> {
 }
 
 const exchange = ({ env }: Subject, client: number, value = "new") => ({
-  ...{ kind: CommandKind.CMD_GET_AND_PUT, key: bytes("k"), value: bytes(value) },
-  ...{ clientId: Buffer.alloc(16, client), seq: 1, lowestOutstanding: 1, issuedAt: env.clock.wallMs() },
+  kind: CommandKind.CMD_GET_AND_PUT,
+  key: bytes("k"),
+  value: bytes(value),
+  clientId: Buffer.alloc(16, client),
+  seq: 1,
+  lowestOutstanding: 1,
+  issuedAt: env.clock.wallMs(),
 });
 
 describe("what a region remembers of its clients", () => {

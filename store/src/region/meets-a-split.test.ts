@@ -15,8 +15,13 @@ async function outcome<T>(promise: Promise<T>): Promise<T | RheaError> {
 }
 
 const put = (key: string): CommandInit => ({
-  ...{ kind: CommandKind.CMD_PUT_IF_ABSENT, key: fromLatin1(key), value: fromLatin1("1") },
-  ...{ clientId: CLIENT, seq: 1, lowestOutstanding: 1, issuedAt: 1 },
+  kind: CommandKind.CMD_PUT_IF_ABSENT,
+  key: fromLatin1(key),
+  value: fromLatin1("1"),
+  clientId: CLIENT,
+  seq: 1,
+  lowestOutstanding: 1,
+  issuedAt: 1,
 });
 
 /** Starts `late` so that it is checked before `early` is applied and proposed after it. */

@@ -25,15 +25,14 @@ async function openStore() {
   const order: string[] = [];
   const ask = (name: string, operations: readonly KvOperationInit[], isDeaf = false) => {
     const wire = {
-      ...{
-        remote: name,
-        caller: { clusterId: 1, role: "admin", name },
-        queuedBytes: 0,
-        answers: 0,
-        isHeld: false,
-        isDeaf,
-      },
-      ...{ listen: () => undefined, close: () => undefined },
+      remote: name,
+      caller: { clusterId: 1, role: "admin", name },
+      queuedBytes: 0,
+      answers: 0,
+      isHeld: false,
+      isDeaf,
+      listen: () => undefined,
+      close: () => undefined,
       hold: (isHeld: boolean) => void (wire.isHeld = isHeld),
       send({ results = [] }: KvResponsesInit): boolean {
         for (const { read, error } of results) {

@@ -53,7 +53,10 @@ export function createStoreMetrics(
   regions.reset();
   const counters = (name: string, help: string, label: string, counts: ReadonlyMap<string, number>): void => {
     new Counter({
-      ...{ name: `rhea_store_${name}`, help, labelNames: [label], registers },
+      name: `rhea_store_${name}`,
+      help,
+      labelNames: [label],
+      registers,
       collect() {
         this.reset();
         for (const [value, count] of counts) this.inc({ [label]: value }, count);

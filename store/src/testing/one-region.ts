@@ -25,8 +25,14 @@ export async function openOneRegion(featureLevel: number, disk?: Disk) {
   const everything = { startKey: fromLatin1(""), endKey: fromLatin1("") };
   const opening = openEngineWith(
     {
-      ...{ env, kv, clusterId: 1, storeId: 1, incarnation: 1, bootNonce: Buffer.alloc(16) },
-      ...{ logDirectory: "log", snapshotDirectory: "snapshots" },
+      env,
+      kv,
+      clusterId: 1,
+      storeId: 1,
+      incarnation: 1,
+      bootNonce: Buffer.alloc(16),
+      logDirectory: "log",
+      snapshotDirectory: "snapshots",
       initialRegions: [{ regionId: ONLY_REGION, ...everything, voters: [{ peerId: 11, storeId: 1 }] }],
       resolveStore: () => undefined,
       onFatal: (error) => {

@@ -89,9 +89,14 @@ async function compareOnce(store: ComparingStore, regionId: number): Promise<Rou
   }
   const answers = await Promise.all(
     place.descriptor.peers.map(async (peer): Promise<Answer> => ({
-      ...{ peerId: peer.peerId, storeId: peer.storeId },
+      peerId: peer.peerId,
+      storeId: peer.storeId,
       digest: await gather(store, peer, {
-        ...{ clusterId: store.clusterId, regionId, peerId: peer.peerId, comparisonId, index: place.index },
+        clusterId: store.clusterId,
+        regionId,
+        peerId: peer.peerId,
+        comparisonId,
+        index: place.index,
       }),
     })),
   );

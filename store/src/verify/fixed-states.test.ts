@@ -49,8 +49,15 @@ describe("states fixed for comparisons", () => {
     const voters = [{ peerId: PEER, storeId: 1 }];
     const opened = openEngineWith(
       {
-        ...{ env: { ...env, logger }, clusterId: CLUSTER, storeId: 1, incarnation: 1, bootNonce: Buffer.alloc(16), kv },
-        ...{ logDirectory: "log", snapshotDirectory: "snapshots", resolveStore: () => undefined },
+        env: { ...env, logger },
+        clusterId: CLUSTER,
+        storeId: 1,
+        incarnation: 1,
+        bootNonce: Buffer.alloc(16),
+        kv,
+        logDirectory: "log",
+        snapshotDirectory: "snapshots",
+        resolveStore: () => undefined,
         initialRegions: [{ regionId: REGION, startKey: Buffer.alloc(0), endKey: Buffer.alloc(0), voters }],
         onFatal: (error) => assert.fail(error),
       },

@@ -72,8 +72,15 @@ export class FixedStates {
     if (this.#isClosed) return;
     this.#forget(regionId);
     const entry: Entry = {
-      ...{ comparisonId, index, descriptor, confState, state: undefined, answer: READING },
-      ...{ isWanted: false, end: new AbortController(), timer: undefined },
+      comparisonId,
+      index,
+      descriptor,
+      confState,
+      state: undefined,
+      answer: READING,
+      isWanted: false,
+      end: new AbortController(),
+      timer: undefined,
     };
     this.#entries.set(regionId, entry);
     this.#forgetLater(regionId, entry);

@@ -13,10 +13,16 @@ const answers = (states: string): readonly Answer[] =>
 const digest = (state: string): RegionDigest => ({
   index: 9,
   parts: Object.fromEntries(PARTS.map((part) => [part, part === "values" ? state : "same"])) as RegionDigest["parts"],
-  ...{ rows: 1, bytes: 1, damage: state === "!" ? "value of key 61: checksum" : undefined },
+  rows: 1,
+  bytes: 1,
+  damage: state === "!" ? "value of key 61: checksum" : undefined,
 });
 const members = (voters: number[], more: Partial<ConfState> = {}): ConfState => ({
-  ...{ voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
+  voters,
+  learners: [],
+  votersOutgoing: [],
+  learnersNext: [],
+  autoLeave: false,
   ...more,
 });
 
@@ -67,7 +73,10 @@ describe("the judgement of a comparison", () => {
 
   it("says in what a replica differs, and from whom", () => {
     assert.deepEqual(judge(THREE, answers("baa")).replicas[0], {
-      ...{ peerId: 1, storeId: 101, state: "differs", message: "other values than store 102" },
+      peerId: 1,
+      storeId: 101,
+      state: "differs",
+      message: "other values than store 102",
     });
   });
 });

@@ -164,7 +164,12 @@ export function end({ nowMs, hasKubelet }: SimCluster, it: SimProcess, code: num
   it.failures++;
   const { failures, failingSinceMs } = it;
   it.process = {
-    ...{ kind: "exited", code, signal: null, atMs: nowMs, failures, failingSinceMs },
+    kind: "exited",
+    code,
+    signal: null,
+    atMs: nowMs,
+    failures,
+    failingSinceMs,
     ...(hasKubelet ? { restartsByItself: true } : {}),
   };
 }

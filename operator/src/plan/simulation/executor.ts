@@ -113,9 +113,16 @@ export function execute(cluster: SimCluster, action: Action, desired: DesiredClu
       if (present >= most) throw new Error(`${present} stores are there and one is added; the most is ${most}`);
       const store: SimStore = {
         ...newProcess(cluster, action),
-        ...{ storeId: 100 + cluster.usedNames.size, isRegistered: false, drainedByOperator: false, drainOrigin: "" },
-        ...{ wantsDrain: false, removeFirst: false, lifecycle: "up", isDiskLostKnown: false },
-        ...{ heartbeatMs: 0, leaseUntilMs: 0 },
+        storeId: 100 + cluster.usedNames.size,
+        isRegistered: false,
+        drainedByOperator: false,
+        drainOrigin: "",
+        wantsDrain: false,
+        removeFirst: false,
+        lifecycle: "up",
+        isDiskLostKnown: false,
+        heartbeatMs: 0,
+        leaseUntilMs: 0,
       };
       stores.push(store);
       start(cluster, store);
@@ -184,8 +191,15 @@ function newProcess(cluster: SimCluster, { name, ordinal }: { name: string; ordi
   if (cluster.usedNames.has(name)) throw new Error(`${name} is used again`);
   cluster.usedNames.add(name);
   return {
-    ...{ name, ordinal, process: { kind: "stopped" }, image: cluster.image, host: undefined },
-    ...{ disk: "missing", isInitialised: false, failures: 0, failingSinceMs: 0 },
+    name,
+    ordinal,
+    process: { kind: "stopped" },
+    image: cluster.image,
+    host: undefined,
+    disk: "missing",
+    isInitialised: false,
+    failures: 0,
+    failingSinceMs: 0,
   };
 }
 

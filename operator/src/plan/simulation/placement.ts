@@ -73,18 +73,28 @@ export function viewOf(cluster: SimCluster): PdView {
     stores: stores
       .filter(({ isRegistered }) => isRegistered)
       .map((store) => ({
-        ...{ storeId: store.storeId, name: store.name, heartbeatMsAgo: nowMs - store.heartbeatMs },
+        storeId: store.storeId,
+        name: store.name,
+        heartbeatMsAgo: nowMs - store.heartbeatMs,
         isConnected: isLive(store),
         state: store.lifecycle === "up" && nowMs - store.heartbeatMs > 20_000 ? "disconnected" : store.lifecycle,
-        ...{ regionCount: peers(store.storeId), pendingPeerCount: 0, drainBlocked: "", usedBytes: 0 },
+        regionCount: peers(store.storeId),
+        pendingPeerCount: 0,
+        drainBlocked: "",
+        usedBytes: 0,
         leaderCount: regions.filter(({ leader }) => leader === store.storeId).length,
-        ...{ drainedRatio: peers(store.storeId) === 0 ? 1 : 0, diskLost: store.isDiskLostKnown },
-        ...{ evictLeadersMsLeft: Math.max(0, store.leaseUntilMs - nowMs), drainOrigin: store.drainOrigin, labels: {} },
+        drainedRatio: peers(store.storeId) === 0 ? 1 : 0,
+        diskLost: store.isDiskLostKnown,
+        evictLeadersMsLeft: Math.max(0, store.leaseUntilMs - nowMs),
+        drainOrigin: store.drainOrigin,
+        labels: {},
       })),
     regions: regions.map((region) => ({
       regionId: region.regionId,
       peers: [...region.voters].map((storeId) => ({
-        ...{ peerId: region.regionId * 1000 + storeId, storeId, isVoter: true },
+        peerId: region.regionId * 1000 + storeId,
+        storeId,
+        isVoter: true,
       })),
       downPeerIds: [...region.voters]
         .filter((id) => stores.some((store) => store.storeId === id && !isLive(store)))
@@ -95,8 +105,14 @@ export function viewOf(cluster: SimCluster): PdView {
     })),
     disputes: [],
     operations: [...cluster.operations].map(([regionId, operation]): PdOperation => ({
-      ...{ operationId: regionId, regionId, kind: "replace-peer", origin: "operator" },
-      ...{ isRunning: true, succeeded: false, finishedMsAgo: 0, reason: "" },
+      operationId: regionId,
+      regionId,
+      kind: "replace-peer",
+      origin: "operator",
+      isRunning: true,
+      succeeded: false,
+      finishedMsAgo: 0,
+      reason: "",
       fromStoreId: operation.from,
     })),
   };

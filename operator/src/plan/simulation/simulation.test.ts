@@ -16,8 +16,13 @@ const SETTLE_TICKS = 600;
 /** Longer than any wait of the plan. */
 const QUIET_TICKS = 25;
 const AUTOSCALE: AutoscaleDemand = {
-  ...{ minReplicas: 3, maxReplicas: 6, targetRegionsPerStore: 3, scaleInDelayMs: 20_000 },
-  ...{ cooldownMs: 5_000, maxStep: 1, mode: "Auto" },
+  minReplicas: 3,
+  maxReplicas: 6,
+  targetRegionsPerStore: 3,
+  scaleInDelayMs: 20_000,
+  cooldownMs: 5_000,
+  maxStep: 1,
+  mode: "Auto",
 };
 
 /** A cluster on paper under the plan's care. */

@@ -118,7 +118,10 @@ function decide(
   const annotations = object.metadata?.annotations ?? {};
   return certificates.plan({
     nowMs: wallMs,
-    ...{ caName, wanted, policy, given },
+    caName,
+    wanted,
+    policy,
+    given,
     ca: contents.get(caName),
     leaves: new Map([...contents].filter(([name]) => name !== caName)),
     rotateCa: annotations["rheakv.io/rotate-ca"],

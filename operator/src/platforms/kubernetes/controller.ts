@@ -67,7 +67,8 @@ export function createClusterController(options: ClusterControllerOptions): Clus
   const { kube, clock, scheduler, rng, logger, metrics, settings } = options;
   const queueMetrics = metrics?.runtime.queue("rheacluster");
   const queue = createWorkQueue({
-    ...{ clock, scheduler },
+    clock,
+    scheduler,
     ...(queueMetrics === undefined ? {} : { metrics: queueMetrics }),
   });
 
@@ -87,7 +88,12 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     labelSelector?: string,
   ): Informer<T> => {
     const made = createInformer<T>({
-      ...{ client: kube, resource, clock, scheduler, rng, logger },
+      client: kube,
+      resource,
+      clock,
+      scheduler,
+      rng,
+      logger,
       ...(resource.namespaced && options.namespace !== undefined ? { namespace: options.namespace } : {}),
       ...(labelSelector === undefined ? {} : { labelSelector }),
       ...(onChange === undefined ? {} : { onChange }),
@@ -112,8 +118,14 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     networkpolicies: informer(RESOURCES.networkPolicies, addByLabel, MANAGED),
   };
   const deps: PlatformDeps = {
-    ...{ kube, caches, clock, logger, settings },
-    ...{ isLeader: options.isLeader ?? (() => true), connectPd: options.connectPd, certificates: options.certificates },
+    kube,
+    caches,
+    clock,
+    logger,
+    settings,
+    isLeader: options.isLeader ?? (() => true),
+    connectPd: options.connectPd,
+    certificates: options.certificates,
     events: options.events,
     expectations: createExpectations({ clock, logger }),
     metrics: metrics?.platform,
@@ -124,7 +136,8 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     queue,
     workers: options.workers ?? WORKERS,
     reconcile: (key, signal) => reconcileCluster(deps, key, signal),
-    ...{ clock, logger },
+    clock,
+    logger,
     ...(metrics === undefined ? {} : { metrics: metrics.runtime }),
   });
 

@@ -6,8 +6,15 @@ import { tellRepairs } from "./events.js";
 import { makeFixture } from "./platform-fixture.js";
 
 const repair = (operationId: number, change: Partial<PdOperation> = {}): PdOperation => ({
-  ...{ operationId, regionId: 5, kind: "rebuild-peer", origin: "checker", isRunning: true, succeeded: false },
-  ...{ finishedMsAgo: 0, fromStoreId: 11, reason: `region 5 has peer ${operationId} broken: quarantined` },
+  operationId,
+  regionId: 5,
+  kind: "rebuild-peer",
+  origin: "checker",
+  isRunning: true,
+  succeeded: false,
+  finishedMsAgo: 0,
+  fromStoreId: 11,
+  reason: `region 5 has peer ${operationId} broken: quarantined`,
   ...change,
 });
 

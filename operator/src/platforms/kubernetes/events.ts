@@ -67,7 +67,11 @@ export function tellRepairs(
     if (memory.repairs.has(operationId) || finishedMsAgo > OLD_NEWS_MS) continue;
     logger.log("warn", note, { cluster: objects.key });
     events.record({
-      ...{ regarding: regarding(objects), type: "Warning", reason: "ReplicaBroken", action: "ReplaceReplica", note },
+      regarding: regarding(objects),
+      type: "Warning",
+      reason: "ReplicaBroken",
+      action: "ReplaceReplica",
+      note,
     });
   }
   memory.repairs = new Set(repairs.map(({ operationId }) => operationId));

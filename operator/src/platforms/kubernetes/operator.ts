@@ -46,7 +46,10 @@ export interface Operator {
 export function startOperator(options: OperatorOptions): Operator {
   const { client, clock, scheduler, rng, logger, identity, metrics } = options;
   const events = createEventRecorder({
-    ...{ client, clock, scheduler, logger },
+    client,
+    clock,
+    scheduler,
+    logger,
     controller: "rheakv.io/operator",
     instance: identity,
   });
@@ -56,7 +59,12 @@ export function startOperator(options: OperatorOptions): Operator {
     const namespaces = options.namespaces ?? [];
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
       createClusterController({
-        ...{ kube: client, clock, scheduler, rng, logger, events },
+        kube: client,
+        clock,
+        scheduler,
+        rng,
+        logger,
+        events,
         isLeader: () => election.isLeader(),
         connectPd: options.connectPd,
         certificates: options.certificates,
@@ -79,7 +87,12 @@ export function startOperator(options: OperatorOptions): Operator {
   };
 
   const election = createLeaderElection({
-    ...{ client, clock, scheduler, rng, logger, identity },
+    client,
+    clock,
+    scheduler,
+    rng,
+    logger,
+    identity,
     ...options.leaderElection,
     onStartedLeading: () => {
       logger.log("info", "leads", { identity });

@@ -47,7 +47,8 @@ function look(given: Given | undefined) {
 
 const running = (startedSecondsAgo: number, restartCount = 0): Container => ({
   state: { running: { startedAt: ago(startedSecondsAgo) } },
-  ...{ containerID: `c-${restartCount}`, restartCount },
+  containerID: `c-${restartCount}`,
+  restartCount,
 });
 const terminated = (exitCode: number, secondsAgo: number) => ({
   terminated: { exitCode, finishedAt: ago(secondsAgo), startedAt: ago(secondsAgo + 1) },
@@ -62,13 +63,17 @@ describe("state of a process by its pod", () => {
 
   it("runs since the kubelet says so, when this is the first look", () => {
     assert.deepEqual(look({ phase: "Running", container: running(40), conditions: READY }), {
-      ...{ kind: "running", sinceMs: NOW - 40_000, isReady: true },
+      kind: "running",
+      sinceMs: NOW - 40_000,
+      isReady: true,
     });
   });
 
   it("has not started in the future, whatever the node's clock says", () => {
     assert.deepEqual(look({ phase: "Running", container: running(-500) }), {
-      ...{ kind: "running", sinceMs: NOW, isReady: false },
+      kind: "running",
+      sinceMs: NOW,
+      isReady: false,
     });
   });
 
@@ -96,8 +101,13 @@ describe("state of a process by its pod", () => {
   it("tells code and signal of an end, and that the kubelet starts it again", () => {
     const state = waiting("CrashLoopBackOff");
     assert.deepEqual(look({ phase: "Running", container: { state, lastState: terminated(7, 10), restartCount: 3 } }), {
-      ...{ kind: "exited", code: 7, signal: null, atMs: NOW - 10_000, failures: 3 },
-      ...{ failingSinceMs: NOW - 10_000, restartsByItself: true },
+      kind: "exited",
+      code: 7,
+      signal: null,
+      atMs: NOW - 10_000,
+      failures: 3,
+      failingSinceMs: NOW - 10_000,
+      restartsByItself: true,
     });
     const killed = look({ phase: "Running", container: { state: terminated(137, 1) } });
     assert.ok(killed.kind === "exited" && killed.signal === "SIGKILL" && killed.code === null);
@@ -127,17 +137,20 @@ describe("state of a process by its pod", () => {
     {
       name: "no node takes it",
       given: { conditions: [{ type: "PodScheduled", status: "False", message: "0/3 nodes: Insufficient cpu." }] },
-      ...{ cause: "unschedulable", why: /Insufficient cpu\).*resources/ },
+      cause: "unschedulable",
+      why: /Insufficient cpu\).*resources/,
     },
     {
       name: "the image cannot be pulled, in the same words for error and back-off",
       given: { container: { state: waiting("ImagePullBackOff", "Back-off pulling") } },
-      ...{ cause: "image", why: /^the image rhea:1 cannot be pulled: load it/ },
+      cause: "image",
+      why: /^the image rhea:1 cannot be pulled: load it/,
     },
     {
       name: "the container cannot be made",
       given: { container: { state: waiting("CreateContainerConfigError", "secret not found") } },
-      ...{ cause: "config", why: /secret not found.*kubectl describe pod demo-store-0/ },
+      cause: "config",
+      why: /secret not found.*kubectl describe pod demo-store-0/,
     },
     {
       name: "there is no default StorageClass",
@@ -146,7 +159,8 @@ describe("state of a process by its pod", () => {
         claims: [{ metadata: { name: "data-demo-store-0" }, status: { phase: "Pending" } }],
         classes: [{ metadata: { name: "fast" }, provisioner: "x" }],
       },
-      ...{ cause: "volume", why: /data-demo-store-0 names no StorageClass.*name one of fast/ },
+      cause: "volume",
+      why: /data-demo-store-0 names no StorageClass.*name one of fast/,
     },
     {
       name: "its StorageClass does not exist",
@@ -154,12 +168,14 @@ describe("state of a process by its pod", () => {
         conditions: [{ type: "PodScheduled", status: "False" }],
         claims: [{ metadata: { name: "d" }, spec: { storageClassName: "slow" }, status: { phase: "Pending" } }],
       },
-      ...{ cause: "volume", why: /StorageClass slow, which does not exist/ },
+      cause: "volume",
+      why: /StorageClass slow, which does not exist/,
     },
     {
       name: "it is being made",
       given: { container: { state: waiting("ContainerCreating") } },
-      ...{ cause: "starting", why: /ContainerCreating/ },
+      cause: "starting",
+      why: /ContainerCreating/,
     },
     { name: "nobody has looked at it yet", given: {}, cause: "starting", why: /wait/ },
   ];

@@ -252,7 +252,9 @@ async function writeStatus(
   tellRepairs(deps, objects, observed.view?.operations ?? [], memory);
   metrics?.show(namespace, name, {
     storesWanted: objects.desired.storeReplicas,
-    ...{ status, certificates, wallMs: times.wallMs },
+    status,
+    certificates,
+    wallMs: times.wallMs,
   });
   if (!needsWrite(memory, "cluster", status, objects.object.status, times.nowMs)) return;
   await writer.applyStatus(CLUSTERS, { metadata: { name, namespace }, status });

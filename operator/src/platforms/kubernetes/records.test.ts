@@ -14,33 +14,51 @@ function sources(fixture: Fixture, view?: PdView): RecordSources {
 
 function viewOf(stores: readonly Partial<PdStore>[], members: readonly string[] = []): PdView {
   return {
-    ...{ ageMs: 0, isBootstrapped: true, regions: [], disputes: [], operations: [] },
+    ageMs: 0,
+    isBootstrapped: true,
+    regions: [],
+    disputes: [],
+    operations: [],
     config: {
-      ...{ replicas: 3, repair: "operator", regionMaxBytes: 1, regionMaxKeys: 1 },
+      replicas: 3,
+      repair: "operator",
+      regionMaxBytes: 1,
+      regionMaxKeys: 1,
       operationLimit: 8,
       logLevel: "",
     },
     members: members.map((name, index) => ({
-      ...{ memberId: index + 1, name, isLeader: index === 0, isVoter: true, isHealthy: true },
+      memberId: index + 1,
+      name,
+      isLeader: index === 0,
+      isVoter: true,
+      isHealthy: true,
     })),
     stores: stores.map((store, index) => ({
-      ...{
-        storeId: index + 1,
-        name: `demo-store-${index}`,
-        state: "up",
-        heartbeatMsAgo: 0,
-        isConnected: true,
-        regionCount: 0,
-      },
-      ...{ leaderCount: 0, pendingPeerCount: 0, drainedRatio: 0, drainBlocked: "", diskLost: false, usedBytes: 0 },
-      ...{ evictLeadersMsLeft: 0, drainOrigin: "", labels: {} },
+      storeId: index + 1,
+      name: `demo-store-${index}`,
+      state: "up",
+      heartbeatMsAgo: 0,
+      isConnected: true,
+      regionCount: 0,
+      leaderCount: 0,
+      pendingPeerCount: 0,
+      drainedRatio: 0,
+      drainBlocked: "",
+      diskLost: false,
+      usedBytes: 0,
+      evictLeadersMsLeft: 0,
+      drainOrigin: "",
+      labels: {},
       ...store,
     })),
   };
 }
 
 const metadata = (name: string, component: Component, member: string) => ({
-  ...{ name, namespace: "ns", labels: labelsOf({ name: "demo" }, component, member) },
+  name,
+  namespace: "ns",
+  labels: labelsOf({ name: "demo" }, component, member),
 });
 const claim = (member: string, more: Partial<PersistentVolumeClaim> = {}): PersistentVolumeClaim => ({
   metadata: metadata(`data-${member}`, "store", member),
@@ -265,7 +283,11 @@ describe("records of PD members", () => {
     const fixture = withStatusOnly();
     const actionsAfter = (exitCode: number) => {
       const container = {
-        ...{ name: "pd", image: "", imageID: "", ready: false, restartCount: 5 },
+        name: "pd",
+        image: "",
+        imageID: "",
+        ready: false,
+        restartCount: 5,
         state: { waiting: { reason: "CrashLoopBackOff" } },
         lastState: { terminated: { exitCode, finishedAt: "1970-01-01T00:00:00Z" } },
       };

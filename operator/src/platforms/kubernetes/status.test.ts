@@ -16,7 +16,11 @@ const observed: Observed = { pds: [], stores: [], nextOrdinal: 0, nextPdOrdinal:
 
 function planOf(isReady: boolean, blocked: readonly Blocked[] = [], autoscale?: Plan["autoscale"]): Plan {
   const condition = (type: string, holds: boolean) => ({
-    ...{ type, status: holds ? "True" : "False", reason: "Test", message: "", observedGeneration: 1 },
+    type,
+    status: holds ? "True" : "False",
+    reason: "Test",
+    message: "",
+    observedGeneration: 1,
   });
   return {
     mode: "Reconcile",
@@ -46,7 +50,10 @@ function statusAt(
   const cluster = fixture.get(CLUSTERS, "demo");
   if (live !== undefined && cluster !== undefined) fixture.put(CLUSTERS, { ...cluster, status: live });
   return clusterStatus({
-    ...{ objects: fixture.objects(), observed, plan, certificates: undefined },
+    objects: fixture.objects(),
+    observed,
+    plan,
+    certificates: undefined,
     blocked: [...plan.blocked, ...held],
     times: takeTime({ monotonicMs: () => 5_000_000 + seconds * 1000, wallMs: () => WALL + seconds * 1000 }),
   });

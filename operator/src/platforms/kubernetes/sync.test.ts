@@ -79,8 +79,13 @@ async function pass(
   };
   const clock = { monotonicMs, wallMs: () => 0 };
   const deps = {
-    ...{ caches, clock, isLeader: () => true, memory: new Map(), logger: silentLogger },
-    ...{ kube: { ...kube, applyStatus }, events: { record: () => undefined } },
+    caches,
+    clock,
+    isLeader: () => true,
+    memory: new Map(),
+    logger: silentLogger,
+    kube: { ...kube, applyStatus },
+    events: { record: () => undefined },
     expectations: createExpectations({ clock, logger: silentLogger }),
     settings: { defaultImage: "rhea:1" },
     connectPd: () => pd,
@@ -121,14 +126,26 @@ async function makeServing(): Promise<Fixture> {
 function answersOfPd(onEvict: (storeId: number) => void = () => undefined): object {
   const storeIds = [1, 2, 3];
   const store = {
-    ...{ lastHeartbeatMsAgo: 0, connected: true, regionCount: 1, leaderCount: 0, pendingPeerCount: 0 },
-    ...{ drainedRatio: 0, drainBlocked: "", diskLost: false, evictLeadersMsLeft: 0, drainOrigin: "" },
+    lastHeartbeatMsAgo: 0,
+    connected: true,
+    regionCount: 1,
+    leaderCount: 0,
+    pendingPeerCount: 0,
+    drainedRatio: 0,
+    drainBlocked: "",
+    diskLost: false,
+    evictLeadersMsLeft: 0,
+    drainOrigin: "",
   };
   const peers = storeIds.map((storeId) => ({ peerId: storeId, storeId, role: 0 }));
   const health = { regionId: 1, downPeerIds: [], reportedMsAgo: 0, hasQuorum: true, fullyReplicated: true };
   const config = {
-    ...{ replicas: 3, repair: "operator", operationLimit: 8, logLevel: "" },
-    ...{ regionMaxBytes: 100_663_296, regionMaxKeys: 960_000 },
+    replicas: 3,
+    repair: "operator",
+    operationLimit: 8,
+    logLevel: "",
+    regionMaxBytes: 100_663_296,
+    regionMaxKeys: 960_000,
   };
   const members = [{ memberId: 1, name: "demo-pd-0", leader: true, voter: true, healthy: true }];
   return {

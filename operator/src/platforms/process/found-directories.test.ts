@@ -20,7 +20,8 @@ describe("stores and PD members that an older copy of the operator's state does 
     const known = { name: "demo-store-0", ordinal: 0, port: 7410, statusPort: 7411, initialised: true };
     state = {
       ...newState("demo", { spec: { stores: { replicas: 3 } } }, 7),
-      ...{ nextOrdinal: 1, stores: [{ ...known, drainedByOperator: false }] },
+      nextOrdinal: 1,
+      stores: [{ ...known, drainedByOperator: false }],
     };
     put(join(layout.storeDir("demo-store-0"), "x"));
   });

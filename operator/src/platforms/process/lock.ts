@@ -30,7 +30,8 @@ export interface DataDirLock {
 export function lockDataDir(layout: Layout): DataDirLock {
   mkdirSync(layout.operatorDir, { recursive: true });
   const own: Holder = {
-    ...{ pid: process.pid, startToken: startTokenOf(process.pid) ?? "" },
+    pid: process.pid,
+    startToken: startTokenOf(process.pid) ?? "",
     directory: identityOfFile(layout.operatorDir),
   };
   const draft = `${layout.lockFile}.${process.pid}`;

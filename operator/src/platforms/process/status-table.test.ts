@@ -8,7 +8,10 @@ const STATUS: LocalStatus = {
   pd: ["127.0.0.1:7400"],
   isReady: false,
   cluster: {
-    ...{ observedGeneration: 1, replicas: 1, pd: { ready: true, members: 1, list: [] }, stores: [] },
+    observedGeneration: 1,
+    replicas: 1,
+    pd: { ready: true, members: 1, list: [] },
+    stores: [],
     conditions: [
       {
         type: "Ready",

@@ -54,7 +54,10 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
   }
   const first = world.violations[0] ?? failure;
   return {
-    ...{ seed, virtualMs: Math.round(world.time.nowMs), events: world.time.count, operators: fleet.started },
+    seed,
+    virtualMs: Math.round(world.time.nowMs),
+    events: world.time.count,
+    operators: fleet.started,
     marks: Object.fromEntries(world.marks),
     ...(first === undefined ? {} : { failure: first }),
   };

@@ -30,7 +30,7 @@ export class Succession {
   constructor(options: SuccessionOptions) {
     this.#options = options;
     const { rng, scheduler, limits, links, mayCampaign, run } = options;
-    this.#takeOver = new TakeOver({ ...{ rng, scheduler, mayCampaign, run }, tickMs: limits.tickMs });
+    this.#takeOver = new TakeOver({ rng, scheduler, mayCampaign, run, tickMs: limits.tickMs });
     const elect = (groups: readonly Group[]): void => {
       this.#elect(groups);
     };

@@ -71,13 +71,26 @@ export async function openRaftServer(
     const { tickMs, electionTicks } = resolveLimits(options.limits);
     const electionMs = tickMs * electionTicks;
     const groups = new ServedGroups({
-      ...{ settings, disk, scheduler, logger, log },
+      settings,
+      disk,
+      scheduler,
+      logger,
+      log,
       farewellMs: electionMs,
       onFatal: fatal,
     });
     const host = createRaftHost({
-      ...{ clusterId: settings.clusterId, storeId, incarnation, address },
-      ...{ log, disk, net, clock, scheduler, rng, logger },
+      clusterId: settings.clusterId,
+      storeId,
+      incarnation,
+      address,
+      log,
+      disk,
+      net,
+      clock,
+      scheduler,
+      rng,
+      logger,
       bootNonce: rng.bytes(16),
       featureLevel: FEATURE_LEVEL,
       snapshotDirectory: `${dataDirectory}/staging`,

@@ -157,7 +157,9 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
       return chosen.length;
     },
     endpoint: {
-      ...{ server: "https://simulated", context: "simulated", namespace: "default" },
+      server: "https://simulated",
+      context: "simulated",
+      namespace: "default",
       connect: () => Promise.reject(new RheaError("UNAVAILABLE", "the simulated API server has no sockets")),
       config: () => Promise.reject(new RheaError("UNAVAILABLE", "the simulated API server has no sockets")),
       close: () => undefined,

@@ -72,11 +72,9 @@ function schedule({ server, time, machines, volumes, podsPerNode, random }: Cont
     const status = choice.node === undefined ? "False" : "True";
     const before = pod.status?.conditions?.find(({ type }) => type === "PodScheduled");
     const condition = {
-      ...{
-        type: "PodScheduled",
-        status,
-        lastTransitionTime: before?.status === status ? before.lastTransitionTime : time.timestamp(),
-      },
+      type: "PodScheduled",
+      status,
+      lastTransitionTime: before?.status === status ? before.lastTransitionTime : time.timestamp(),
       ...(choice.node === undefined ? { reason: "Unschedulable", message: choice.why } : {}),
     };
     if (choice.node === undefined) {

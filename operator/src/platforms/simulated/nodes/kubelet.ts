@@ -133,8 +133,18 @@ export class Kubelets {
         ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? [],
       );
       run = {
-        ...{ uid, name, namespace, node, claims, process: undefined, startedAtMs: 0, restarts: 0 },
-        ...{ backoffMs: FIRST_BACKOFF_MS, isReady: false, isStopping: false, lastExit: undefined },
+        uid,
+        name,
+        namespace,
+        node,
+        claims,
+        process: undefined,
+        startedAtMs: 0,
+        restarts: 0,
+        backoffMs: FIRST_BACKOFF_MS,
+        isReady: false,
+        isStopping: false,
+        lastExit: undefined,
       };
       this.runs.set(uid, run);
       this.#begin(run, this.#world.random.between(200, 2_500));
@@ -300,11 +310,11 @@ export class Kubelets {
                   ? {}
                   : {
                       terminated: {
-                        ...{ exitCode: run.lastExit.code, reason: run.lastExit.code === 0 ? "Completed" : "Error" },
-                        ...{
-                          startedAt: at(Math.min(run.startedAtMs, run.lastExit.atMs)),
-                          finishedAt: at(run.lastExit.atMs),
-                        },
+                        exitCode: run.lastExit.code,
+                        reason: run.lastExit.code === 0 ? "Completed" : "Error",
+
+                        startedAt: at(Math.min(run.startedAtMs, run.lastExit.atMs)),
+                        finishedAt: at(run.lastExit.atMs),
                       },
                     },
             },

@@ -99,7 +99,11 @@ export function createSimulatedAdmin(setting: AdminSetting): PdCalls {
         featureLevel: 1,
         members: memberInfos(placement).map(({ isLeader, isVoter, isHealthy, ...rest }) => ({
           ...rest,
-          ...{ leader: isLeader, voter: isVoter, healthy: isHealthy, incarnation: 1, raftAddress: "" },
+          leader: isLeader,
+          voter: isVoter,
+          healthy: isHealthy,
+          incarnation: 1,
+          raftAddress: "",
         })),
         config: configOf(placement),
         version: "0.1.0",
@@ -243,16 +247,27 @@ function replacePeer(placement: Placement, region: SimRegion, from: number, want
 
 function memberInfos({ pd }: Placement) {
   return [...pd.members.values()].map(({ memberId, name, isVoter, isHealthy }) => ({
-    ...{ memberId, name, isVoter, isHealthy, isLeader: pd.leader === name, address: `${name}:7400` },
-    ...{ state: isVoter ? ("member" as const) : ("joining" as const), version: "0.1.0", featureLevel: 1 },
+    memberId,
+    name,
+    isVoter,
+    isHealthy,
+    isLeader: pd.leader === name,
+    address: `${name}:7400`,
+    state: isVoter ? ("member" as const) : ("joining" as const),
+    version: "0.1.0",
+    featureLevel: 1,
   }));
 }
 
 function configOf({ config }: Placement): ClusterConfig {
   return {
     ...config,
-    ...{ maxDownTimeMs: 1_800_000, disconnectedAfterMs: 20_000, schedulingPaused: false, users: null },
-    ...{ leaderBalanceLimit: 4, regionBalanceLimit: 4 },
+    maxDownTimeMs: 1_800_000,
+    disconnectedAfterMs: 20_000,
+    schedulingPaused: false,
+    users: null,
+    leaderBalanceLimit: 4,
+    regionBalanceLimit: 4,
   };
 }
 
@@ -270,23 +285,20 @@ function storeInfo(placement: Placement, store: SimStore): StoreInfo {
   const isDraining = store.lifecycle === "draining";
   const info = {
     store: {
-      ...{
-        storeId,
-        name,
-        address: `${name}:7410`,
-        statusAddress: "",
-        uuid: NOTHING,
-        incarnation: 1,
-        bootNonce: NOTHING,
-      },
-      ...{
-        state: stateOf(placement, store),
-        labels: store.labels ?? {},
-        version: "0.1.0",
-        featureLevel: 1,
-        diskLost: store.diskLost,
-        raftAddress: "",
-      },
+      storeId,
+      name,
+      address: `${name}:7410`,
+      statusAddress: "",
+      uuid: NOTHING,
+      incarnation: 1,
+      bootNonce: NOTHING,
+
+      state: stateOf(placement, store),
+      labels: store.labels ?? {},
+      version: "0.1.0",
+      featureLevel: 1,
+      diskLost: store.diskLost,
+      raftAddress: "",
     },
     stats: null,
     lastHeartbeatMsAgo: placement.heartbeatAgeMs(store),
@@ -328,19 +340,20 @@ function regionsOf(placement: Placement) {
     const voters = region.peers.filter(({ isVoter }) => isVoter).length;
     routes.push({
       region: {
-        ...{ regionId: region.regionId, startKey: NOTHING, endKey: NOTHING, peers },
+        regionId: region.regionId,
+        startKey: NOTHING,
+        endKey: NOTHING,
+        peers,
         epoch: { confVer: region.confVer, version: 1 },
       },
       leader: peers.find(({ storeId }) => storeId === region.leaderStoreId) ?? null,
     });
     health.push({
-      ...{
-        regionId: region.regionId,
-        downPeerIds: down,
-        pendingPeerIds: pending,
-        approximateSize: 0,
-        approximateKeys: 0,
-      },
+      regionId: region.regionId,
+      downPeerIds: down,
+      pendingPeerIds: pending,
+      approximateSize: 0,
+      approximateKeys: 0,
       reportedMsAgo: Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, placement.nowMs - region.reportedMs)),
       hasQuorum: region.leaderStoreId !== 0 && hasMajority(region, seemsLive),
       fullyReplicated: voters === placement.config.replicas && down.length === 0 && pending.length === 0,
@@ -352,18 +365,18 @@ function regionsOf(placement: Placement) {
 function operationOf({ nowMs }: Placement, operation: SimOperation): Operation {
   const { operationId, regionId, kind, origin, reason, state, step, steps, startedMs, finishedMs } = operation;
   return {
-    ...{
-      operationId,
-      regionId,
-      kind,
-      origin,
-      reason,
-      state,
-      steps: steps.map(stepOf),
-      currentStep: step,
-      ageMs: nowMs - startedMs,
-    },
-    ...{ finishedMsAgo: state === "running" ? 0 : nowMs - finishedMs, message: "", epoch: null },
+    operationId,
+    regionId,
+    kind,
+    origin,
+    reason,
+    state,
+    steps: steps.map(stepOf),
+    currentStep: step,
+    ageMs: nowMs - startedMs,
+    finishedMsAgo: state === "running" ? 0 : nowMs - finishedMs,
+    message: "",
+    epoch: null,
   };
 }
 
@@ -371,8 +384,14 @@ const STEP_KINDS = { add: StepKind.ADD_LEARNER, promote: StepKind.PROMOTE, remov
 
 function stepOf({ kind, storeId }: SimStep, stepIndex: number): OperationStep {
   return {
-    ...{ operationId: 0, stepIndex, regionId: 0, epoch: null, kind: STEP_KINDS[kind] },
+    operationId: 0,
+    stepIndex,
+    regionId: 0,
+    epoch: null,
+    kind: STEP_KINDS[kind],
     peer: { peerId: 0, storeId, role: PeerRole.VOTER },
-    ...{ splitKey: NOTHING, childRegionId: 0, childPeerIds: [] },
+    splitKey: NOTHING,
+    childRegionId: 0,
+    childPeerIds: [],
   };
 }

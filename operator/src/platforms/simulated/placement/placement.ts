@@ -41,14 +41,12 @@ export class Placement {
   readonly regions = new Map<number, SimRegion>();
   readonly operations: SimOperation[] = [];
   config: SimConfig = {
-    ...{
-      replicas: 3,
-      repair: "operator",
-      regionMaxBytes: 100_663_296,
-      regionMaxKeys: 960_000,
-      operationLimit: 8,
-      logLevel: "",
-    },
+    replicas: 3,
+    repair: "operator",
+    regionMaxBytes: 100_663_296,
+    regionMaxKeys: 960_000,
+    operationLimit: 8,
+    logLevel: "",
   };
   readonly setting: PlacementSetting;
   #nextId = 2;
@@ -217,8 +215,16 @@ export class Placement {
     }
     const storeId = this.newId();
     const store: SimStore = {
-      ...{ storeId, name, lifecycle: "up", drainOrigin: "", drainTotal: 0, diskLost: false, evictUntilMs: 0 },
-      ...{ heardMs: this.nowMs, process: undefined, aliveMs: this.nowMs },
+      storeId,
+      name,
+      lifecycle: "up",
+      drainOrigin: "",
+      drainTotal: 0,
+      diskLost: false,
+      evictUntilMs: 0,
+      heardMs: this.nowMs,
+      process: undefined,
+      aliveMs: this.nowMs,
     };
     this.stores.set(storeId, store);
     if (this.regions.size === 0) this.addRegion([storeId]);
@@ -230,7 +236,12 @@ export class Placement {
     const regionId = this.newId();
     const peers = storeIds.map((storeId) => ({ peerId: this.newId(), storeId, isVoter: true }));
     this.regions.set(regionId, {
-      ...{ regionId, peers, leaderStoreId: storeIds[0] ?? 0, leaderLostMs: 0, reportedMs: this.nowMs, confVer: 1 },
+      regionId,
+      peers,
+      leaderStoreId: storeIds[0] ?? 0,
+      leaderLostMs: 0,
+      reportedMs: this.nowMs,
+      confVer: 1,
     });
   }
 

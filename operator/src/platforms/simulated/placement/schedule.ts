@@ -104,8 +104,13 @@ export function addOperation(
   if (operations.some(({ regionId, state }) => regionId === region.regionId && state === "running")) return undefined;
   const operation: SimOperation = {
     ...given,
-    ...{ operationId: placement.newId(), regionId: region.regionId, startedMs: nowMs, step: 0 },
-    ...{ dueMs: nowMs + setting.random.between(200, 3_000), state: "running", finishedMs: 0 },
+    operationId: placement.newId(),
+    regionId: region.regionId,
+    startedMs: nowMs,
+    step: 0,
+    dueMs: nowMs + setting.random.between(200, 3_000),
+    state: "running",
+    finishedMs: 0,
   };
   operations.push(operation);
   return operation;

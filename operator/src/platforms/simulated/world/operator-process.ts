@@ -83,10 +83,20 @@ export function startOperator(
     else if (world.isTracing) world.tell(`operator ${id}: ${verb} ${resource} ${path} refused: ${outcome.message}`);
   };
   const client = createSimulatedClient({
-    ...{ server, time, random, process, faults, fieldManager: MANAGER, onCall },
+    server,
+    time,
+    random,
+    process,
+    faults,
+    fieldManager: MANAGER,
+    onCall,
   });
   const admin = createSimulatedAdmin({
-    ...{ placement: world.placement, time, random, process, faults: pdFaults },
+    placement: world.placement,
+    time,
+    random,
+    process,
+    faults: pdFaults,
     onCall: (what, stage) => {
       if (stage === "after") operator.pdChanges++;
       step({ what: `PD ${what}`, resource: "pd" }, stage);
@@ -104,14 +114,26 @@ export function startOperator(
   };
   const bent = bendClient(client, mutation);
   const started = startRealOperator({
-    ...{ client: bent, clock, scheduler, rng: random, logger, identity: `operator-${id}` },
+    client: bent,
+    clock,
+    scheduler,
+    rng: random,
+    logger,
+    identity: `operator-${id}`,
     connectPd: () => bendAdmin(admin, client, mutation),
     certificates: NO_CERTIFICATES,
     settings: { defaultImage: DEFAULT_IMAGE },
     leaderElection: { namespace: SYSTEM, name: "rhea-operator" },
   });
   const operator: OperatorProcess = {
-    ...{ id, process, client, faults, pdFaults, killIn: undefined, lastWrite: undefined, pdChanges: 0 },
+    id,
+    process,
+    client,
+    faults,
+    pdFaults,
+    killIn: undefined,
+    lastWrite: undefined,
+    pdChanges: 0,
     isLeader: () => process.isAlive && started.isLeader(),
     kill: () => kill("from outside"),
   };

@@ -44,11 +44,19 @@ export class World {
     this.machines = new Machines(server, time);
     this.volumes = new Volumes(server, time, (node) => this.machines.lostForMs(node));
     this.placement = new Placement({
-      ...{ time, random, regionTarget: 3, crashingImages: this.crashingImages },
+      time,
+      random,
+      regionTarget: 3,
+      crashingImages: this.crashingImages,
       onViolation: (what) => this.violation(what),
     });
     this.kubelets = new Kubelets({
-      ...{ server, time, random, machines: this.machines, volumes: this.volumes, start: this.placement.start },
+      server,
+      time,
+      random,
+      machines: this.machines,
+      volumes: this.volumes,
+      start: this.placement.start,
       badImages: this.badImages,
       onStart: (run) => this.#checkSharing(run),
     });

@@ -1,5 +1,5 @@
 /** Lets long work on the event loop step aside every few milliseconds. */
-import type { Clock, Scheduler } from "@rhea/common";
+import { ownTurn, type Clock, type Scheduler } from "@rhea/common";
 
 /** Work may keep the loop this long. */
 export const SLICE_MS = 4;
@@ -12,6 +12,29 @@ const USUAL_DELAY_MS = 2;
 /** Resolves when others have had their turn. */
 export function nextTurn(scheduler: Scheduler): Promise<void> {
   return new Promise((resolve) => scheduler.nextTurn(resolve));
+}
+
+/**
+ * Calls `step` for each item: at once as long as that takes less than a slice, the rest in turns of their own, and then it returns a promise. For reads of
+ * single keys, whose cost no size tells: a tiny value may share its block of LevelDB with one of 6 MiB. `onPause` hears what each unfinished slice took.
+ */
+export function eachInSlices<T>(
+  env: { readonly clock: Clock; readonly scheduler: Scheduler },
+  items: readonly T[],
+  step: (item: T, at: number) => void,
+  onPause: (workedMs: number) => void,
+  from = 0,
+): Promise<void> | undefined {
+  const beganMs = env.clock.monotonicMs();
+  for (let at = from; at < items.length; at++) {
+    const workedMs = at === from ? 0 : env.clock.monotonicMs() - beganMs;
+    if (workedMs >= SLICE_MS) {
+      onPause(workedMs);
+      return ownTurn(env.scheduler).then(() => eachInSlices(env, items, step, onPause, at));
+    }
+    step(items[at] as T, at);
+  }
+  return undefined;
 }
 
 /** Makes a function to await between two slices of work: it yields to the loop when the time is used up. */

@@ -3,7 +3,7 @@
  * gathering every turn that came meanwhile. The engine's durable state is therefore always a whole prefix of turns.
  */
 import { RheaError } from "@rhea/common";
-import type { KvBatch, KvEngine, KvIterator, KvRange } from "../kv/engine.js";
+import type { KvBatch, KvEngine, KvIterator, KvRange, KvSnapshot } from "../kv/engine.js";
 import { Layer, joinLayers } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { TurnMarkers } from "./turn-markers.js";
@@ -141,9 +141,16 @@ export class Overlay {
 
   /** Walks a range as applied at this moment. */
   iterate(range: KvRange): KvIterator {
-    this.#seal();
-    const layers = this.#writing === undefined ? this.#waiting.slice() : [this.#writing, ...this.#waiting];
-    return mergeIterator(layers, this.#kv.iterate(range), range);
+    return mergeIterator(this.#sealedLayers(), this.#kv.iterate(range), range);
+  }
+
+  /** Reads keys as applied at this moment, until it is closed. */
+  pin(): Pick<KvSnapshot, "get" | "close"> {
+    const [layers, below] = [this.#sealedLayers(), this.#kv.snapshot()];
+    return {
+      get: (key) => (layers.findLast(({ writes }) => writes.has(key))?.writes ?? below).get(key),
+      close: () => below.close(),
+    };
   }
 
   /** Closes the turn's layer and starts a batch unless one is being written. */
@@ -171,6 +178,12 @@ export class Overlay {
     return new Promise((resolve) => {
       this.#waitingApplies.push(() => resolve(run()));
     });
+  }
+
+  /** All that the engine may lack, oldest first. None of them changes any more. */
+  #sealedLayers(): Layer[] {
+    this.#seal();
+    return this.#writing === undefined ? this.#waiting.slice() : [this.#writing, ...this.#waiting];
   }
 
   #hasWork(): boolean {

@@ -64,7 +64,7 @@ export function applyEntries(region: Region, entries: readonly CommittedEntry[],
     let done: Promise<void> | undefined;
     try {
       if (region.fault !== undefined) throw region.fault;
-      done = applyEntry(region, entry);
+      done = applyEntry(region, entry) ?? undefined;
     } catch (error) {
       fail(error);
     }
@@ -85,10 +85,10 @@ function abandon(entries: readonly CommittedEntry[], from: number, cause: RheaEr
   for (const { context } of entries.slice(from)) if (context instanceof ProposedEntry) context.fail(error);
 }
 
-function applyEntry(region: Region, entry: CommittedEntry): Promise<void> | undefined {
+function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void> {
   if (entry.data.length === 0) {
     region.advance(entry.index, entry.term);
-    return undefined;
+    return;
   }
   const { context } = entry;
   const proposed = context instanceof ProposedEntry ? context : undefined;
@@ -101,14 +101,37 @@ function applyEntry(region: Region, entry: CommittedEntry): Promise<void> | unde
     (standsAlone(first.command) || (applications.length === 1 && takesLong(entry, first.command)))
   )
     return applyAlone(region, entry, epoch, first);
-  if (epoch.version !== region.descriptor.epoch.version) {
-    for (const { command, pending } of applications) {
-      pending?.sink.error(pending.id, epochError(region, epoch, touchedKeys(command)));
-    }
-  } else applyUserCommands(region, applications, proposed);
-  region.context.onApplied(applications.length);
-  region.advance(entry.index, entry.term);
-  return undefined;
+  const done = (): void => {
+    region.context.onApplied(applications.length);
+    region.advance(entry.index, entry.term);
+  };
+  if (epoch.version === region.descriptor.epoch.version) {
+    return withView(region, entry, applications, (view) => {
+      applyUserCommands(region, applications, view, proposed);
+      done();
+    });
+  }
+  for (const { command, pending } of applications) {
+    pending?.sink.error(pending.id, epochError(region, epoch, touchedKeys(command)));
+  }
+  done();
+}
+
+/** Reads what the commands look at, and goes on with that. Throws VERSION_UNSUPPORTED or CORRUPTION before any command has changed anything. */
+function withView(
+  region: Region,
+  entry: CommittedEntry,
+  applications: readonly Application[],
+  then: (view: EntryView) => void | Promise<void>,
+): void | Promise<void> {
+  for (const { command } of applications) requireDecidable(command);
+  const { overlay, env } = region.context;
+  const [first] = applications;
+  const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
+  const view = new EntryView(overlay, first?.featureLevel ?? 1);
+  const reading = view.readAhead(env, commands, entry.data.length, (ms) => first?.pending?.sink.onSlowRead?.(ms));
+  if (reading === undefined) return then(view);
+  return reading.then(() => (region.state === "destroyed" ? abandon([entry], 0, gone(region)) : then(view)));
 }
 
 function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntry | undefined): ReadEntry {
@@ -130,15 +153,12 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
   return { stamp, epoch: { version, confVer }, applications };
 }
 
-/** Throws VERSION_UNSUPPORTED or CORRUPTION before the first command has changed anything, or not at all. */
 function applyUserCommands(
   region: Region,
   applications: readonly Application[],
+  view: EntryView,
   proposed: ProposedEntry | undefined,
 ): void {
-  for (const { command } of applications) requireDecidable(command);
-  const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
-  const view = new EntryView(region.context.overlay, applications[0]?.featureLevel ?? 1, commands);
   let busy: RheaError | undefined;
   const repeated = { bytes: 0 };
   let position = 0;
@@ -186,9 +206,14 @@ function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
 }
 
 /** Makes the rows in steps, between which others have their turn; then all of them show at once. */
-async function applyInSteps(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
-  const { overlay, env } = region.context;
-  const { result, changes } = decideAndCount(new EntryView(overlay, application.featureLevel, []), application);
+async function applyInSteps(
+  region: Region,
+  entry: CommittedEntry,
+  application: Application,
+  view: EntryView,
+): Promise<void> {
+  const { env } = region.context;
+  const { result, changes } = decideAndCount(view, application);
   const rows: (readonly [string, Buffer | undefined])[] = [];
   for (const { key, value } of changes) {
     if (rows.length % ENTRY_KEYS === 0) await ownTurn(env.scheduler);
@@ -257,7 +282,8 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
-  return (standsAlone(command) ? ALONE[command.kind] : applyInSteps)(region, entry, application);
+  if (standsAlone(command)) return ALONE[command.kind](region, entry, application);
+  return withView(region, entry, [application], (view) => applyInSteps(region, entry, application, view));
 }
 
 type ApplyAlone = (region: Region, entry: CommittedEntry, application: Application) => void | Promise<void>;

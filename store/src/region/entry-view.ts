@@ -1,5 +1,7 @@
 /** The values that the commands of one entry look at, and how much of them an entry may look at. The same on every replica. */
 import type { Command } from "@rhea/proto";
+import type { StoreEnvironment } from "../engine/api.js";
+import { eachInSlices } from "../engine/pacer.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { View } from "./commands/decision.js";
@@ -8,6 +10,8 @@ import { ruleOf } from "./commands/table.js";
 /** From this feature level on an entry looks at no further value when it has read, or returned, so many bytes: a thousand small commands could each ask for 6 MiB. */
 const BOUNDS_READS = 3;
 const MAX_BYTES = 2 << 20;
+
+const viewedKeys = (command: Command): readonly string[] => ruleOf(command).views(command);
 
 /** See the file's header. */
 export class EntryView {
@@ -21,31 +25,41 @@ export class EntryView {
   readonly #unread = new Set<string>();
   #returnedBytes = 0;
 
-  /**
-   * Reads ahead, in key order (see `inKeyOrder`), for all commands, undefined for one that is refused anyway: whoever replays an entry that failed here, with a disk that reads
-   * well again, must not find half of it done. Throws CORRUPTION.
-   */
-  constructor(overlay: Overlay, featureLevel: number, commands: readonly (Command | undefined)[]) {
+  constructor(overlay: Overlay, featureLevel: number) {
     this.#overlay = overlay;
     this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
-    // The first command needs none of it: nothing is applied before it.
-    const keys = new Set<string>();
-    for (const command of commands.slice(1))
-      if (command !== undefined) for (const key of ruleOf(command).views(command)) keys.add(key);
-    let bytes = 0;
-    for (const key of [...keys].sort()) {
-      if (bytes > this.#maxBytes) this.#unread.add(key);
+  }
+
+  /**
+   * Reads what the commands will look at (undefined: one that is refused anyway), in key order, and in slices where that takes long. Nothing is applied
+   * before: whoever replays an entry that failed here, with a disk that reads well again, must not find half of it done. Throws CORRUPTION.
+   */
+  readAhead(
+    env: StoreEnvironment,
+    [first, ...others]: readonly (Command | undefined)[],
+    entryBytes: number,
+    onPause: (workedMs: number) => void,
+  ): Promise<void> | undefined {
+    const ofOthers = new Set<string>();
+    for (const command of others) if (command !== undefined) for (const key of viewedKeys(command)) ofOthers.add(key);
+    const viewed = first === undefined ? [] : viewedKeys(first);
+    const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
+    if (ofFirst.length + ofOthers.size === 0) return undefined;
+    let [firstBytes, bytes] = [0, 0];
+    const read = (key: string, at: number): void => {
+      // The first command is never refused. Its comparisons end at the first value that differs, so at the latest when they are longer than the entry.
+      if (at < ofFirst.length) firstBytes += firstBytes > entryBytes ? 0 : (this.get(key)?.length ?? 0);
+      else if (bytes > this.#maxBytes) this.#unread.add(key);
       else bytes += this.get(key)?.length ?? 0;
-    }
+    };
+    return eachInSlices(env, [...ofFirst, ...[...ofOthers].sort()], read, onPause);
   }
 
   /** Whether the command at this position of the entry is decided; else it is refused for now. */
   admits(command: Command, position: number): boolean {
     const hasRoom = this.#returnedBytes <= this.#maxBytes;
     if (position === 0 || (hasRoom && this.#unread.size === 0)) return true;
-    return ruleOf(command)
-      .views(command)
-      .every((key) => hasRoom && !this.#unread.has(key));
+    return viewedKeys(command).every((key) => hasRoom && !this.#unread.has(key));
   }
 
   readonly get: View = (key) => {

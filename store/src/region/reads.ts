@@ -1,13 +1,14 @@
 /** Reads of one region: one ReadIndex for all that came in a turn, then range and version are checked again and the state is read. */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
-import { createPacer } from "../engine/pacer.js";
+import { createPacer, eachInSlices } from "../engine/pacer.js";
 import type { TurnTask } from "../engine/turn-queue.js";
 import type { Epoch } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
+import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
-import { decodeSequence, inKeyOrder } from "./commands/decision.js";
+import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, peerError } from "./epoch-errors.js";
 import type { Region } from "./region.js";
 import type { ReplySink } from "./reply-sink.js";
@@ -75,8 +76,9 @@ export class ReadQueue implements TurnTask {
 function serve(region: Region, pending: PendingRead): void {
   const { sink, read } = pending;
   const isScan = read.kind === ReadKind.READ_SCAN || read.kind === ReadKind.READ_REVERSE_SCAN;
+  const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET;
   if (sink.whenReady === undefined) void serveNow(region, pending);
-  else sink.whenReady({ isScan, serve: () => serveNow(region, pending) });
+  else sink.whenReady({ mayTakeLong, serve: () => serveNow(region, pending) });
 }
 
 function serveNow(region: Region, pending: PendingRead): Promise<void> | undefined {
@@ -149,19 +151,31 @@ function executeRead(region: Region, { read, epoch, sink }: PendingRead): ReadRe
 
 /** Reads one value as applied here. Throws KEY_NOT_IN_REGION, CORRUPTION. */
 export function readValue(region: Region, namespace: string, key: Uint8Array): Buffer | undefined {
+  return valueAt(region.context.overlay, namespace + ownKey(region, key));
+}
+
+/** The key as Latin-1. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
+function ownKey(region: Region, key: Uint8Array): string {
   checkKey(key);
   const userKey = toLatin1(key);
   if (!isInRange(userKey, region.descriptor.start, region.descriptor.end)) throw keyError(region, userKey);
-  const engineKey = namespace + userKey;
-  const envelope = region.context.overlay.get(engineKey);
+  return userKey;
+}
+
+function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string): Buffer | undefined {
+  const envelope = state.get(engineKey);
   return envelope === undefined ? undefined : decodeEnvelope(engineKey, envelope);
 }
 
-function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit {
+/** All values are of the moment of the call, however long it takes. In key order, so that a block of the engine is mostly unpacked once. */
+function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit | Promise<ReadResultInit> {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
+  const { overlay, env } = region.context;
+  const keys = read.keys.map((key) => ownKey(region, key)).sort();
   const entries: KeyValueInit[] = [];
   let bytes = 0;
-  for (const { key } of inKeyOrder(read.keys.map((one) => ({ key: one })))) {
+  let pinned: ReturnType<typeof overlay.pin> | undefined;
+  const readOne = (key: string): void => {
     if (bytes > MAX_MULTI_GET_BYTES) {
       sink.onValuesRead?.(bytes);
       throw new RheaError(
@@ -169,14 +183,21 @@ function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit {
         `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
       );
     }
-    const value = readValue(region, DATA, key);
-    if (value === undefined) continue;
+    const value = valueAt(pinned ?? overlay, DATA + key);
+    if (value === undefined) return;
     bytes += value.length + key.length;
-    entries.push({ key, value: read.keysOnly ? new Uint8Array(0) : value });
-  }
-  sink.onValuesRead?.(bytes);
-  region.load.read(read.keys.length, bytes);
-  return { entries };
+    entries.push({ key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value });
+  };
+  const finish = (): ReadResultInit => {
+    sink.onValuesRead?.(bytes);
+    region.load.read(keys.length, bytes);
+    return { entries };
+  };
+  const rest = eachInSlices(env, keys, readOne, (workedMs) => {
+    pinned ??= overlay.pin();
+    sink.onSlowRead?.(workedMs);
+  });
+  return rest === undefined ? finish() : rest.finally(() => pinned?.close()).then(finish);
 }
 
 /** One page of [start, end) within the region, of one moment. */

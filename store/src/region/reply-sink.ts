@@ -11,6 +11,8 @@ export interface ReplySink {
   error(id: number, error: RheaError): void;
   /** Before the outcome: the operation has read so many bytes of values, however short its answer is. */
   onValuesRead?(bytes: number): void;
+  /** Before the outcome: its reads have just kept the event loop for so long, and go on in a later turn. */
+  onSlowRead?(ms: number): void;
   /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
   whenReady?(read: ReadyRead): void;
 }
@@ -35,8 +37,9 @@ export function afterEachAnswer(sink: ReplySink, then: () => void): ReplySink {
 
 /** A read that has waited for all it had to. It is checked when it is served, however late that is. */
 export interface ReadyRead {
-  readonly isScan: boolean;
-  /** Answers it; a scan has, when the promise resolves. */
+  /** A scan or multi-get: it may go on over several turns, and holds its rows meanwhile. */
+  readonly mayTakeLong: boolean;
+  /** Answers it: at once, or when the promise resolves. */
   serve(): Promise<void> | undefined;
 }
 

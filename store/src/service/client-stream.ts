@@ -74,6 +74,7 @@ export class ClientStream implements Worker {
   readonly #onValuesRead = (bytes: number): void => {
     if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
   };
+  readonly #onSlowRead = (ms: number): void => this.#charge(ms);
 
   constructor(stream: RpcStream<Uint8Array, KvResponsesInit>, store: Store) {
     this.#stream = stream;
@@ -115,8 +116,8 @@ export class ClientStream implements Worker {
     if (isTaken && read === undefined) return false;
     // A place in a line that this stream cannot use now would hold up those behind it.
     const hasRoom = this.#answers.hasRoom && (read !== undefined || this.#open < STREAM_OPEN);
-    if (!hasRoom) this.#share.scans.leave(this.#wake);
-    if (!hasRoom || read?.isScan === true) this.#share.largeMessages.leave(this.#wake);
+    if (!hasRoom) this.#share.longReads.leave(this.#wake);
+    if (!hasRoom || read?.mayTakeLong === true) this.#share.largeMessages.leave(this.#wake);
     const mayWork = hasRoom && (this.#heavyAtMs === undefined || !this.#share.rests(this.#wake));
     if (mayWork && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
     this.#retry ??= this.#store.options.env.scheduler.setTimer(RETRY_MS, () => {
@@ -146,14 +147,16 @@ export class ClientStream implements Worker {
   }
 
   #serve(read: ReadyRead): boolean {
-    const { scans } = this.#share;
-    if (read.isScan && !scans.take(1, this.#wake)) return false;
+    const { longReads } = this.#share;
+    if (read.mayTakeLong && !longReads.take(1, this.#wake)) return false;
     if (2 * ++this.#served >= this.#reads.length) {
       this.#reads.splice(0, this.#served);
       this.#served = 0;
     }
     const done = read.serve();
-    if (read.isScan) void Promise.resolve(done).then(() => scans.give(1));
+    if (!read.mayTakeLong) return true;
+    if (done === undefined) longReads.give(1);
+    else void done.then(() => longReads.give(1));
     return true;
   }
 
@@ -278,6 +281,7 @@ export class ClientStream implements Worker {
       }),
       count,
       onValuesRead: this.#onValuesRead,
+      onSlowRead: this.#onSlowRead,
       whenReady: (read) => {
         if (this.#state === "closed") count(-1);
         else this.#reads.push({ read, sink });
@@ -305,7 +309,7 @@ export class ClientStream implements Worker {
     this.#answers.close();
     this.#share.light.delete(this);
     this.#stream.hold?.(false);
-    this.#share.scans.leave(this.#wake);
+    this.#share.longReads.leave(this.#wake);
     this.#share.largeMessages.leave(this.#wake);
   }
 }

@@ -3,7 +3,8 @@ import type { Clock, Scheduler } from "@rhea/common";
 
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
-const SCANS = 16;
+/** Scans and multi-gets that are under way. */
+const LONG_READS = 16;
 /** Heavy work rests so many times as long as it took: if others are at work, and if a light client may have had to wait for it. */
 const REST_PER_WORK = { atWork: 3, busy: 9 } as const;
 /** For each of the two: how many ms before the heavy work the other must have been heard, at the earliest. */
@@ -56,7 +57,7 @@ class Allowance {
 /** One user's. */
 export class UserShare {
   readonly largeMessages = new Allowance(LARGE_BYTES);
-  readonly scans = new Allowance(SCANS);
+  readonly longReads = new Allowance(LONG_READS);
   /** Operations without an answer, and the bytes of their messages. */
   open = 0;
   openBytes = 0;

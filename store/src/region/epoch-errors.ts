@@ -3,6 +3,9 @@ import { RheaError, fromLatin1 } from "@rhea/common";
 import { descriptorToDetail, type Epoch } from "../format/descriptor.js";
 import type { Region } from "./region.js";
 
+/** Holders of keys that an error names, at most: each may take 8 KiB. The client asks again for the rest. */
+const MAX_HOLDERS = 16;
+
 /** EPOCH_NOT_MATCH with the region and, for what it lost by a split, its neighbours on this store. `keys`: Latin-1. */
 export function epochError(region: Region, asked: Epoch, keys: readonly string[]): RheaError {
   const { confVer, version } = region.descriptor.epoch;
@@ -71,7 +74,7 @@ function currentRegions(region: Region, keys: readonly string[]): ReturnType<typ
   const found = new Set<Region>([region]);
   for (const key of keys) {
     const holder = region.context.ranges.find(key);
-    if (holder?.state === "live") found.add(holder);
+    if (holder?.state === "live" && found.add(holder).size >= MAX_HOLDERS) break;
   }
   // A split leaves the child right behind its parent: one more hop saves the client a lookup.
   if (region.descriptor.end !== "") {

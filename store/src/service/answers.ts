@@ -63,7 +63,13 @@ export class Answers implements TurnTask {
 
   error(id: number, error: RheaError): void {
     countError(this.#counters, error.code);
-    this.#push({ id, error: errorToWire(error) }, error.message.length);
+    const wire = errorToWire(error);
+    let bytes = 0;
+    for (const { startKey, endKey, peers } of error.details.currentRegions ?? [])
+      bytes += startKey.length + endKey.length + OVERHEAD_BYTES * (1 + peers.length);
+    // Without the regions it is still true, and the client looks them up.
+    if (this.#isTooMuch(bytes, 2)) this.#push({ id, error: { ...wire, currentRegions: [] } }, error.message.length);
+    else this.#push({ id, error: wire }, error.message.length + bytes);
   }
 
   /** Sends what the turn brought. */
@@ -89,10 +95,15 @@ export class Answers implements TurnTask {
     this.#resultBytes = 0;
   }
 
+  /** Whether a large answer finds over so many times {@link USER_BYTES} waiting for this user. */
+  #isTooMuch(bytes: number, times: number): boolean {
+    const isMuch = bytes > 1_024 && this.unsentBytes + bytes > LITTLE_BYTES;
+    return isMuch && this.#share.unsentWith(this) > times * USER_BYTES;
+  }
+
   #push(result: KvResultInit & { readonly id: number }, bytes: number): void {
     if (this.#isClosed) return;
-    const isMuch = bytes > 1_024 && result.error === undefined && this.unsentBytes + bytes > LITTLE_BYTES;
-    if (isMuch && this.#share.unsentWith(this) > (result.read === undefined ? 4 : 2) * USER_BYTES) {
+    if (result.error === undefined && this.#isTooMuch(bytes, result.read === undefined ? 4 : 2)) {
       const details = { retryAfterMs: 100, maybeApplied: result.read === undefined };
       this.error(
         result.id,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
-import { decide, ruleOf, standsAlone } from "./table.js";
+import { checkCommand, decide, ruleOf, standsAlone } from "./table.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
@@ -147,6 +147,13 @@ describe("commands", () => {
 
   it("an unknown kind is never guessed at", () => {
     assert.throws(() => run({}, { kind: CommandKind.CMD_MERGE_COMMIT }), { code: "VERSION_UNSUPPORTED" });
+  });
+
+  it("one with fields of another kind is refused before the log", () => {
+    const check = (init: CommandInit) => checkCommand(Command.decode(Command.encode(init).finish()), 0);
+    check({ kind: CommandKind.CMD_DELETE, key });
+    for (const foreign of [{ entries: [{ key }] }, { split: {} }, { verify: {} }, { quarantine: {} }])
+      assert.throws(() => check({ kind: CommandKind.CMD_DELETE, key, ...foreign }), { code: "INVALID_ARGUMENT" });
   });
 
   it("each row says truly which keys it reads, and whether it grows", () => {

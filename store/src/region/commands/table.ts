@@ -202,7 +202,12 @@ export function checkCommand(command: Command, bytes: number): void {
   }
   checkKeyCount(command.entries.length, maxKeysOf(command.kind));
   if (command.clientId.length !== 0) checkSession(command);
-  ruleOf(command).check(command);
+  const { check, keys, from } = ruleOf(command);
+  check(command);
+  const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
+  // They would be kept in memory and in every log, and count against no limit.
+  if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields))
+    throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
 }
 
 /** Throws VERSION_UNSUPPORTED where {@link decide} would. */

@@ -13,6 +13,8 @@ const SMALL_BYTES = 64 << 10;
 /** Bytes of large messages on their way in, by method: of one owner, and of all. */
 const OWNER_BYTES = 16 << 20;
 const ALL_BYTES = 64 << 20;
+/** Bytes of answers to unary calls that one owner has not taken yet, by method. Services bound those of their streams. */
+const OWNER_ANSWER_BYTES = 8 << 20;
 /** Open calls of one owner, by method. */
 const OWNER_CALLS = 2_048;
 /** Messages that are read of one owner in so many ms: each costs time, however short it is. Those beyond count for the times after. */
@@ -38,6 +40,7 @@ interface CallFacts {
 /** What the calls of one owner share. */
 class Account {
   bytes = 0;
+  answerBytes = 0;
   calls = 0;
   messages = 0;
   /** Streams that wait because too many messages came, in order. */
@@ -169,6 +172,21 @@ export class CallFlow {
     this.#count((this.#heldBytes ?? 0) - before);
     if (isHeld) this.#stream.pause();
     else this.#stream.resume();
+  }
+
+  /** Throws SERVER_BUSY while its owner leaves too many answers unread. */
+  requireRoomToAnswer(): void {
+    const { answerBytes } = this.#account;
+    if (answerBytes < OWNER_ANSWER_BYTES) return;
+    const { path, owner } = this.#facts;
+    throw new RheaError("SERVER_BUSY", `${path}: ${owner} has not taken ${answerBytes} bytes of answers: retry later`);
+  }
+
+  /** Counts a unary call's answer until the call closes. */
+  countAnswer(bytes: number): void {
+    if (this.#stream.destroyed) return;
+    this.#account.answerBytes += bytes;
+    this.#stream.once("close", () => (this.#account.answerBytes -= bytes));
   }
 
   /** An answer has left. */

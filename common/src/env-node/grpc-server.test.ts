@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { connect as connectHttp2 } from "node:http2";
+import { connect as connectHttp2, type IncomingHttpHeaders } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { RheaError } from "../errors.js";
 import type { RpcChannel, RpcMethod, RpcServer } from "../net.js";
@@ -64,6 +64,25 @@ describe("a gRPC server", () => {
     await once(call, "readable");
     call.destroy(new Error("not wanted"));
     await new Promise((resolve) => session.once("close", resolve));
+  });
+
+  it("keeps 8 MiB of answers for a caller who takes none, refuses its further calls, and serves it again later", async () => {
+    answer = () => Promise.resolve("x".repeat(1 << 20));
+    const session = connectHttp2(`http://${address}`, { settings: { initialWindowSize: 0 } }).on(
+      "error",
+      () => undefined,
+    );
+    const calls = Array.from({ length: 50 }, () =>
+      session
+        .request({ ":method": "POST", ":path": Ask.path, "content-type": "application/grpc" })
+        .on("error", () => undefined)
+        .end(Buffer.alloc(5)),
+    );
+    const headers = (await Promise.all(calls.map((call) => once(call, "response")))) as [IncomingHttpHeaders][];
+    assert.equal(headers.filter(([first]) => first["grpc-status"] === undefined).length, 8);
+    assert.equal(await ask(), "SERVER_BUSY");
+    session.destroy();
+    while ((await ask()) === "SERVER_BUSY");
   });
 
   it("lets a store send 8 MiB in one round trip, and a client 64 KiB", async () => {

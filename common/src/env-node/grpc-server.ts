@@ -106,11 +106,15 @@ export class GrpcServer implements RpcServer {
         throw new RheaError("INVALID_ARGUMENT", `${method.path}: malformed request`, { cause });
       }
     };
-    const answer = async (call: Call, bytes: Buffer, context: RpcContext): Promise<void> => {
+    const answer = async (call: Call, bytes: Buffer, context: RpcContext, flow: CallFlow): Promise<void> => {
       this.#openCalls++;
       const stream = streamOf(call);
       try {
-        const response = asBuffer(method.encodeResponse(await handler(decode(bytes), context)));
+        flow.requireRoomToAnswer();
+        const result = await handler(decode(bytes), context);
+        flow.requireRoomToAnswer();
+        const response = asBuffer(method.encodeResponse(result));
+        flow.countAnswer(response.length);
         if (call.writable) call.write(response, () => call.end());
       } catch (error) {
         fail(call, error);
@@ -121,7 +125,7 @@ export class GrpcServer implements RpcServer {
     };
     this.#register(method, (call, context, flow) => {
       flow.listen((bytes) => {
-        if (call.writable) void answer(call, bytes, context);
+        if (call.writable) void answer(call, bytes, context, flow);
       });
     });
   }

@@ -44,10 +44,10 @@ describe("a watched connection", () => {
     peer.destroy();
   });
 
-  it("is asked once when it falls silent, and reset after seven silent looks", async () => {
+  it("is asked when it falls silent, and reset after seven silent looks", async () => {
     await hear();
     look(1 + 6);
-    assert.deepEqual([asked, socket.destroyed], [1, false]);
+    assert.deepEqual([asked > 0, socket.destroyed], [true, false]);
     look(1);
     assert.equal(await endOf(peer), "ECONNRESET");
   });
@@ -61,6 +61,28 @@ describe("a watched connection", () => {
     await once(socket, "readable");
     look(30);
     assert.equal(socket.destroyed, false);
+  });
+
+  it("is given a word when this side has only listened for a while", async () => {
+    for (let i = 0; i < 3; i++) {
+      await hear();
+      look(1);
+    }
+    assert.equal(asked, 1);
+  });
+
+  it("stays while the peer takes a long write bit by bit, and goes when that ends", async () => {
+    await hear();
+    socket.write(Buffer.alloc(64 << 20));
+    for (let i = 0; i < 3; i++) {
+      look(5);
+      const untilBytes = peer.bytesRead + (16 << 20);
+      for (peer.resume(); peer.bytesRead < untilBytes;) await once(peer, "data");
+      peer.pause();
+    }
+    assert.equal(socket.destroyed, false);
+    look(8);
+    assert.equal(socket.destroyed, true);
   });
 
   it("has longer for its first byte", () => {

@@ -18,19 +18,28 @@ interface Watched {
   readonly socket: Socket;
   /** What HTTP/2 writes to, where that is another: TLS. */
   readonly secured?: Writable;
-  /** Sends a ping, for a peer that sends none by itself. */
+  /** Sends a ping, on the side that sends none by itself. */
   readonly ask?: () => void;
+}
+
+/** What the last look saw of a connection, and for how many looks it has heard nothing, and said nothing. */
+interface Seen {
+  read: number;
+  sent: number;
+  wasFull: boolean;
+  deafLooks: number;
+  muteLooks: number;
 }
 
 /** The connections of one network. Its timer runs while there are any, and keeps no process alive. */
 export class SilenceWatch {
-  readonly #watched = new Map<Watched, { bytesRead: number; looks: number }>();
+  readonly #watched = new Map<Watched, Seen>();
   #timer: NodeJS.Timeout | undefined;
 
   /** Watches a connection until it closes. */
   add(watched: Watched): void {
     if (watched.socket.destroyed) return;
-    this.#watched.set(watched, { bytesRead: 0, looks: 0 });
+    this.#watched.set(watched, { read: 0, sent: 0, wasFull: false, deafLooks: 0, muteLooks: 0 });
     this.#timer ??= setInterval(() => this.look(), LOOK_MS).unref();
     watched.socket.once("close", () => {
       this.#watched.delete(watched);
@@ -43,14 +52,26 @@ export class SilenceWatch {
   /** Called twice a second. */
   look(): void {
     for (const [watched, seen] of this.#watched) {
-      const { bytesRead, readableLength } = watched.socket;
-      // Bytes that wait here for their turn keep later ones from being read.
-      seen.looks = bytesRead === seen.bytesRead && readableLength === 0 ? seen.looks + 1 : 0;
-      seen.bytesRead = bytesRead;
-      if (seen.looks === (bytesRead === 0 ? LOOKS.beforeFirstByte : LOOKS.silent)) reset(watched);
-      else if (seen.looks === LOOKS.ask) watched.ask?.();
+      note(watched.socket, seen);
+      if (seen.deafLooks === (seen.read === 0 ? LOOKS.beforeFirstByte : LOOKS.silent)) reset(watched);
+      // The peer's own ping may wait behind what it sends, and it needs to hear something too.
+      else if (seen.deafLooks === LOOKS.ask || seen.muteLooks === LOOKS.ask) watched.ask?.();
     }
   }
+}
+
+function note(socket: Socket, seen: Seen): void {
+  // HTTP/2 writes past the socket's own counters. Node's timeouts read the same fields.
+  const { _handle: handle } = socket as { _handle?: { bytesWritten: number; writeQueueSize: number } | null };
+  const unsent = handle?.writeQueueSize ?? 0;
+  const sent = (handle?.bytesWritten ?? 0) - unsent;
+  // Nothing is read while bytes wait here for their turn, or while a write is unfinished. But a full kernel takes more only when the peer has answered.
+  const isHeard = socket.bytesRead !== seen.read || socket.readableLength > 0 || (seen.wasFull && sent > seen.sent);
+  seen.deafLooks = isHeard ? 0 : seen.deafLooks + 1;
+  seen.muteLooks = sent === seen.sent ? seen.muteLooks + 1 : 0;
+  seen.read = socket.bytesRead;
+  seen.sent = sent;
+  seen.wasFull = unsent > 0;
 }
 
 function reset({ socket, secured = socket }: Watched): void {

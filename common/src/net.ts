@@ -59,6 +59,8 @@ export interface RpcChannel {
     options: { timeoutMs: number; signal?: AbortSignal },
   ): Promise<Res>;
   stream<ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>): RpcStream<Res, ReqInit>;
+  /** Bytes that have arrived on its present connection, parts of messages too. Absent where messages arrive whole. */
+  receivedBytes?(): number;
   close(): void;
 }
 

@@ -213,6 +213,21 @@ describe("sender", () => {
       assert.deepEqual(new Set(asked.map(({ storeId }) => storeId)), new Set([1]));
     });
 
+    it("waits for an answer that is arriving over a slow line", async () => {
+      const { client, cluster, net, time } = await makeWorld();
+      await time.until(client.put("a", "0"));
+      const [stream] = net.streamsTo(cluster.address(1));
+      net.hang(cluster.address(1));
+      net.receivedBytes = () => 100 * time.nowMs;
+      const read = client.get("a");
+      await time.advance(5_000);
+      assert.equal(net.streamsTo(cluster.address(1)).at(-1), stream);
+      assert.equal(cluster.seen.filter(({ command }) => command === undefined).length, 0);
+      net.receivedBytes = () => 0;
+      cluster.region(10).leader = 2;
+      assert.equal(String(await time.until(read)), "0");
+    });
+
     it("leaves a store that hangs after one attempt's time", async () => {
       const { client, cluster, net, time } = await makeWorld();
       await time.until(client.put("a", "0"));

@@ -38,6 +38,9 @@ const OPENING_MS = 8_000;
 /** What the slowest line to a store is taken to carry. */
 const SLOW_BYTES_PER_MS = 1_000;
 
+/** So many bytes are a part of an answer, and no ping of the network. */
+const ARRIVING_BYTES = 4_096;
+
 /** Codes with which a store ends a stream that hold for everything on it. */
 const STREAM_CODES: ReadonlySet<string> = new Set([
   "CLUSTER_MISMATCH",
@@ -102,6 +105,7 @@ export class StoreConnection implements Carrier {
   readonly #inflight = new Map<number, Operation>();
   /** When a sign of life was asked for that has not come yet; undefined: none is owed. */
   #pingedMs: number | undefined;
+  #receivedAtPing = 0;
   /** When the present stream was begun. */
   #openedMs = 0;
   #nextId = 1;
@@ -153,10 +157,16 @@ export class StoreConnection implements Carrier {
    */
   ping(): number {
     const now = this.#options.clock.monotonicMs();
+    const received = this.#channel?.receivedBytes?.() ?? 0;
     if (this.#pingedMs === undefined) {
+      this.#receivedAtPing = received;
       // Behind what is still on its way there, over a slow line too.
       this.#pingedMs = now + (this.#stream?.queuedBytes ?? 0) / SLOW_BYTES_PER_MS;
       if (this.#stream !== undefined) this.#greet(this.#stream);
+    } else if (received - this.#receivedAtPing >= ARRIVING_BYTES) {
+      // A large answer is on its way over a slow line, and the sign of life waits behind it.
+      this.#receivedAtPing = received;
+      this.#pingedMs = now;
     }
     return now - this.#pingedMs;
   }

@@ -89,6 +89,8 @@ export class MemoryNet implements Net {
   readonly scheduler: Scheduler;
   /** How long it takes until a new stream has reached the other side. */
   connectMs = 0;
+  /** What channels say has arrived on them. */
+  receivedBytes = (): number => 0;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #hung = new Set<string>();
   readonly #streams = new Map<string, Set<End>>();
@@ -155,6 +157,7 @@ export class MemoryNet implements Net {
       },
       stream: <ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>) =>
         this.#openStream(address, method),
+      receivedBytes: () => this.receivedBytes(),
       close: () => undefined,
     };
   }

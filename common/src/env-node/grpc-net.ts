@@ -203,6 +203,10 @@ class GrpcChannel implements RpcChannel {
     );
   }
 
+  receivedBytes(): number {
+    return this.#security.receivedBytes;
+  }
+
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -69,6 +69,10 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     return this.#progress;
   }
 
+  get receivedBytes(): number {
+    return this.#newest?.bytesRead ?? 0;
+  }
+
   /** Why the newest attempt that reached the other side was cut off without a word, if it was. */
   get cutOff(): string | undefined {
     return this.#cutOff;
@@ -166,7 +170,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
       this.#progress = "waiting";
       this.#cutOff =
         this.#source === undefined
-          ? `${this.#address} closes plain-text connections without a word: it may want TLS (a CA, a certificate and a key)`
+          ? `${this.#address} closed a plain-text connection without a word: it may want TLS (a CA, a certificate and a key), or has just stopped`
           : `${this.#address} closed the connection after the TLS handshake: it seems not to accept this side's certificate (${this.#source.material.identity}), which must be signed by a CA that it knows and be in date`;
     };
     secured.once("error", noteEnd); // gRPC passes an error on before the socket has closed

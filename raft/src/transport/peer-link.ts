@@ -29,6 +29,9 @@ const MAX_UNSENT_BYTES = 16 * 1024 * 1024;
 /** What may be on its way before the other side has answered the handshake. */
 const UNANSWERED_BATCHES = 64;
 
+/** Least time after a line about a failure: before it is said again, and before a new outage or a refusal is. */
+const LOG_MS = { again: 60_000, news: 2_000 } as const;
+
 const REFUSALS: readonly string[] = ["CLUSTER_MISMATCH", "STALE_IDENTITY", "VERSION_UNSUPPORTED", "NOT_FOUND"];
 
 /** What a link needs and whom it tells. */
@@ -41,7 +44,6 @@ export interface LinkOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  /** Hears of every failed attempt: give one that holds repetitions back. */
   readonly logger: Logger;
   resolve(storeId: number): string | undefined;
   /** A message could not be sent. */
@@ -90,7 +92,8 @@ export class PeerLink {
   #waitsForTurn = false;
   #unanswered = 0;
   #failures = 0;
-  #hasComplained = false;
+  /** The last line about a failure; `level` is undefined once the log has said that the store is back. */
+  #complaint: { readonly atMs: number; level: "warn" | "error" | undefined } = { atMs: -Infinity, level: undefined };
   /** Why the other side, or this one, ended the handshake. */
   #refusal: RheaError | undefined;
   /** The last stream worked and broke: a refused connection now means that the process is gone. */
@@ -245,8 +248,8 @@ export class PeerLink {
       if (reply.error !== null && refusal.code === "STALE_IDENTITY") this.#options.onStale(refusal);
       return;
     }
-    if (this.#hasComplained) this.#options.logger.log("info", "reached store again", { storeId });
-    this.#hasComplained = false;
+    if (this.#complaint.level !== undefined) this.#options.logger.log("info", "reached store again", { storeId });
+    this.#complaint.level = undefined;
     this.#isAnswered = true;
     this.#wasReset = false;
     this.#failures = 0;
@@ -276,15 +279,20 @@ export class PeerLink {
     else this.#options.onBroken(this.storeId);
   }
 
+  #complain(error: Error): void {
+    const { clock, logger, storeId } = this.#options;
+    const level = isRefusal(error) ? "error" : "warn";
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#complaint.atMs < (level === this.#complaint.level ? LOG_MS.again : LOG_MS.news)) return;
+    this.#complaint = { atMs: nowMs, level };
+    logger.log(level, "cannot reach store", { storeId, why: error.message });
+  }
+
   #rest(error: Error): void {
-    const { scheduler, rng, logger } = this.#options;
+    const { scheduler, rng } = this.#options;
     const base = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
     const delayMs = base / 2 + rng.int(Math.ceil(base / 2) + 1);
-    logger.log(isRefusal(error) ? "error" : "warn", "cannot reach store", {
-      storeId: this.storeId,
-      why: error.message,
-    });
-    this.#hasComplained = true;
+    this.#complain(error);
     this.#failures++;
     this.#state = {
       kind: "waiting",

@@ -1,5 +1,5 @@
 /** The ways to other stores: one link each, made at the first message; what a turn puts into them leaves at its end. */
-import { seldomLogger, type Logger, type RheaError } from "@rhea/common";
+import type { RheaError } from "@rhea/common";
 import type { ProcessConditionInit } from "@rhea/proto";
 import type { PeerId } from "../../core/types.js";
 import type { IdentityBook } from "../../transport/identity.js";
@@ -39,13 +39,11 @@ export class Links {
   readonly #options: LinksOptions;
   readonly #links = new Map<number, PeerLink>();
   readonly #touched = new Set<PeerLink>();
-  readonly #logger: Logger;
   #messagesSent = 0;
   #condition: ProcessConditionInit | undefined;
 
   constructor(options: LinksOptions) {
     this.#options = options;
-    this.#logger = seldomLogger(options.host.logger, options.host.clock);
   }
 
   get messagesSent(): number {
@@ -105,7 +103,7 @@ export class Links {
 
   #open(storeId: number): PeerLink {
     const { host, maxInflightBytes, identities, resolve, onDropped, onBroken, onGone, onUp, onStale } = this.#options;
-    const { net, clock, scheduler, rng } = host;
+    const { net, clock, scheduler, rng, logger } = host;
     const link = new PeerLink({
       storeId,
       maxQueuedBytes: QUEUED_WINDOWS * maxInflightBytes,
@@ -114,7 +112,7 @@ export class Links {
       clock,
       scheduler,
       rng,
-      logger: this.#logger,
+      logger,
       resolve,
       onDropped: ({ groupId = 0, toPeer = 0 }) => {
         onDropped(groupId, toPeer);

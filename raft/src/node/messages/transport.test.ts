@@ -112,6 +112,23 @@ describe("raft host: transport", () => {
     ok(said().every((line, at) => line.includes('"heldBack":4') === at > 1));
   });
 
+  it("says once a minute that it cannot reach a store, and at once when that begins anew", async () => {
+    await world.start(3);
+    const leader = await world.elected(7);
+    const [away] = others(leader) as [TestStore];
+    const said = (): number => leader.lines.filter((line) => line.includes("cannot reach store")).length;
+    await world.time.run(5_000);
+    const before = said();
+    away.kill();
+    await world.time.run(70_000);
+    equal(said() - before, 2);
+    await away.open();
+    await world.time.run(3_000);
+    away.kill();
+    await world.time.run(1_000);
+    equal(said() - before, 3);
+  });
+
   it("does not talk to the wrong store at an address", async () => {
     world.addresses.set(2, "store-3");
     await world.start(3);

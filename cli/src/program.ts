@@ -219,7 +219,7 @@ function addChangeCommands(program: Command, run: Runner): void {
     );
   program
     .command("add-peer <region> <store>")
-    .description("add a replica of a region on a store")
+    .description("add a replica of a region on a store; PD removes a surplus one again unless scheduling is paused")
     .option("--no-wait", "return once PD has accepted it")
     .action((region: string, store: string, options: object) =>
       run((context) => addPeer(context, region, store, options)),

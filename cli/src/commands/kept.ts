@@ -18,7 +18,7 @@ async function withStore<T>(context: CommandContext, store: string, run: (kept: 
 }
 
 function untilText({ leftMs, unproven }: KeptRange): string {
-  if (leftMs === null) return "dropped by hand";
+  if (leftMs === null) return "you drop it";
   return unproven ? "others hold the range" : `in ${durationText(leftMs)}`;
 }
 

@@ -29,7 +29,7 @@ export async function dataList(context: OfflineContext, directory: string): Prom
       ],
       ...[`${descriptor.epoch.confVer}.${descriptor.epoch.version}`, appliedIndex, bytesText(bytes)],
     ]);
-    const headers = ["KIND", "ID", "REGION", "PEER", "START", "END", "EPOCH", "APPLIED", "SIZE"];
+    const headers = ["KIND", "ID", "REGION", "PEER", "START", "END", "EPOCH", "APPLIED", "ESTIMATED SIZE"];
     await write(context.stdout, renderTable(headers, rows));
   });
 }

@@ -47,7 +47,10 @@ describe("the place of a data directory", () => {
   it("has changed for a copy, which is never taken for the original: it becomes a cluster of its own", async () => {
     cpSync(at("a"), at("b"), { recursive: true });
     for (const answer of [undefined, "moved"] as const)
-      assert.throws(() => settle("b", answer), refusedWith(/still there, so this is a copy: npm start -- --copied/));
+      assert.throws(
+        () => settle("b", answer),
+        refusedWith(/still there, so this is a copy: npm start -- --data-dir \S+\/b --copied/),
+      );
     const copied = settle("b", "copied");
     assert.notEqual(copied.clusterId, 7);
     assert.deepEqual(copied.copyOf, [7]);

@@ -34,10 +34,11 @@ export function settlePlace(
 }
 
 function refusal(place: string, before: string, isOriginalThere: boolean): RheaError {
-  const copied = "npm start -- --copied makes it a cluster of its own, with its data and a new id";
+  const copied = `npm start -- --data-dir ${place} --copied makes it a cluster of its own, with its data and a new id`;
+  const moved = `npm start -- --data-dir ${place} --moved`;
   const ways = isOriginalThere
-    ? `That one is still there, so this is a copy: ${copied}. To go on with this one instead, delete that one, then npm start -- --moved`
-    : `If it was moved here: npm start -- --moved goes on with it. If it is a copy: ${copied}`;
+    ? `That one is still there, so this is a copy: ${copied}. To go on with this one instead, delete that one, then ${moved}`
+    : `If it was moved here: ${moved} goes on with it. If it is a copy: ${copied}`;
   return new RheaError("OPERATION_REFUSED", `the data directory ${place} was ${before} when it was used last. ${ways}`);
 }
 

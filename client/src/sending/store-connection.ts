@@ -164,9 +164,10 @@ export class StoreConnection implements Carrier {
       this.#pingedMs = now + (this.#stream?.queuedBytes ?? 0) / SLOW_BYTES_PER_MS;
       if (this.#stream !== undefined) this.#greet(this.#stream);
     } else if (received - this.#receivedAtPing >= ARRIVING_BYTES) {
-      // A large answer is on its way over a slow line, and the sign of life waits behind it.
+      // A large answer is on its way over a slow line, and the sign of life waits behind it. The store needs one too.
       this.#receivedAtPing = received;
       this.#pingedMs = now;
+      if (this.#stream !== undefined) this.#greet(this.#stream);
     }
     return now - this.#pingedMs;
   }

@@ -85,6 +85,14 @@ describe("a watched connection", () => {
     assert.equal(socket.destroyed, true);
   });
 
+  it("goes when its write is stuck, though bytes wait here behind that", async () => {
+    socket.write(Buffer.alloc(64 << 20));
+    peer.write("unread");
+    await once(socket, "readable");
+    look(9);
+    assert.equal(socket.destroyed, true);
+  });
+
   it("has longer for its first byte", () => {
     look(19);
     assert.equal(socket.destroyed, false);

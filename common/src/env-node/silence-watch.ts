@@ -65,8 +65,9 @@ function note(socket: Socket, seen: Seen): void {
   const { _handle: handle } = socket as { _handle?: { bytesWritten: number; writeQueueSize: number } | null };
   const unsent = handle?.writeQueueSize ?? 0;
   const sent = (handle?.bytesWritten ?? 0) - unsent;
-  // Nothing is read while bytes wait here for their turn, or while a write is unfinished. But a full kernel takes more only when the peer has answered.
-  const isHeard = socket.bytesRead !== seen.read || socket.readableLength > 0 || (seen.wasFull && sent > seen.sent);
+  // Nothing more is read while bytes wait here for their turn, or while a write is unfinished. But a full kernel takes more only when the peer has answered.
+  const waitsForTurn = socket.readableLength > 0 && unsent === 0;
+  const isHeard = socket.bytesRead !== seen.read || waitsForTurn || (seen.wasFull && sent > seen.sent);
   seen.deafLooks = isHeard ? 0 : seen.deafLooks + 1;
   seen.muteLooks = sent === seen.sent ? seen.muteLooks + 1 : 0;
   seen.read = socket.bytesRead;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
@@ -25,6 +26,27 @@ describe("leveldb engine", () => {
     await assert.rejects(openLevelKv({ directory }), { code: "CORRUPTION" });
     assert.deepEqual(readdirSync(directory), before);
     rmSync(directory, { recursive: true });
+  });
+
+  it("leaves threads for the disk while many iterators walk over deleted keys", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
+    const engine = await openLevelKv({ directory });
+    const batch = engine.batch();
+    for (let i = 0; i < 50_000; i++) batch.delete(`k${i}`);
+    await engine.write(batch);
+    let finished = 0;
+    const walks = Array.from({ length: 64 }, async () => {
+      const iterator = engine.iterate({ start: "", end: "" });
+      assert.deepEqual(await iterator.next(1), []);
+      finished++;
+      await iterator.close();
+    });
+    await stat(directory);
+    const before = finished;
+    await Promise.all(walks);
+    await engine.close();
+    rmSync(directory, { recursive: true });
+    assert.ok(before < 40, `the disk was asked only after ${before} walks`);
   });
 
   it("refuses a directory that is open elsewhere with LOCKED", async () => {

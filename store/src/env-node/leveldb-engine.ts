@@ -23,6 +23,12 @@ const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
 
+/**
+ * Iterators that work at once. Each takes a thread of Node's pool for as long as it meets deleted keys, which no limit on rows bounds; the log's fsync needs
+ * one too, or the store loses its leaderships.
+ */
+const READERS = Math.max(1, Math.floor(0.75 * (Number(process.env["UV_THREADPOOL_SIZE"]) || 4)) - 1);
+
 /** Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open, DISK_FAILED else. */
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   await refuseOrphanedTables(options.directory);
@@ -81,6 +87,8 @@ class LevelBatch implements KvBatch {
 class LevelKv implements KvEngine {
   readonly #db: Db;
   readonly #directory: string;
+  #readers = 0;
+  readonly #waitingReaders: (() => void)[] = [];
 
   constructor(db: Db, directory: string) {
     this.#db = db;
@@ -160,10 +168,14 @@ class LevelKv implements KvEngine {
     return {
       next: async (max) => {
         let rows: [Buffer, Buffer][];
+        if (++this.#readers > READERS) await new Promise<void>((resolve) => this.#waitingReaders.push(resolve));
         try {
           rows = await iterator.nextv(max);
         } catch (error) {
           throw readError(this.#directory, error);
+        } finally {
+          this.#readers--;
+          this.#waitingReaders.shift()?.();
         }
         return rows.map(([key, value]): KvEntry => ({ key: toLatin1(key), value }));
       },

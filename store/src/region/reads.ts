@@ -24,6 +24,8 @@ interface PendingRead {
 const SLICE_ROWS = 256;
 /** A scan reads small values in slices and holds up others less. They count as this part of their length: in a page of keys only, and then as heavy work. */
 const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
+/** A page that takes so long has met very many deleted keys, or a store that has too much to do: it counts as heavy work, however short it is. */
+const SLOW_PAGE_MS = 250;
 /** A multi-get reads no further key after so many bytes: clients then ask for half of the keys at a time. */
 const MAX_MULTI_GET_BYTES = 1 << 20;
 
@@ -203,7 +205,8 @@ function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit |
 /** One page of [start, end) within the region, of one moment. */
 async function scan(region: Region, read: Read, sink: ReplySink): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
-  const { limits } = region.context;
+  const { limits, env } = region.context;
+  const beganMs = env.clock.monotonicMs();
   const page = await scanPage(region, {
     start: toLatin1(read.key),
     end: toLatin1(read.endKey),
@@ -213,6 +216,8 @@ async function scan(region: Region, read: Read, sink: ReplySink): Promise<ReadRe
     keysOnly: read.keysOnly,
   });
   sink.onValuesRead?.(page.workBytes);
+  const tookMs = env.clock.monotonicMs() - beganMs;
+  if (tookMs >= SLOW_PAGE_MS) sink.onSlowRead?.(tookMs);
   return { entries: page.rows, more: page.more };
 }
 

@@ -11,7 +11,7 @@ export interface ReplySink {
   error(id: number, error: RheaError): void;
   /** Before the outcome: the operation has read so many bytes of values, however short its answer is. */
   onValuesRead?(bytes: number): void;
-  /** Before the outcome: its reads have just kept the event loop for so long, and go on in a later turn. */
+  /** Before the outcome: its reads have just taken so long, which their sizes do not show. */
   onSlowRead?(ms: number): void;
   /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
   whenReady?(read: ReadyRead): void;

@@ -21,7 +21,10 @@ async function openSlow() {
     snapshot: () => {
       const snapshot = fast.snapshot();
       seen.snapshots++;
-      return { ...snapshot, get: slowly(snapshot), close: async () => void seen.snapshots-- };
+      const close = async (): Promise<void> => {
+        seen.snapshots--;
+      };
+      return { ...snapshot, get: slowly(snapshot), close };
     },
   };
   const nextTurn = (run: () => void): void =>

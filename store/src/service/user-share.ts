@@ -3,8 +3,8 @@ import type { Clock, Scheduler } from "@rhea/common";
 
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
-/** Scans and multi-gets that are under way. */
-const LONG_READS = 16;
+/** Scans and multi-gets that are under way: fewer than the engine reads at once, so that one user leaves room for others. */
+const LONG_READS = 8;
 /** Heavy work rests so many times as long as it took: if others are at work, and if a light client may have had to wait for it. */
 const REST_PER_WORK = { atWork: 3, busy: 9 } as const;
 /** For each of the two: how many ms before the heavy work the other must have been heard, at the earliest. */

@@ -3,7 +3,6 @@
 /** How a figure stands to its goal. */
 export type Verdict = "met" | "half" | "missed" | "";
 
-/** One measured figure. */
 export interface Figure {
   readonly name: string;
   readonly unit: string;
@@ -25,7 +24,6 @@ function number(value: number): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 10 ? 2 : value < 100 ? 1 : 0 });
 }
 
-/** Renders one line. */
 export function renderFigure(figure: Figure): string {
   const { name, unit, measured, goal, better } = figure;
   const wanted = goal === undefined ? "" : `goal ${better === "more" ? ">=" : "<="} ${number(goal)} ${unit}`;

@@ -28,7 +28,6 @@ export interface MemberEvents {
   onLeading(group: number, term: number): void;
 }
 
-/** A running host. */
 export interface MemberHost {
   readonly host: RaftHost;
   readonly log: RaftLog;

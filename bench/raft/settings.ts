@@ -6,7 +6,6 @@ import { renderFigure, type Figure } from "../report.js";
 /** The names of the flags with a number. */
 export type Count = "seconds" | "outstanding" | "value-bytes" | "groups" | "kills";
 
-/** What was asked for. */
 export interface Settings {
   /** A short run that shows that the benchmark works, for CI. */
   readonly quick: boolean;
@@ -59,7 +58,6 @@ export function sayMachine(what: string): void {
   say(`${what}; ${cpus().length} cores, Node ${process.version}`);
 }
 
-/** Waits. */
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -26,7 +26,6 @@ export interface Target {
   readonly timeoutMs: number;
 }
 
-/** See the file's header. */
 export interface CliEnvironment {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;

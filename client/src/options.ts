@@ -46,7 +46,6 @@ export interface ClientOptions {
   readonly maxOutstanding: number;
 }
 
-/** Options of one call. */
 export interface CallOptions {
   /** Time for the call over all retries, in ms; default: the client's. */
   readonly timeoutMs?: number | undefined;
@@ -54,7 +53,6 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options of a read. */
 export interface ReadOptions extends CallOptions {
   /** Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age. */
   readonly readOnlySafe?: boolean | undefined;

@@ -3,7 +3,6 @@
  * Real implementations live in `env-node/`, virtual ones in the simulator; nothing else may touch the platform.
  */
 
-/** Tells time. */
 export interface Clock {
   /** Returns milliseconds (fractional) since an arbitrary start; never goes back, keeps counting through wall-clock jumps. */
   monotonicMs(): number;
@@ -25,7 +24,6 @@ export interface Scheduler {
   nextTurn(run: () => void): void;
 }
 
-/** A source of randomness. */
 export interface Rng {
   /** Returns a whole number in [0, bound). `bound` >= 1. */
   int(bound: number): number;

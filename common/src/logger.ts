@@ -12,7 +12,6 @@ export interface Logger {
   child(fields: Readonly<Record<string, unknown>>): Logger;
 }
 
-/** A logger that writes nothing. */
 export const silentLogger: Logger = {
   isEnabled: () => false,
   log: () => undefined,

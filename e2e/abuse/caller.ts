@@ -5,7 +5,6 @@ import type { AnyMethod } from "./messages.js";
 
 const TIMEOUT_MS = 30_000;
 
-/** See the file's header. */
 export class RawCaller {
   readonly #net: Net;
   readonly #channels = new Map<string, RpcChannel>();

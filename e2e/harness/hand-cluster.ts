@@ -17,7 +17,7 @@ export async function freeAddresses(count: number): Promise<string[]> {
 /** Addresses by member: `pd-0`, `store-1`. */
 export type Addresses = Readonly<Record<string, string>>;
 
-/** See the file's header. Its keys are all its own, and so are its values. */
+/** Its keys are all its own, and so are its values. */
 export class HandCluster {
   readonly #folder: string;
   readonly #name: string;

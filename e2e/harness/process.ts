@@ -22,7 +22,6 @@ export interface Ended {
   readonly err: string;
 }
 
-/** A process that runs. */
 export interface Running {
   readonly pid: number;
   readonly ended: Promise<Ended>;

@@ -16,7 +16,6 @@ export const STORES = ["store-0", "store-1", "store-2"];
 
 const validity = () => ({ nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng });
 
-/** See the file's header. */
 export class TlsCluster {
   readonly processes = new Map<string, Running>();
   readonly #folder = mkdtempSync(join(tmpdir(), "rhea-e2e-roles-"));

@@ -5,7 +5,6 @@
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 
-/** Running counters. */
 export interface Counters {
   /** The key of one of them. */
   keyOf(index: number): string;

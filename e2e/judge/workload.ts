@@ -33,7 +33,6 @@ const CALLS_PER_EPOCH = 600;
 /** A pause between two calls of a client, ms: the test looks for wrong answers, not at the machine's limits. */
 const PAUSE_MS = 4;
 
-/** A running workload. */
 export interface Workload {
   /** Resolves after so many further answers. Rejects when there are none for 60 s. */
   untilMore(answers: number): Promise<void>;

@@ -49,7 +49,6 @@ function fromLines(lines: readonly string[]): ReadonlyMap<string, string> {
   );
 }
 
-/** Writes all records. */
 export async function importRecords(client: RheaClient, { entries }: Records): Promise<void> {
   const list = [...entries].map(([key, value]) => ({ key, value }));
   for (let at = 0; at < list.length; at += CHUNK) await client.putAll(list.slice(at, at + CHUNK));

@@ -21,7 +21,6 @@ function jsonMethod<Request, Response>(path: string): RpcMethod<Request, Request
   };
 }
 
-/** The calls. */
 export const CounterMethods = {
   /** At the leader; others answer where it is. */
   IncrementAndGet: jsonMethod<{ readonly delta: number }, CounterAnswer>("/counter.Counter/IncrementAndGet"),

@@ -4,7 +4,6 @@ import type { RaftServer } from "@rhea/raft/env-node";
 import { COUNTER_GROUP, CounterMethods } from "./counter-methods.js";
 import type { CounterStateMachine } from "./counter-state-machine.js";
 
-/** Registers the calls. */
 export function addCounterService(server: RpcServer, raft: RaftServer, counter: CounterStateMachine): void {
   server.unary(CounterMethods.IncrementAndGet, async ({ delta }) => {
     if (!Number.isSafeInteger(delta)) {

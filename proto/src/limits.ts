@@ -1,7 +1,7 @@
 /** How large a request may be. Clients and stores take their numbers from here, so that both refuse the same. */
 import { CommandKind } from "../gen/rhea.js";
 
-/** See the file's header. All are the most that is allowed. */
+/** Each value is an inclusive maximum. */
 export const LIMITS = {
   keyBytes: 4_096,
   valueBytes: 6 << 20,

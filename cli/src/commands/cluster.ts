@@ -133,7 +133,6 @@ function drainText(info: StoreInfo): string {
   return info.drainBlocked === "" ? done : `${done}, blocked: ${info.drainBlocked}`;
 }
 
-/** Options of regions. */
 export interface RegionsOptions {
   readonly start?: string;
   readonly end?: string;
@@ -234,7 +233,6 @@ export function operationRow(operation: Operation): (string | number)[] {
   ];
 }
 
-/** Options of operations. */
 export interface OperationsOptions {
   readonly all?: boolean;
   readonly region?: string;

@@ -128,7 +128,6 @@ export async function del(context: CommandContext, keys: readonly string[], opti
   }
 }
 
-/** Options of scan. */
 export interface ScanCommandOptions extends RangeOptions, BytesOptions {
   readonly limit?: string;
   readonly reverse?: boolean;

@@ -16,7 +16,6 @@ const PROGRESS_MS = 500;
 /** Length of the lines under way, and one more: stores take large writes one by one, and each deadline runs from the start. */
 const OPEN_LENGTH = 1 << 20;
 
-/** Options of import. */
 export interface ImportOptions extends BytesOptions {
   /** Writes under way at a time; default 256. */
   readonly concurrency?: string;

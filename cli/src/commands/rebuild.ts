@@ -12,7 +12,6 @@ const OLDER_DISKS = [
   "Stop any that has, and replace it afterwards: with it acknowledged writes can be lost.",
 ];
 
-/** Options of `pd rebuild`. */
 export interface RebuildOptions {
   readonly yes?: boolean;
   readonly incomplete?: boolean;

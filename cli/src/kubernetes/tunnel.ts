@@ -9,7 +9,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 
-/** See the file's header. */
 export interface Tunnel {
   /** The address to really connect to. Listens there from now on. */
   dial(address: string): string;

@@ -115,7 +115,6 @@ function verdictText(log: StoppedLog, segments: readonly SegmentCount[], inspect
   return `${table}${lines.join("\n")}\n`;
 }
 
-/** Options of {@link logDump}. */
 export interface LogDumpOptions extends LogOptions {
   readonly group?: number | undefined;
   /** Indexes of entries, both inclusive. */

@@ -32,7 +32,6 @@ export type Origin = "operator" | "user";
 /** Kinds of operations that can be asked for. */
 export type OperationKind = "add-peer" | "remove-peer" | "replace-peer" | "transfer-leader" | "split";
 
-/** Options of a change. */
 export interface ChangeOptions extends CallOptions {
   /** Default "user". */
   readonly origin?: Origin;
@@ -57,7 +56,6 @@ export interface OperationRequest {
 /** Where a member of PD stands: a learner or not yet added, a voter, or on its way out. */
 export type PdMemberState = "joining" | "member" | "removing";
 
-/** A member of PD. */
 export interface PdMemberInfo {
   readonly memberId: number;
   readonly name: string;
@@ -80,7 +78,7 @@ export interface StoreWait {
   readonly missingStores: readonly number[];
 }
 
-/** See the file's header. All calls reject with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or DEADLINE_EXCEEDED. */
+/** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
 export interface Admin {
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
   /** Changes the fields given; returns all of the configuration. */
@@ -166,7 +164,6 @@ export interface Admin {
    * store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND, OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
    */
   compareRegion(regionId: number, options?: Pick<CallOptions, "timeoutMs">): Promise<RegionComparison>;
-  /** Closes the connections. */
   close(): void;
 }
 

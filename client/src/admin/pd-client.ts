@@ -29,7 +29,6 @@ export interface PdEnvironment {
   readonly rng: Rng;
 }
 
-/** See the file's header. */
 export class PdClient {
   /** For every request: names the cluster as soon as it is known. */
   readonly header: KnownCluster;

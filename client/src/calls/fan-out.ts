@@ -30,7 +30,6 @@ export interface Piece {
   readonly index?: number;
 }
 
-/** A part's failure. */
 export interface PartFailure<P extends Piece> {
   /** 0 where no region was found. */
   readonly regionId: number;

@@ -113,7 +113,6 @@ function compareInOneRegion(
   });
 }
 
-/** Makes the calls. */
 export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
   return {
     async multiGet(keys, options) {

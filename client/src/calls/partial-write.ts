@@ -26,7 +26,6 @@ export interface WriteOutcome {
   readonly unknown: readonly WriteTarget[];
 }
 
-/** A part's failure. */
 export interface RegionFailure {
   /** 0 where no region was found. */
   readonly regionId: number;

@@ -183,7 +183,6 @@ async function* iterate(kit: Kit, options: IteratorOptions | undefined): AsyncGe
   }
 }
 
-/** Makes the calls. */
 export function createScanCalls(kit: Kit): ScanCalls {
   return {
     scan: (options) => scanAll(kit, options, false),

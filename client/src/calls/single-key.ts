@@ -80,7 +80,7 @@ function checkStep(step: number): number {
   throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} given, a whole number in 1..2^53-1 is needed`);
 }
 
-/** Makes the calls. None is an async function: that would cost a second promise and three turns of the microtask queue. */
+/** None of the calls is an async function: that would cost a second promise and three turns of the microtask queue. */
 export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
   const seal = (operation: Operation): void => sealCommand(kit, operation, operation.context as CommandBody);
 

@@ -29,7 +29,6 @@ export class RangeCache {
     return this.#byId.get(regionId);
   }
 
-  /** Number of entries. */
   get size(): number {
     return this.#tree.size;
   }

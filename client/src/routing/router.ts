@@ -29,7 +29,6 @@ export interface RouteSource {
   routes(key: Buffer, count: number): Promise<RouteAnswer>;
 }
 
-/** Counters of the router. */
 export interface RouterStats {
   lookups: number;
   failedLookups: number;
@@ -48,7 +47,7 @@ interface Refresh {
   outdated: number;
 }
 
-/** See the file's header. Single-flight: all keys in one hole of the cache share one lookup. */
+/** Lookups are single-flight: all keys in one gap of the cache share one lookup. */
 export class Router {
   readonly stats: RouterStats = { lookups: 0, failedLookups: 0 };
   readonly #clock: Clock;

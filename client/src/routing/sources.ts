@@ -84,7 +84,6 @@ export class StoreRoutes implements RouteSource {
     });
   }
 
-  /** Closes all channels. */
   close(): void {
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();

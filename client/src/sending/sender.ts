@@ -51,14 +51,12 @@ export interface SenderEnvironment {
   readonly rng: Rng;
 }
 
-/** Counters of the sender. */
 export interface SenderStats extends Readonly<ConnectionStats> {
   readonly outstanding: number;
   readonly retries: number;
   readonly sessions: number;
 }
 
-/** See the file's header. */
 export class Sender {
   readonly sessions: Sessions;
   readonly #options: ClientOptions;

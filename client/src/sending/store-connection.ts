@@ -67,7 +67,6 @@ export interface ConnectionOptions {
   onLost(operation: Operation, error: RheaError, wasSent: boolean, connection: StoreConnection): void;
 }
 
-/** Counters of one connection. */
 export interface ConnectionStats {
   messages: number;
   operations: number;
@@ -80,7 +79,6 @@ interface Group {
   readonly message: RegionOperationsInit & { timeoutMs: number; readonly operations: KvOperationInit[] };
 }
 
-/** See the file's header. */
 export class StoreConnection implements Carrier {
   readonly storeId: number;
   readonly address: string;

@@ -48,7 +48,6 @@ export interface SeenOperation {
 /** What an interceptor makes of an operation: nothing, no answer, no answer but it is applied, or an error. */
 export type Fate = "serve" | "drop" | "apply-and-drop" | ErrorInit;
 
-/** See the file's header. */
 export class FakeCluster {
   readonly data: FakeData = { values: new Map(), sequences: new Map() };
   readonly regions = new Map<number, FakeRegion>();

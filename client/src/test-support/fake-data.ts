@@ -37,7 +37,6 @@ function isEqual(current: Uint8Array | undefined, expect: Uint8Array | null): bo
   return Buffer.compare(current, expect) === 0;
 }
 
-/** Applies a command. */
 export function executeCommand(data: FakeData, command: Command): CommandResultInit {
   const { values, sequences } = data;
   const key = toLatin1(command.key);

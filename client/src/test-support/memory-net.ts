@@ -84,7 +84,7 @@ class End implements RpcStream<unknown, unknown> {
   }
 }
 
-/** See the file's header. Addresses that nobody listens on refuse at once. */
+/** An address that nobody listens on refuses connections at once. */
 export class MemoryNet implements Net {
   readonly scheduler: Scheduler;
   /** How long it takes until a new stream has reached the other side. */

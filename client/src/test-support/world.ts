@@ -5,7 +5,6 @@ import { FakeCluster } from "./fake-cluster.js";
 import { MemoryNet } from "./memory-net.js";
 import { seededRng, VirtualTime } from "./virtual-time.js";
 
-/** What a test works with. */
 export interface World {
   readonly time: VirtualTime;
   readonly net: MemoryNet;

@@ -12,7 +12,6 @@ const MIN_BYTES = 16;
 /** The file is read at most once in so long, however many call. Less than a process takes to start: a new one finds its new key known. */
 const FRESH_MS = 100;
 
-/** See the file's header. */
 export class ClusterKey {
   /** This process. */
   readonly owner: Caller;

@@ -7,7 +7,6 @@ interface Host {
   readonly unproven: Map<number, Socket>;
 }
 
-/** See the file's header. */
 export class ConnectionLimit {
   readonly #most: number;
   readonly #mostUnproven: number;

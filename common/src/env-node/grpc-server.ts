@@ -70,7 +70,6 @@ function fail(call: Call, error: unknown): void {
   if (!call.writableEnded) call.emit("error", toStatus(error));
 }
 
-/** See the file's header. */
 export class GrpcServer implements RpcServer {
   readonly #server = new grpc.Server({
     "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,

@@ -10,7 +10,7 @@ import { grpcNet } from "./grpc-net.js";
 
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
-/** Makes it. `refusals`: calls that were refused for who called, by path. Throws INVALID_CONFIG. */
+/** `refusals`: calls refused because of the caller's identity, by path. Throws INVALID_CONFIG. */
 export function memberNet(
   config: PortsConfig & { readonly name: string },
   role: "store" | "pd",

@@ -9,7 +9,6 @@ import type { Socket } from "node:net";
 /** Node 24 would wait for ever for a client that takes no more bytes. */
 const LAST_BYTES_MS = 1_000;
 
-/** See the file's header. */
 export class SessionEnd {
   #state: "open" | "closing" | "cut" = "open";
   #calls = 0;

@@ -8,7 +8,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError } from "../errors.js";
 import { ConnectionLimit } from "./connection-limit.js";
 
-/** A page. */
 export interface StatusPage {
   readonly status: number;
   /** Default `text/plain; charset=utf-8`. */

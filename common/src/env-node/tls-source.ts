@@ -86,7 +86,7 @@ function signature(stats: readonly Stats[]): string {
   return stats.map((each) => [each.dev, each.ino, each.size, each.mtimeMs, each.ctimeMs].join(" ")).join("; ");
 }
 
-/** See the file's header. It looks at the files only while somebody retains it; its timer keeps no process alive. */
+/** Watches the files only while it is retained; its timer does not keep the process alive. */
 export class TlsSource {
   readonly #files: TlsFiles;
   readonly #logger: Logger;

@@ -114,7 +114,6 @@ export async function listObjects<T extends KubeObject>(kind: Kind, namespace: s
   return (await json<{ items: T[] }>({ method: "GET", path: `${pathOf(kind, namespace)}${query}` })).items;
 }
 
-/** Options of a server-side apply. */
 export interface ApplyOptions {
   /** Default "e2e". */
   readonly fieldManager?: string;
@@ -124,7 +123,6 @@ export interface ApplyOptions {
   readonly dryRun?: boolean;
 }
 
-/** Applies an object server-side. */
 export function applyObject<T extends KubeObject>(
   kind: Kind,
   namespace: string,

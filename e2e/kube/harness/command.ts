@@ -9,7 +9,6 @@ export interface Ended {
   readonly err: string;
 }
 
-/** Options of {@link runProgram}. */
 export interface RunOptions {
   readonly input?: string;
   /** Default 60,000 ms; then the program is killed. */

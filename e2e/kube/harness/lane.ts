@@ -23,7 +23,6 @@ const RESTRICTED = {
   seccompProfile: { type: "RuntimeDefault" },
 };
 
-/** Options of {@link useLane}. */
 export interface LaneOptions {
   /** Whether the story needs the operator; default false. */
   readonly operator?: boolean;
@@ -31,7 +30,6 @@ export interface LaneOptions {
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-/** Options of {@link Lane.startPod}. */
 export interface PodOptions {
   readonly image?: string;
   readonly env?: Readonly<Record<string, string>>;

@@ -5,7 +5,6 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 
-/** Options of {@link startLoad}. */
 export interface LoadOptions {
   /** Loops that run side by side, each with keys of its own; default 4. */
   readonly writers?: number;
@@ -36,7 +35,6 @@ export interface LoadResult {
   readonly errors: Readonly<Record<string, { readonly count: number; readonly first: string }>>;
 }
 
-/** Load that runs. */
 export interface Load {
   /** Operations that succeeded so far. */
   ok(): number;

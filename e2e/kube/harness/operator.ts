@@ -37,7 +37,6 @@ export async function installOperator(values: Readonly<Record<string, string>> =
   }
 }
 
-/** The operator's pods. */
 export function operatorPods(): Promise<Pod[]> {
   return listObjects<Pod>("Pod", OPERATOR_NAMESPACE, OPERATOR_LABELS);
 }

@@ -80,7 +80,7 @@ interface ClusterLane {
   ): Promise<{ readonly code: number; readonly out: string }>;
 }
 
-/** See the file's header. Made by `lane.rheaCluster(name)`. */
+/** Created by `lane.rheaCluster(name)`. */
 export class RheaClusterHandle {
   readonly #lane: ClusterLane;
   readonly #clients: RheaClient[] = [];

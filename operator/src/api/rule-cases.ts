@@ -246,7 +246,6 @@ const SPECS: Rows = [
   ["an unknown log level", undefined, { config: { logLevel: "trace" } }, "schema"],
 ];
 
-/** Every row of the table. */
 export const RULE_CASES: readonly RuleCase[] = [
   ...SPECS.map(([name, old, now, outcome]) => ({
     name,

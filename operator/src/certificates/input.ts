@@ -16,7 +16,6 @@ export interface CertificatePolicy {
   readonly propagationMs: number;
 }
 
-/** The defaults of {@link CertificatePolicy}. */
 export const DEFAULT_CERTIFICATE_POLICY: CertificatePolicy = {
   caValidMs: 3_650 * 86_400_000,
   leafValidMs: 90 * 86_400_000,

@@ -80,7 +80,7 @@ function judgeGiven({ given, nowMs }: CertificateInput): Given {
   return { kind: "refused", reason: `Secret ${given.name} cannot be the CA: ${authority}` };
 }
 
-/** Decides. See the file's header. Never throws for what Secrets hold. */
+/** Never throws, whatever the Secrets contain. */
 export function planCertificates(input: CertificateInput): CertificatePlan {
   const decided = decide(input);
   if (decided.actions.length > 0) return { ...decided, nextMs: input.nowMs };

@@ -50,7 +50,6 @@ export interface Call {
   readonly signal?: AbortSignal;
 }
 
-/** What calls run on. */
 export interface CallContext {
   readonly endpoint: KubeEndpoint;
   readonly clock: Clock;

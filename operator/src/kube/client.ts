@@ -29,7 +29,6 @@ export interface Selection {
   readonly fieldSelector?: string;
 }
 
-/** A list. */
 export interface ListOptions extends CallOptions, Selection {
   /** Objects per page. Default 500; 0 asks for all at once. */
   readonly pageSize?: number;
@@ -44,7 +43,6 @@ export interface KubePage<T extends KubeObject> {
   readonly resourceVersion: string;
 }
 
-/** A watch. */
 export interface WatchOptions extends Selection {
   /** Events after this version. */
   readonly resourceVersion: string;
@@ -55,7 +53,6 @@ export interface WatchOptions extends Selection {
   readonly signal?: AbortSignal;
 }
 
-/** A write. */
 export interface WriteOptions extends CallOptions {
   /** True: the API server checks the write and forgets it. */
   readonly dryRun?: boolean;
@@ -69,7 +66,6 @@ export interface ApplyOptions extends WriteOptions {
   readonly force?: boolean;
 }
 
-/** A deletion. */
 export interface DeleteOptions extends CallOptions {
   readonly propagationPolicy?: "Background" | "Foreground" | "Orphan";
   /** Delete only this very object, or this version of it; KUBE_CONFLICT otherwise. */

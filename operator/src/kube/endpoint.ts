@@ -34,7 +34,6 @@ export interface KubeEndpoint {
   connect(refresh?: boolean): Promise<KubeConnection>;
   /** For code below `operator/src/kube`: client-node's view of the same endpoint, with a fresh token. */
   config(): Promise<KubeConfig>;
-  /** Closes kept connections. */
   close(): void;
 }
 

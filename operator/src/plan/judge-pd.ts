@@ -25,7 +25,6 @@ export interface JudgedPd {
   readonly verdict: PdVerdict;
 }
 
-/** Judges every PD member. */
 export function judgePds(
   records: readonly PdRecord[],
   view: PdView | undefined,

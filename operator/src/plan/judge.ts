@@ -31,7 +31,7 @@ export interface JudgedStore {
   /** Absent if it has not registered, or if PD's view is missing or stale. */
   readonly pd: PdStore | undefined;
   readonly verdict: Verdict;
-  /** Is to be emptied and replaced, by its user's mark or because its volume is being deleted, and its turn has come. */
+  /** Whether it is this store's turn to be drained and replaced, because the user marked it or its volume is being deleted. */
   readonly isLeaving: boolean;
 }
 

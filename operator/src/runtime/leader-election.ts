@@ -18,7 +18,6 @@ export interface LeaderElectionOptions {
   readonly logger: Logger;
   /** Where the Lease is. */
   readonly namespace: string;
-  /** Name of the Lease. */
   readonly name: string;
   /** Names this process; never the same for two processes, also over restarts: pod name and a random part. */
   readonly identity: string;

@@ -43,7 +43,6 @@ export interface WorkQueueOptions {
   readonly maxDelayMs?: number;
 }
 
-/** Makes an empty queue. */
 export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
   const { clock, scheduler, metrics } = options;
   const baseDelayMs = options.baseDelayMs ?? BASE_DELAY_MS;

@@ -15,7 +15,6 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Makes an empty ordered map. */
 export function createOrderedMap<V>(): OrderedMap<V> {
   return new BTree<string, V>(undefined, compare);
 }

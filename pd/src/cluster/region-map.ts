@@ -41,7 +41,6 @@ interface UsageRecord extends StoreUsage {
   sizeScore: number;
 }
 
-/** What {@link RegionMap.put} did. */
 export type PutOutcome =
   | { readonly kind: "stored"; readonly region: RegionView; readonly evicted: readonly RegionView[] }
   | { readonly kind: "unchanged"; readonly region: RegionView }

@@ -2,7 +2,6 @@
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { PeerRole, type Region, type RegionInit } from "@rhea/proto";
 
-/** A peer of a region. */
 export interface RegionPeer {
   readonly peerId: number;
   readonly storeId: number;
@@ -72,7 +71,6 @@ export function isVoter(peer: RegionPeer): boolean {
   return peer.role !== PeerRole.LEARNER;
 }
 
-/** The voting peers. */
 export function votersOf(region: RegionDescriptor): readonly RegionPeer[] {
   return region.peers.filter(isVoter);
 }

@@ -34,7 +34,6 @@ export interface ClusterSettings {
   readonly users: readonly User[];
 }
 
-/** The defaults of {@link ClusterSettings}. */
 export const DEFAULT_SETTINGS: ClusterSettings = {
   replicas: 3,
   repair: "pd",

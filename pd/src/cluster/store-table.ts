@@ -15,7 +15,6 @@ export interface StoresView {
   all(): readonly StoreView[];
 }
 
-/** The store table. */
 export class StoreTable implements StoresView {
   readonly #stores = new Map<number, StoreRecord>();
   #ordered: readonly StoreRecord[] | undefined;

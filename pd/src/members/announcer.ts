@@ -9,7 +9,6 @@ import { memberFromProto, type MemberView } from "./member.js";
 
 const CALL_MS = 2_000;
 
-/** What an announcer needs. */
 export interface AnnouncerOptions {
   readonly net: Net;
   readonly book: MemberBook;

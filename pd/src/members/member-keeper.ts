@@ -20,7 +20,6 @@ export interface ProvenMember extends MemberIdentity {
   readonly uuid: string;
 }
 
-/** What a keeper needs. */
 export interface MemberKeeperOptions {
   readonly group: MemberGroup;
   /** This member as it is now. */

@@ -11,7 +11,6 @@ const RETRY_MS = 1000;
 /** Regions per batch: below the message limit by far. */
 const BATCH = 1000;
 
-/** The queue. */
 export class WriteBehind {
   readonly #records: Records;
   readonly #scheduler: Scheduler;

@@ -34,7 +34,6 @@ export interface Influence {
 /** Gives out ids, or undefined when none are at hand this moment. */
 export type TakeIds = (count: number) => number | undefined;
 
-/** What {@link OperationTable.add} did. */
 export type AddOutcome =
   { readonly kind: "added"; readonly operation: OperationView } | { readonly kind: "refused"; readonly reason: string };
 
@@ -58,7 +57,6 @@ const STRAY_MS = 30_000;
 const NO_IDS = "no ids are at hand this moment";
 const NO_INFLUENCE: Influence = { regions: 0, leaders: 0, sizeScore: 0, incoming: 0 };
 
-/** The operations. */
 export class OperationTable {
   readonly #running = new Map<number, OperationRecord>();
   readonly #finished: OperationView[] = [];
@@ -87,7 +85,6 @@ export class OperationTable {
     return this.#running.get(regionId);
   }
 
-  /** All running operations. */
   running(): Iterable<OperationView> {
     return this.#running.values();
   }

@@ -4,7 +4,6 @@ import { peerById, regionFromProto, type Cluster, type RegionDescriptor, type Re
 import type { OperationTable } from "../operations/index.js";
 import type { HeartbeatHandler, RegionReport } from "./pipeline.js";
 
-/** What the handlers act on. */
 export interface HandlerPorts {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
@@ -19,7 +18,6 @@ export interface HandlerPorts {
   readonly takeClaims: (region: RegionView) => readonly { readonly storeId: number; readonly peerId: number }[];
 }
 
-/** Makes the built-in handlers. */
 export function builtInHandlers(ports: HandlerPorts): readonly HeartbeatHandler[] {
   return [
     validate(ports),

@@ -26,7 +26,6 @@ export interface HeartbeatHandler {
   handle(report: RegionReport): string | undefined;
 }
 
-/** Counters of one handler. */
 export interface HandlerCounters {
   readonly name: string;
   /** Reports that it ended. */

@@ -68,7 +68,6 @@ export interface MemberDependencies {
   readonly onLogLevel: (level: string) => void;
 }
 
-/** A running PD process. */
 export interface RunningPd {
   readonly clusterId: number;
   /** Where it serves clients, stores and members. */

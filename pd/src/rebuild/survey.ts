@@ -29,7 +29,6 @@ export interface SurveyedStore {
   readonly isTaken: boolean;
 }
 
-/** The result. */
 export interface Survey {
   readonly stores: readonly SurveyedStore[];
   /** By their newest epoch, in key order; they never overlap. */

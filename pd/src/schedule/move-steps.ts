@@ -12,7 +12,6 @@ export function addVoterSteps(storeId: number, peerId = 0): readonly Step[] {
   ];
 }
 
-/** Removes a peer. */
 export function removePeerStep(peer: RegionPeer): Step {
   return { kind: "removePeer", storeId: peer.storeId, peerId: peer.peerId };
 }

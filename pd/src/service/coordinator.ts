@@ -40,7 +40,6 @@ const KEEP_FRAME_MS = 3_000;
 
 const TICK_MS = 500;
 
-/** What a coordinator needs. */
 export interface CoordinatorOptions {
   readonly clusterId: number;
   /** Settings of the process; what SetClusterConfig persisted lies over them. */

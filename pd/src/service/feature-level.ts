@@ -1,7 +1,6 @@
 /** The cluster's feature level: what every store and member speaks. Raised durably before it is told, never lowered. */
 import { RheaError, type Logger } from "@rhea/common";
 
-/** The level. */
 export class FeatureLevel {
   #inForce: number;
   /** The level that is being made durable. */

@@ -52,7 +52,6 @@ export interface PdOptions {
 /** Whether a member serves, and why not. */
 export type Readiness = { readonly isReady: true } | { readonly isReady: false; readonly reason: string };
 
-/** A running PD member. */
 export interface Pd {
   /** Registers all methods; before the server listens. */
   serve(server: RpcServer): void;

@@ -23,7 +23,6 @@ const WARM_AFTER_MS = 60_000;
 const REST_BASE_MS = 1000;
 const REST_MAX_MS = 10_000;
 
-/** What the planner works on. */
 export interface PlannerOptions {
   readonly cluster: Cluster;
   readonly operations: OperationTable;

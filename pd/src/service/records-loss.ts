@@ -10,7 +10,6 @@ import type { IdSource, Records } from "../metadata/index.js";
 import { judgeReport, judgeStore, makeSurvey, Testimonies, type Survey } from "../rebuild/index.js";
 import { leftBehind } from "./left-behind.js";
 
-/** What it works on. */
 export interface RecordsLossOptions {
   readonly clusterId: number;
   readonly cluster: Cluster;

@@ -89,7 +89,6 @@ function wireOf({ storeId, name = `s${storeId}`, incarnation, labels }: VirtualS
   };
 }
 
-/** The virtual world. */
 export class VirtualCluster {
   readonly time = new VirtualTime();
   readonly stores = new Map<number, VirtualStore>();

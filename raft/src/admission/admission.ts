@@ -57,7 +57,7 @@ export interface AdmissionOptions {
 
 /** A peer that is held back. */
 export interface WaitingGroup {
-  /** The group. */
+  /** The id of the group whose peer is held back. */
   readonly groupId: number;
   /** The stores that have to answer; none: only the placement driver can tell. */
   readonly stores: readonly number[];

@@ -44,7 +44,6 @@ export interface AdmissionCase {
   readonly isPatienceOver: boolean;
 }
 
-/** The judgement. */
 export type Verdict =
   | { readonly kind: "admitted" }
   /** It would decide alone in a group that has other voters by now. */

@@ -1,10 +1,10 @@
 import { TranscriptError, type DirectiveArg } from "./datadriven.js";
 import type { PeerId } from "../core/index.js";
 
-/** Is an error that a command answers with: its text is part of the transcript, unlike a `TranscriptError`. */
+/** An error that a command returns as its answer: its text is part of the transcript, unlike a `TranscriptError`. */
 export class CommandError extends Error {}
 
-/** Is the arguments of one directive. */
+/** The arguments of one directive. */
 export type Args = readonly DirectiveArg[];
 
 /**

@@ -1,21 +1,21 @@
-/** Is one argument of a directive: `key` (no values), `key=value`, or `key=(value, value)`. */
+/** One argument of a directive: `key` (no values), `key=value`, or `key=(value, value)`. */
 export interface DirectiveArg {
   readonly key: string;
   readonly values: readonly string[];
 }
 
-/** Is one test case of a datadriven file. */
+/** One test case of a datadriven file. */
 export interface Directive {
-  /** Is the line of the directive, from 1. */
+  /** The directive's line number, starting at 1. */
   readonly line: number;
   readonly command: string;
   readonly args: readonly DirectiveArg[];
-  /** Is the lines between the directive and `----`. */
+  /** The lines between the directive and `----`. */
   readonly input: string;
   readonly expected: string;
 }
 
-/** Is thrown for what no published runner would take: the file is at fault, and its directives do not count as answered. */
+/** Thrown for input that no published runner would accept: the file is at fault, and its directives do not count as answered. */
 export class TranscriptError extends Error {}
 
 const SEPARATOR = "----";

@@ -24,10 +24,10 @@ import type {
   StepResult,
 } from "../core/index.js";
 
-/** Is the options of new peers. */
+/** The options that new peers start with. */
 export type NodeOptions = Omit<RaftConfig, "id" | "storage" | "onEvent" | "random">;
 
-/** Is a member of the group under test, with its storage and what waits for its storage threads. */
+/** A member of the group under test, with its storage and the work queued for its storage threads. */
 interface Node {
   readonly raw: RawNode;
   readonly storage: HistoryStorage;
@@ -36,7 +36,7 @@ interface Node {
   readonly applyWork: Message[];
 }
 
-/** Is whom messages go to, or are dropped for. */
+/** A peer whose incoming messages are to be delivered or dropped. */
 export interface Recipient {
   readonly id: PeerId;
   readonly drop: boolean;
@@ -68,7 +68,7 @@ class HistoryStorage extends MemoryStorage {
   }
 }
 
-/** Is a group of peers under a script: nothing moves between or within them unless a directive says so. */
+/** A group of peers driven by a script: nothing moves between or within them unless a directive says so. */
 export class InteractionEnv {
   readonly output = new TranscriptOutput();
   #nodes: Node[] = [];
@@ -297,7 +297,7 @@ function apply(node: Node, entries: readonly Entry[]): void {
   }
 }
 
-/** Is the snapshot of nothing. */
+/** A snapshot at index 0, with no members and no data. */
 export const EMPTY_SNAPSHOT: Snapshot = {
   metadata: { confState: EMPTY_CONF_STATE, index: 0, term: 0 },
   data: new Uint8Array(),

@@ -5,7 +5,7 @@ const USAGE = `usage: npm run conformance -- [PATH...]
 Runs datadriven raft transcripts: files, or all *.txt below directories. Without a path: etcd's published ones, where they are, and ours.
 Exit code: 0 when all came out as written, 1 when one did not or is no transcript, 2 when a path is missing or holds none.`;
 
-/** Is the two ends of what is printed: results, and complaints about the call. */
+/** The two output streams: one for results, one for usage errors. */
 interface Output {
   readonly print: (line: string) => void;
   readonly complain: (line: string) => void;

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 
-/** Is where our own transcripts are. */
+/** The directory of our own transcripts. */
 export const OWN_TRANSCRIPTS: string = fileURLToPath(new URL("../../testdata", import.meta.url));
 
 /** Returns where etcd's published transcripts are, if they are anywhere: `RAFT_TESTDATA`, or a folder beside the project. */

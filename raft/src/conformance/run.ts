@@ -5,10 +5,10 @@ import { interactionHandler } from "./interaction.js";
 import { membershipHandler } from "./membership.js";
 import { quorumHandler } from "./quorum.js";
 
-/** Is what a transcript exercises. */
+/** The part of the core that a transcript exercises. */
 type TranscriptKind = "quorum" | "confchange" | "interaction";
 
-/** Is a case that did not come out as written. */
+/** A case whose output differs from the transcript. */
 interface Difference {
   readonly line: number;
   readonly command: string;
@@ -16,13 +16,13 @@ interface Difference {
   readonly actual: string;
 }
 
-/** Is the outcome of one file. */
+/** The outcome of running one file. */
 export type FileReport = { readonly path: string } & (
   | {
       readonly kind: TranscriptKind;
       readonly passed: number;
       readonly total: number;
-      /** Is the first case that came out differently. In a story every case depends on those before, so that the file ends there. */
+      /** The first case whose output differed. In a story each case depends on the earlier ones, so the run of the file stops there. */
       readonly failure?: Difference;
     }
   | {
@@ -31,10 +31,10 @@ export type FileReport = { readonly path: string } & (
     }
 );
 
-/** Is the outcome of all files below some directories. */
+/** The outcome of running every file under the given directories. */
 interface ConformanceReport {
   readonly files: readonly FileReport[];
-  /** Is the paths that were asked for and do not exist, or hold no transcript. */
+  /** Requested paths that do not exist or hold no transcript. */
   readonly missing: readonly string[];
 }
 

@@ -4,13 +4,13 @@ import { Progress } from "./progress.js";
 import { isJoint } from "./tracker.js";
 import type { ConfChangeSingle, ConfChangeV2, ConfState, PeerId, SharedLoad } from "./types.js";
 
-/** Is a membership together with the progress of its members. */
+/** A membership together with the progress of its members. */
 export interface Membership {
   readonly conf: ConfState;
   readonly progress: ReadonlyMap<PeerId, Progress>;
 }
 
-/** Is what a change results in; nothing of it is shared with the input but the inflight windows. */
+/** The result of a change. It shares nothing with the input except the inflight windows. */
 export interface ChangedMembership {
   readonly conf: ConfState;
   readonly progress: Map<PeerId, Progress>;
@@ -24,7 +24,7 @@ export interface NewMemberOptions {
   readonly loadOf?: ((id: PeerId) => SharedLoad) | undefined;
 }
 
-/** Says how a change takes effect: through a joint configuration (left by itself or not), out of one, or directly. */
+/** How a change takes effect: through a joint configuration (left by itself or not), out of one, or directly. */
 function confChangeKind(change: ConfChangeV2): "leaveJoint" | "enterJointAutoLeave" | "enterJoint" | "simple" {
   if (change.transition === "auto" && change.changes.length === 0) return "leaveJoint";
   if (change.transition === "auto" && change.changes.length === 1) return "simple";
@@ -130,7 +130,7 @@ export function nextConfState(conf: ConfState, change: ConfChangeV2): ConfState 
   return applyConfChangeTo(restoreMembership(conf, options), options, change).conf;
 }
 
-/** Is a membership under change. */
+/** A working copy of a membership, to which changes are applied. */
 class Draft {
   readonly voters: Set<PeerId>;
   readonly learners: Set<PeerId>;

@@ -11,9 +11,9 @@ const DROP_TEXT: Record<DropReason, string> = {
   uncommittedLimit: "the uncommitted entries reached their size limit: repeat once some are committed",
 };
 
-/** Is thrown by `propose*` when the proposal certainly did not enter the log here; repeating it is safe. */
+/** Thrown by `propose*` when the proposal definitely did not enter the log here; it is safe to retry. */
 export class ProposalDroppedError extends RheaError {
-  /** Why it was dropped. */
+  /** Why the proposal did not enter the log. */
   readonly reason: DropReason;
 
   constructor(reason: DropReason) {
@@ -23,7 +23,7 @@ export class ProposalDroppedError extends RheaError {
   }
 }
 
-/** Is thrown by a `Storage` asked for an index that only the snapshot holds. */
+/** Thrown by a `Storage` when asked for an index that only the snapshot holds. */
 export class StorageCompactedError extends RheaError {
   constructor(index: number, firstIndex: number) {
     super("INTERNAL", `log index ${index} is compacted: the first index is ${firstIndex}; use the snapshot`);
@@ -31,7 +31,7 @@ export class StorageCompactedError extends RheaError {
   }
 }
 
-/** Is thrown by a `Storage` asked for an index beyond its last. */
+/** Thrown by a `Storage` when asked for an index beyond its last. */
 export class StorageUnavailableError extends RheaError {
   constructor(index: number, lastIndex: number) {
     super("INTERNAL", `log index ${index} is not stored: the last index is ${lastIndex}`);
@@ -39,7 +39,7 @@ export class StorageUnavailableError extends RheaError {
   }
 }
 
-/** Is thrown by `Storage.snapshot` while the snapshot is being made; the core asks again when it next needs one. */
+/** Thrown by `Storage.snapshot` while the snapshot is being built; the core asks again when it next needs one. */
 export class SnapshotTemporarilyUnavailableError extends RheaError {
   constructor() {
     super("UNAVAILABLE", "the snapshot is being made: ask again later");

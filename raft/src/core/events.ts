@@ -1,17 +1,17 @@
 import type { ConfChangeV2, ConfState, MessageType, PeerId, ProgressStatus, RaftStateType } from "./types.js";
 
-/** Says how loud an event is. */
+/** The log level of an event. */
 export type RaftEventLevel = "debug" | "info" | "warn" | "error";
 
-/** Is a log position: an entry's term and index. */
+/** A log position: an entry's term and index. */
 export interface LogPosition {
-  /** Its term. */
+  /** The term of the leader that created the entry. */
   readonly term: number;
-  /** Index of the entry. */
+  /** The entry's index in the log. */
   readonly index: number;
 }
 
-/** Is the state of the log's marks, for messages about it. */
+/** The log's commit, apply and write positions, as reported in events. */
 export interface LogMarks {
   /** Highest index known to be committed. */
   readonly committed: number;
@@ -33,9 +33,9 @@ export interface VoteJudgement {
   readonly last: LogPosition;
   /** Whom this peer had voted for; 0: nobody. */
   readonly vote: PeerId;
-  /** The request. */
+  /** The kind of request: `vote` or `preVote`. */
   readonly type: MessageType;
-  /** The candidate. */
+  /** The candidate that asked for the vote. */
   readonly from: PeerId;
   /** The candidate's last entry. */
   readonly candidateLast: LogPosition;

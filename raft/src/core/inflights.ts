@@ -10,7 +10,7 @@ const NARROWED_BY = 1 / 4;
 const SPARED = 1 / 32;
 
 /**
- * Is the sliding window of append messages sent to one follower and not yet acknowledged: a ring of (last index, bytes), which
+ * The sliding window of append messages sent to one follower and not yet acknowledged: a ring of (last index, bytes), which
  * grows on demand because most followers never come near the limit.
  */
 export class Inflights {
@@ -45,17 +45,17 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** Is the bytes that may be in flight at present; 0 or less: none. */
+  /** How many bytes may be in flight right now; 0 or less means none. */
   get width(): number {
     return this.#maxBytes - this.#othersBytes * NARROWED_BY;
   }
 
-  /** Is the bytes of a message that goes although others fill the window; 0 or less: a single entry. */
+  /** The byte limit of a message sent even though other groups fill the window; 0 or less means a single entry. */
   get spareWidth(): number {
     return (this.#maxBytes - (this.#othersBytes * NARROWED_BY) / 2) * SPARED;
   }
 
-  /** Says whether nothing is in flight, so that no answer will come. */
+  /** Whether nothing is in flight, in which case no response will come. */
   get isEmpty(): boolean {
     return this.#count === 0 && !this.#isProbing;
   }

@@ -1,11 +1,11 @@
 /**
- * Is a leader's right to answer reads by itself for a while: counted from when it began a round of heartbeats that a quorum answered,
+ * A leader's right to answer reads on its own for a while. It runs from the start of a heartbeat round that a quorum answered,
  * because none of those that answered votes for anybody else within an election timeout of it (thesis 6.4.1). Times are ticks of the
  * leader's own count. Rounds carry the numbers of `ReadOnlyQueue`.
  */
 export class Lease {
   readonly #ticks: number;
-  /** Is the rounds begun and not answered yet, at most one a tick: numbers and ticks, both ascending. */
+  /** Rounds started but not yet answered, at most one per tick: their numbers and start ticks, both ascending. */
   #rounds: number[] = [];
   #begun: number[] = [];
   #until = 0;

@@ -1,6 +1,6 @@
 import { NO_PEER, type Entry, type Message, type MessageType, type PeerId } from "./types.js";
 
-/** Is the entries of a message that carries none. */
+/** The shared empty list for messages without entries. */
 export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 
 /** Builds a message; what is not given is 0, false, empty or absent. All messages have one shape, which keeps the hot path fast. */
@@ -27,7 +27,7 @@ export function makeMessage(
   };
 }
 
-/** Says whether only the host itself may step such a message. */
+/** Whether only the host itself may step a message of this type. */
 export function isLocalMessage(type: MessageType): boolean {
   switch (type) {
     case "hup":
@@ -45,7 +45,7 @@ export function isLocalMessage(type: MessageType): boolean {
   }
 }
 
-/** Says whether such a message answers one of ours, so that it only counts when its sender is a member. */
+/** Whether a message of this type answers one of ours, and so counts only if its sender is a member. */
 export function isResponseMessage(type: MessageType): boolean {
   switch (type) {
     case "appResp":
@@ -62,7 +62,7 @@ export function isResponseMessage(type: MessageType): boolean {
   }
 }
 
-/** Says whether responses of this type vouch for something stored, so that they must wait until it is. */
+/** Whether responses of this type vouch for stored state, and so must wait until it is durable. */
 export function waitsForStorage(type: MessageType): boolean {
   return type === "appResp" || type === "voteResp" || type === "preVoteResp";
 }

@@ -3,7 +3,7 @@ import type { Inflights } from "./inflights.js";
 import type { PeerId, ProgressState, ProgressStatus } from "./types.js";
 
 /**
- * Is what a leader knows about one peer. The leader probes (one append per heartbeat interval) until it knows where the logs
+ * What a leader knows about one peer. The leader probes (one append per heartbeat interval) until it knows where the logs
  * match, then streams entries without waiting, and does neither while a snapshot is on its way.
  */
 export class Progress {
@@ -14,11 +14,11 @@ export class Progress {
   match = 0;
   /** Invariant: entries of (match, next) are in flight, or have been. */
   next: number;
-  /** Is the highest commit index sent; it tells whether another message could move the follower's commit index. */
+  /** The highest commit index sent; it tells whether another message could move the follower's commit index. */
   sentCommit = 0;
-  /** Is the index of the snapshot on its way, while the state is "snapshot". */
+  /** The index of the snapshot in flight, while the state is "snapshot". */
   pendingSnapshot = 0;
-  /** Says that the peer was heard of since the last quorum check; always true on the leader's own progress. */
+  /** Whether the peer has been heard from since the last quorum check; always true on the leader's own progress. */
   recentActive = false;
   /** Holds back appends: a probe is unanswered, or the inflight window is full. Heartbeat answers lift it. */
   flowPaused = false;
@@ -91,7 +91,7 @@ export class Progress {
     }
   }
 
-  /** Says whether telling the peer about this commit index could move its own, beyond what is already on its way. */
+  /** Whether sending this commit index could advance the peer's own beyond what is already in flight. */
   canBumpCommit(commit: number): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }

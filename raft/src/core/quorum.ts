@@ -1,9 +1,9 @@
 import type { PeerId } from "./types.js";
 
-/** Is the committed index of an empty set of voters: it never holds anybody back, which lets one half of a joint quorum be empty. */
+/** The committed index of an empty set of voters. It never holds back a commit, so one half of a joint quorum may be empty. */
 export const COMMITTED_BY_NOBODY: number = Number.MAX_SAFE_INTEGER;
 
-/** Is the state of an election. */
+/** The outcome of an election so far. */
 export type VoteResult = "pending" | "lost" | "won";
 
 /** Looks up the index a voter has acknowledged; 0 when it has not been heard of. */

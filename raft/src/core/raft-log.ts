@@ -6,16 +6,16 @@ import type { LogMarks, LogPosition } from "./events.js";
 import { NO_LIMIT, type Entry, type Snapshot, type Storage } from "./types.js";
 
 /**
- * Is the log as the algorithm sees it: what storage has, with the unstable tail laid over it.
+ * The log as the algorithm sees it: the stored entries, overlaid with the unstable tail.
  * Invariant: applied <= applying <= committed <= lastIndex.
  */
 export class RaftLog {
   readonly unstable: UnstableLog;
-  /** Is the highest index known to be stored on a quorum. */
+  /** The highest index known to be stored on a quorum. */
   committed: number;
-  /** Is the highest index handed out to be applied. */
+  /** The highest index handed out to be applied. */
   applying: number;
-  /** Is the highest index the state machine has applied. */
+  /** The highest index that the state machine has applied. */
   applied: number;
   readonly maxApplyingBytes: number;
   #applyingBytes = 0;
@@ -80,7 +80,7 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
-  /** Says whether a log that ends at (index, term) has all that this one has (thesis 3.6.1). */
+  /** Whether a log that ends at (index, term) is at least as up to date as this one (thesis 3.6.1). */
   isUpToDate(index: number, term: number): boolean {
     const lastTerm = this.lastTerm();
     return term > lastTerm || (term === lastTerm && index >= this.lastIndex());
@@ -238,7 +238,7 @@ export class RaftLog {
     return [...stored, ...tail];
   }
 
-  /** Says whether a committed entry that is not applied changes the membership. Reads no stored entry: there may be very many. */
+  /** Whether a committed but unapplied entry changes the membership. Reads no stored entries, because there may be very many. */
   hasUnappliedConfChange(): boolean {
     const { offset, entries } = this.unstable;
     const lo = this.applied + 1;

@@ -29,10 +29,10 @@ import type {
   Snapshot,
 } from "./types.js";
 
-/** Says how an input was taken: anything but "ok" is a proposal that did not enter the log. */
+/** The outcome of a step: anything but "ok" means that a proposal did not enter the log. */
 export type RaftStepResult = "ok" | DropReason;
 
-/** Says why a campaign starts: to ask whether it could win, on a timeout, or because the leader told so. */
+/** The kind of campaign: a pre-vote, a regular election, or one that the leader ordered to transfer leadership. */
 export type CampaignType = "preElection" | "election" | "transfer";
 
 /** Marks vote requests that a leader asked for: leases do not hold them up. */
@@ -44,7 +44,7 @@ const BEAT = makeMessage({ type: "beat" });
 const CHECK_QUORUM = makeMessage({ type: "checkQuorum" });
 
 /**
- * Is the consensus algorithm of one peer (Ongaro's thesis): state, terms, elections and membership. What depends on the role is in
+ * The consensus algorithm of one peer (Ongaro's thesis): state, terms, elections and membership. Role-specific logic is in
  * step-leader, step-candidate and step-follower; `RawNode` is the door for hosts.
  */
 export class Raft {
@@ -59,37 +59,37 @@ export class Raft {
   lead: PeerId = NO_PEER;
   state: RaftStateType = "follower";
   isLearner = false;
-  /** Is what may be sent at once. Invariant: none of it is for this peer. */
+  /** Messages that may be sent at once. Invariant: none is addressed to this peer. */
   msgs: Message[] = [];
   /**
-   * Is what may be sent only when all that has accumulated so far (term, vote, entries, snapshot; also what is being written) is
+   * Messages that may be sent only once all state so far (term, vote, entries, snapshot, including writes in progress) is
    * durable: append and vote responses, refusals too, and the acknowledgements of a leader or candidate to itself.
    */
   msgsAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
   readonly reads = new ReadOnlyQueue();
-  /** Is reads that came before this leader committed an entry of its term, when it cannot know the commit index yet. */
+  /** Reads that arrived before this leader committed an entry of its own term; until then it cannot know the commit index. */
   postponedReads: Message[] = [];
   leadTransferee: PeerId = NO_PEER;
-  /** Says that this leader told another peer to campaign at once, which breaks what leases rely on until the term ends. */
+  /** Whether this leader has told another peer to campaign at once, which makes leases unsafe for the rest of the term. */
   leaseForfeited = false;
-  /** Is present where the configuration asks for lease reads. */
+  /** Present only if lease reads are configured. */
   readonly lease: Lease | undefined;
-  /** Is the ticks since this peer started. */
+  /** Ticks since this peer started. */
   ticks = 0;
-  /** Is the election priorities of the members, as far as the host told them; this peer's own in here overrides its configured one. */
+  /** The members' election priorities, as set by the host. An entry for this peer overrides its configured priority. */
   priorities: ReadonlyMap<PeerId, number> = NO_PRIORITIES;
-  /** Is the election timeouts that passed since this peer last knew a leader; counted only by peers with a priority. */
+  /** The number of election timeouts since this peer last knew a leader; counted only by peers with a priority. */
   timeoutsWithoutLeader = 0;
-  /** Says that this peer ran before, so that it may owe a leader not to vote within an election timeout of its last heartbeat. */
+  /** Whether this peer has run before, in which case it may have promised a leader not to vote within an election timeout of its last heartbeat. */
   readonly #hasRunBefore: boolean;
   /** Invariant: at or beyond the index of the last membership change not applied; further changes wait until it is applied. */
   pendingConfIndex = 0;
-  /** Is the leader's estimate, never too high, of the payload bytes in its uncommitted tail. */
+  /** The leader's estimate, never too high, of the payload bytes in its uncommitted tail. */
   uncommittedBytes = 0;
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Is drawn from [electionTick, 2 * electionTick) at every change of role. */
+  /** Drawn from [electionTick, 2 * electionTick) each time this peer becomes a follower, candidate or leader. */
   randomizedElectionTimeout = 0;
 
   constructor(config: RaftConfig) {
@@ -286,13 +286,13 @@ export class Raft {
     }
   }
 
-  /** Says whether this peer may be elected: a voter, with no snapshot still to be installed. */
+  /** Whether this peer may be elected: a voter, with no snapshot still to be installed. */
   isPromotable(): boolean {
     const self = this.tracker.get(this.id);
     return self !== undefined && !self.isLearner && this.log.unstable.snapshot === undefined;
   }
 
-  /** Says that the group was reset by force and this peer has not applied it: it would campaign in a configuration that was given up. */
+  /** Whether this peer has yet to apply a forced reset of the group: it would campaign in an abandoned configuration. */
   #lacksReset(): boolean {
     const { log, term } = this;
     return term >= FIRST_RESET_TERM && generationOf(log.term(log.applied)) !== generationOf(term);
@@ -316,7 +316,7 @@ export class Raft {
     return this.switchMembership(restoreMembership(conf, this.#newMemberOptions()));
   }
 
-  /** Says why a membership change cannot be applied to the membership in effect, if so. */
+  /** Returns why a change cannot be applied to the membership in effect, or undefined if it can. */
   whyConfChangeDoesNotFit(change: ConfChangeV2): string | undefined {
     try {
       applyConfChangeTo(this.tracker, this.#newMemberOptions(), change);
@@ -429,7 +429,7 @@ export class Raft {
     return true;
   }
 
-  /** Says whether a leader may still count on what this peer answered before it was restarted. */
+  /** Whether a leader may still rely on a response that this peer sent before it restarted. */
   #mayOweLease(): boolean {
     return this.#hasRunBefore && this.lease !== undefined && this.ticks < this.config.electionTick;
   }

@@ -27,7 +27,7 @@ import type {
 } from "./types.js";
 
 /**
- * Says how a message was taken: "localMessage" and "unknownPeer" were ignored (only the host may send it; it answers something but
+ * The outcome of stepping a message: "localMessage" and "unknownPeer" were ignored (only the host may send it; it answers something but
  * its sender is no member), "proposalDropped" is a forwarded proposal that did not enter the log.
  */
 export type StepResult = "ok" | "localMessage" | "unknownPeer" | "proposalDropped";
@@ -36,7 +36,7 @@ const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 const NO_READS: readonly ReadState[] = Object.freeze([]);
 
 /**
- * Is one peer of one group, driven by its host: inputs go in through the methods, what to do comes out of `ready()`. Nothing
+ * One peer of one group, driven by its host: inputs go in through the methods, what to do comes out of `ready()`. Nothing
  * happens by itself, nothing is awaited, and no method may be called from within another's callback.
  */
 export class RawNode {
@@ -79,7 +79,7 @@ export class RawNode {
     this.#raft.tick(mayCampaign);
   }
 
-  /** Says whether the next tick is an election timeout: for hosts that limit how many groups campaign at once. */
+  /** Whether the next tick is an election timeout: for hosts that limit how many groups campaign at once. */
   isElectionDue(): boolean {
     return isElectionDue(this.#raft);
   }
@@ -100,17 +100,17 @@ export class RawNode {
     this.#raft.electionElapsed = this.#raft.randomizedElectionTimeout;
   }
 
-  /** Says whether nothing is pending here, so that the host may let this peer rest: without ticks, until something happens. */
+  /** Whether nothing is pending, so that the host may stop ticking this peer until something happens. */
   isSettled(): boolean {
     return isSettled(this.#raft) && !this.hasReady();
   }
 
-  /** Says, on a leader, whether a follower is known to have the whole log, with nothing in flight to it. */
+  /** On a leader, whether a follower is known to have the whole log, with nothing in flight to it. */
   isFollowerSettled(id: PeerId): boolean {
     return isFollowerSettled(this.#raft, id);
   }
 
-  /** Says whether these peers are a majority of the voters; never in a joint configuration. */
+  /** Whether these peers are a majority of the voters; never in a joint configuration. */
   isMajority(ids: ReadonlySet<PeerId>): boolean {
     return isMajority(this.#raft, ids);
   }
@@ -170,7 +170,7 @@ export class RawNode {
     return index;
   }
 
-  /** Says whether a leader may have a membership change in its log that is not applied: a further one would be refused. */
+  /** Whether a leader may have an unapplied membership change in its log, in which case it would refuse another. */
   isConfChangePending(): boolean {
     return this.#raft.pendingConfIndex > this.#raft.log.applied;
   }
@@ -204,7 +204,7 @@ export class RawNode {
     return this.#raft.step(m) === "ok" ? "ok" : "proposalDropped";
   }
 
-  /** Says whether `ready()` has anything to do; cheap enough to ask every turn. */
+  /** Whether `ready()` has anything to hand out; cheap enough to ask every turn. */
   hasReady(): boolean {
     const r = this.#raft;
     return (
@@ -240,7 +240,7 @@ export class RawNode {
     return { ...base, messages };
   }
 
-  /** Says that everything the last `ready()` handed out is done. */
+  /** Reports that everything the last `ready()` handed out is done. */
   advance(): void {
     if (this.#async)
       throw new InvariantError("advance() is not for asynchronous storage writes: step the responses instead");
@@ -289,12 +289,12 @@ export class RawNode {
     this.#raft.step(makeMessage({ type: "forgetLeader" }));
   }
 
-  /** Says that the last message to `id` was probably lost. */
+  /** Reports that the last message to `id` was probably lost. */
   reportUnreachable(id: PeerId): void {
     this.#raft.step(makeMessage({ type: "unreachable", from: id }));
   }
 
-  /** Says how sending a snapshot to `id` ended; must be called after every `snap` message, else replication to it stays paused. */
+  /** Reports how sending a snapshot to `id` ended; must be called after every `snap` message, else replication to it stays paused. */
   reportSnapshot(id: PeerId, status: "finish" | "failure"): void {
     this.#raft.step(makeMessage({ type: "snapStatus", from: id, reject: status === "failure" }));
   }

@@ -1,10 +1,10 @@
 import { jointCommittedIndex, type AckedIndexer } from "./quorum.js";
 import type { ConfState, Message, PeerId } from "./types.js";
 
-/** Is a read that waits for a proof that its leader still leads. */
+/** A read waiting for proof that its leader still leads. */
 export interface PendingRead {
   readonly sequence: number;
-  /** Is the commit index when the read arrived: what it must see. */
+  /** The commit index when the read arrived; the read must see everything up to it. */
   readonly index: number;
   readonly request: Message;
 }
@@ -41,7 +41,7 @@ export class ReadOnlyQueue implements AckedIndexer {
     return this.#pending.length === 0;
   }
 
-  /** Is the newest pending read's sequence, or 0. */
+  /** The sequence number of the newest pending read, or 0 if there is none. */
   get lastPending(): number {
     return this.#pending.at(-1)?.sequence ?? 0;
   }

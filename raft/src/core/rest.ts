@@ -3,7 +3,7 @@ import { isJoint } from "./tracker.js";
 import type { Raft } from "./raft.js";
 import type { PeerId } from "./types.js";
 
-/** Says whether nothing is pending here: all entries are stored, committed and applied, and no read, transfer or membership change is under way. */
+/** Whether nothing is pending: all entries are stored, committed and applied, and no read, transfer or membership change is under way. */
 export function isSettled(r: Raft): boolean {
   const { log, tracker } = r;
   const last = log.lastIndex();
@@ -24,13 +24,13 @@ export function isSettled(r: Raft): boolean {
   );
 }
 
-/** Says, on a leader, whether a follower is known to have the whole log, with nothing in flight to it. */
+/** On a leader, whether a follower is known to have the whole log, with nothing in flight to it. */
 export function isFollowerSettled(r: Raft, id: PeerId): boolean {
   const pr = r.tracker.get(id);
   return pr?.state === "replicate" && pr.match === r.log.lastIndex() && pr.inflights.count === 0;
 }
 
-/** Says whether these peers are a majority of the voters; never in a joint configuration. */
+/** Whether these peers are a majority of the voters; never in a joint configuration. */
 export function isMajority(r: Raft, ids: ReadonlySet<PeerId>): boolean {
   const { conf } = r.tracker;
   if (isJoint(conf)) return false;
@@ -39,7 +39,7 @@ export function isMajority(r: Raft, ids: ReadonlySet<PeerId>): boolean {
   return count > conf.voters.length / 2;
 }
 
-/** Says whether the next tick lets this peer campaign. */
+/** Whether the next tick lets this peer campaign. */
 export function isElectionDue(r: Raft): boolean {
   return r.state !== "leader" && r.electionElapsed + 1 >= r.randomizedElectionTimeout && r.isPromotable();
 }

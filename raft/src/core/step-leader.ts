@@ -103,7 +103,7 @@ function handleProposal(r: Raft, m: Message): RaftStepResult {
   return "ok";
 }
 
-/** Says why a membership change may not enter the log now, judged by the membership in effect. */
+/** Returns why a membership change may not enter the log now, judged by the membership in effect. */
 function whyRefuseConfChange(r: Raft, change: ConfChangeV2): string | undefined {
   if (r.pendingConfIndex > r.log.applied) {
     return `possible unapplied conf change at index ${r.pendingConfIndex} (applied to ${r.log.applied})`;

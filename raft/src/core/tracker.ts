@@ -2,7 +2,7 @@ import { jointCommittedIndex, jointVoteResult, type AckedIndexer, type VoteResul
 import type { Progress } from "./progress.js";
 import type { ConfState, PeerId } from "./types.js";
 
-/** Is the membership of a group that has none yet. */
+/** The membership of a group that has no members yet. */
 export const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   learners: [],
@@ -11,12 +11,12 @@ export const EMPTY_CONF_STATE: ConfState = {
   autoLeave: false,
 };
 
-/** Says whether the membership is in transition between two sets of voters. */
+/** Whether the membership is in transition between two sets of voters. */
 export function isJoint(conf: ConfState): boolean {
   return conf.votersOutgoing.length > 0;
 }
 
-/** Says whether `id` votes in either half of the membership. */
+/** Whether `id` votes in either half of the membership. */
 export function isVoter(conf: ConfState, id: PeerId): boolean {
   return conf.voters.includes(id) || conf.votersOutgoing.includes(id);
 }
@@ -43,7 +43,7 @@ export class ProgressTracker implements AckedIndexer {
     this.#sorted = [...progress.values()].sort((a, b) => a.id - b.id);
   }
 
-  /** Is every member's progress in ascending order of id. */
+  /** Every member's progress, in ascending order of id. */
   get members(): readonly Progress[] {
     return this.#sorted;
   }
@@ -60,7 +60,7 @@ export class ProgressTracker implements AckedIndexer {
     return this.#byId.get(id)?.match ?? 0;
   }
 
-  /** Says whether one voter alone decides everything. */
+  /** Whether the group has a single voter and is not in a joint configuration. */
   get isSingleton(): boolean {
     return this.conf.voters.length === 1 && this.conf.votersOutgoing.length === 0;
   }
@@ -70,7 +70,7 @@ export class ProgressTracker implements AckedIndexer {
     return jointCommittedIndex(this.conf.voters, this.conf.votersOutgoing, this);
   }
 
-  /** Says whether a quorum was heard of since the activity marks were last cleared. */
+  /** Whether a quorum has been heard from since the activity marks were last cleared. */
   isQuorumActive(): boolean {
     const active = new Map<PeerId, boolean>();
     for (const pr of this.#sorted) if (!pr.isLearner) active.set(pr.id, pr.recentActive);

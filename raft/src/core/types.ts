@@ -10,25 +10,25 @@ export const LOCAL_APPEND_THREAD: PeerId = -1;
 /** Addresses `storageApply` messages: the host's state machine applier. Never a real peer. */
 export const LOCAL_APPLY_THREAD: PeerId = -2;
 
-/** Says that a limit given in bytes does not bind. */
+/** The value of a byte limit that means "unlimited". */
 export const NO_LIMIT: number = Number.MAX_SAFE_INTEGER;
 
 /** Tells what the data of an entry is: a user's bytes, or an encoded change of the membership. */
 export type EntryType = "normal" | "confChange" | "confChangeV2";
 
-/** Is one record of the replicated log. */
+/** One record of the replicated log. */
 export interface Entry {
   /** Term of the leader that made it. */
   readonly term: number;
   /** Its place in the log. */
   readonly index: number;
-  /** What its data are. */
+  /** Whether `data` is a user's proposal or an encoded membership change. */
   readonly type: EntryType;
   /** The proposal, or an encoded membership change; empty for the entry that begins a term. */
   readonly data: Uint8Array;
 }
 
-/** Is what a peer must have on disk before any message that depends on it leaves. Term and vote never regress. */
+/** The state that a peer must have on disk before it sends any message that depends on it. Term and vote never regress. */
 export interface HardState {
   /** Newest term seen. */
   readonly term: number;
@@ -38,32 +38,32 @@ export interface HardState {
   readonly commit: number;
 }
 
-/** Is the role a peer plays in its current term. */
+/** The role a peer plays in its current term. */
 export type RaftStateType = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** Is what is worth telling the host but need not be stored. */
+/** State that is useful to the host but need not be stored. */
 export interface SoftState {
   /** The leader as far as known; 0: none. */
   readonly lead: PeerId;
-  /** The role. */
+  /** This peer's role in its current term. */
   readonly state: RaftStateType;
 }
 
-/** Is the membership in effect, in the form that snapshots carry. */
+/** The membership in effect, in the form that snapshots carry. */
 export interface ConfState {
   /** Voters of the (incoming) configuration. */
   readonly voters: readonly PeerId[];
   /** Peers that replicate without a vote. */
   readonly learners: readonly PeerId[];
-  /** Is the voters of the outgoing half while the configuration is joint, else empty. */
+  /** The voters of the outgoing half of a joint configuration; otherwise empty. */
   readonly votersOutgoing: readonly PeerId[];
-  /** Is the outgoing voters that become learners when the joint configuration is left. */
+  /** The outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly PeerId[];
   /** Whether the leader proposes by itself to leave the joint configuration. */
   readonly autoLeave: boolean;
 }
 
-/** Says which state a snapshot holds: everything up to and including `index`. */
+/** Identifies the state that a snapshot holds: everything up to and including `index`. */
 export interface SnapshotMetadata {
   /** The configuration at its index. */
   readonly confState: ConfState;
@@ -73,7 +73,7 @@ export interface SnapshotMetadata {
   readonly term: number;
 }
 
-/** Is a state machine's state; `data` is opaque to the core (usually a reference to files the host ships itself). */
+/** The state of a state machine at one index; `data` is opaque to the core (usually a reference to files the host ships itself). */
 export interface Snapshot {
   /** Where in the log it is. */
   readonly metadata: SnapshotMetadata;
@@ -108,15 +108,15 @@ export type MessageType =
   | "storageApplyResp"
   | "forgetLeader";
 
-/** Is one message between peers, or between a peer and its local storage threads. Fields a type does not use are 0, false or empty. */
+/** A message between peers, or between a peer and its local storage threads. Fields a type does not use are 0, false or empty. */
 export interface Message {
   /** What it is; says which other fields mean something. */
   readonly type: MessageType;
   /** Receiver, or a local thread. */
   readonly to: PeerId;
-  /** Sender. */
+  /** The sender: a peer, or a local storage thread. */
   readonly from: PeerId;
-  /** Is the sender's term; 0 marks a local message. */
+  /** The sender's term; 0 in forwarded proposals and reads, and in most local messages. */
   readonly term: number;
   /** Term of the entry at `index`. */
   readonly logTerm: number;
@@ -126,7 +126,7 @@ export interface Message {
   readonly entries: readonly Entry[];
   /** The commit index that the sender tells or wants written. */
   readonly commit: number;
-  /** Is used by `storageAppend` only: the vote to store along with term and commit. */
+  /** For `storageAppend` only: the vote to store along with term and commit. */
   readonly vote: PeerId;
   /** The snapshot to install. */
   readonly snapshot?: Snapshot | undefined;
@@ -136,39 +136,39 @@ export interface Message {
   readonly rejectHint: number;
   /** Round of a read, or `transfer` in a vote. */
   readonly context?: Uint8Array | undefined;
-  /** Is used by `storageAppend` and `storageApply`: what to deliver once the write is durable (append) or done (apply). */
+  /** For `storageAppend` and `storageApply`: the messages to deliver once the write is durable (append) or done (apply). */
   readonly responses?: readonly Message[] | undefined;
 }
 
-/** Is the kind of one membership change. `addNode` also promotes a learner; `addLearnerNode` also demotes a voter. */
+/** The kind of a single membership change. `addNode` also promotes a learner; `addLearnerNode` also demotes a voter. */
 export type ConfChangeType = "addNode" | "removeNode" | "updateNode" | "addLearnerNode";
 
-/** Is one membership change of a `ConfChangeV2`. */
+/** A single change within a `ConfChangeV2`. */
 export interface ConfChangeSingle {
-  /** What to do. */
+  /** Whether to add, promote, demote, update or remove the peer. */
   readonly type: ConfChangeType;
-  /** To which peer. */
+  /** The peer that the change applies to. */
   readonly nodeId: PeerId;
 }
 
-/** Says how a `ConfChangeV2` takes effect: `auto` goes through a joint configuration only when it must. */
+/** How a `ConfChangeV2` takes effect: `auto` goes through a joint configuration only when it must. */
 export type ConfChangeTransition = "auto" | "jointImplicit" | "jointExplicit";
 
-/** Is a membership change. Without changes it leaves a joint configuration. */
+/** A membership change. With an empty `changes`, it leaves a joint configuration. */
 export interface ConfChangeV2 {
   /** How a joint configuration is left. */
   readonly transition: ConfChangeTransition;
   /** The steps, taken together; none: leave the joint configuration. */
   readonly changes: readonly ConfChangeSingle[];
-  /** Is an opaque blob of the host that travels with the change. */
+  /** Opaque bytes from the host that travel with the change. */
   readonly context: Uint8Array;
 }
 
-/** Is the older form of a membership change: exactly one change, never joint. */
+/** The older form of a membership change: exactly one change, never joint. */
 export interface ConfChange {
-  /** What to do. */
+  /** Whether to add, promote, demote, update or remove the peer. */
   readonly type: ConfChangeType;
-  /** To which peer. */
+  /** The peer that the change applies to. */
   readonly nodeId: PeerId;
   /** Bytes of the proposer, carried along unread. */
   readonly context: Uint8Array;
@@ -186,7 +186,7 @@ export interface Storage {
    * @throws StorageCompactedError when lo < firstIndex; StorageUnavailableError when hi > lastIndex + 1.
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[];
-  /** Says whether one of the entries [lo, hi), which are all there, is a membership change; must not take long, however many they are. */
+  /** Whether any entry in [lo, hi), all of which are stored, is a membership change. Must be fast however large the range is. */
   hasConfChange(lo: number, hi: number): boolean;
   /**
    * Returns the term of an entry of [firstIndex - 1, lastIndex].
@@ -204,10 +204,10 @@ export interface Storage {
   snapshot(): Snapshot;
 }
 
-/** Says how a leader proves that it still leads before it answers a read. `leaseBased` trusts clocks and needs CheckQuorum. */
+/** How a leader proves that it still leads before it answers a read. `leaseBased` trusts clocks and needs CheckQuorum. */
 export type ReadOnlyOption = "safe" | "leaseBased";
 
-/** Is what leaders of several groups have in flight to one process. They keep it. */
+/** What the leaders of several groups have in flight to one process. The leaders keep it up to date. */
 export interface SharedLoad {
   /** Bytes of entries. */
   bytes: number;
@@ -217,44 +217,44 @@ export interface SharedLoad {
 export interface ReadState {
   /** The index that must be applied before the read. */
   readonly index: number;
-  /** Is the caller's own bytes, passed through. */
+  /** The bytes passed to `readIndex`, unchanged. */
   readonly requestCtx: Uint8Array;
 }
 
 /**
- * Is everything a host has to do before the core can go on. Order in the synchronous mode: store `entries`, `hardState` and
+ * Everything that a host must do before the core can continue. Order in the synchronous mode: store `entries`, `hardState` and
  * `snapshot` (durably when `mustSync`), then send `messages`, then apply `committedEntries`, then call `advance()`.
  * In the asynchronous mode only `messages` need handling: those to LOCAL_APPEND_THREAD and LOCAL_APPLY_THREAD say what to store and apply.
  */
 export interface Ready {
-  /** Is present when leader or role changed. */
+  /** Present only if the leader or this peer's role has changed. */
   readonly softState?: SoftState | undefined;
-  /** Is present when it changed. */
+  /** Present only if the term, vote or commit index has changed. */
   readonly hardState?: HardState | undefined;
   /** Reads that are confirmed. */
   readonly readStates: readonly ReadState[];
-  /** Is the entries to store; a stored entry of the same or a higher index is replaced. */
+  /** The entries to store. They replace all stored entries from the index of the first one on. */
   readonly entries: readonly Entry[];
-  /** Is a snapshot to install before the entries are stored. */
+  /** A snapshot to install before the entries are stored. */
   readonly snapshot?: Snapshot | undefined;
-  /** Is the entries to hand to the state machine; they are already stored in the synchronous mode. */
+  /** The entries to apply to the state machine. In the synchronous mode some may also be in `entries`, so store those first. */
   readonly committedEntries: readonly Entry[];
   /** What may be sent. */
   readonly messages: readonly Message[];
-  /** Says that entries, term or vote changed, so that the write must be durable before messages leave. */
+  /** Whether the entries, term or vote changed, in which case the write must be durable before messages are sent. */
   readonly mustSync: boolean;
 }
 
-/** Is the state of replication to one peer: looking for the match point, streaming, or waiting for a snapshot. */
+/** The state of replication to one peer: looking for the match point, streaming, or waiting for a snapshot. */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
-/** Is what a leader knows about one peer, copied out for status pages. */
+/** What a leader knows about one peer, copied out for status pages. */
 export interface ProgressStatus {
   /** How entries are sent to it. */
   readonly state: ProgressState;
-  /** Is the highest index known to be stored on the peer. Invariant: match < next. */
+  /** The highest index known to be stored on the peer. Invariant: match < next. */
   readonly match: number;
-  /** Is the index of the next entry to send. */
+  /** The index of the next entry to send. */
   readonly next: number;
   /** Whether it was heard of within the last election timeout. */
   readonly recentActive: boolean;
@@ -262,19 +262,19 @@ export interface ProgressStatus {
   readonly isLearner: boolean;
   /** Whether nothing may be sent to it now. */
   readonly paused: boolean;
-  /** Is the index of the snapshot on its way, else 0. */
+  /** The index of the snapshot in flight, or 0 if there is none. */
   readonly pendingSnapshot: number;
   /** Append messages on their way. */
   readonly inflightMsgs: number;
   /** Bytes of entries on their way. */
   readonly inflightBytes: number;
-  /** Says that the inflight window is full. */
+  /** Whether the inflight window has reached its limit of messages or bytes. */
   readonly inflightFull: boolean;
 }
 
-/** Is the cheap part of a peer's status. The object is reused: read it, do not keep it. */
+/** The part of a peer's status that is cheap to read. The object is reused: read it, do not keep it. */
 export interface BasicStatus {
-  /** This peer. */
+  /** The id of the peer that this status describes. */
   readonly id: PeerId;
   /** Its current term. */
   readonly term: number;
@@ -284,7 +284,7 @@ export interface BasicStatus {
   readonly commit: number;
   /** The leader of the term as far as known; 0: none. */
   readonly lead: PeerId;
-  /** Its role. */
+  /** Its role in that term. */
   readonly state: RaftStateType;
   /** Highest index that has been applied. */
   readonly applied: number;
@@ -292,7 +292,7 @@ export interface BasicStatus {
   readonly leadTransferee: PeerId;
 }
 
-/** Is the whole status of a peer: a copy that may be kept. */
+/** The full status of a peer: a copy that is safe to keep. */
 export interface RaftStatus extends BasicStatus {
   /** The configuration in effect. */
   readonly confState: ConfState;
@@ -300,6 +300,6 @@ export interface RaftStatus extends BasicStatus {
   readonly firstIndex: number;
   /** Last index of the log. */
   readonly lastIndex: number;
-  /** Is filled on a leader only; keyed by peer, in ascending order. */
+  /** Replication progress by peer id, in ascending order; empty unless this peer leads. */
   readonly progress: ReadonlyMap<PeerId, ProgressStatus>;
 }

@@ -12,9 +12,9 @@ export type EmitEvent = ((event: RaftEventBody) => void) | undefined;
  */
 export class UnstableLog {
   snapshot: Snapshot | undefined = undefined;
-  /** Is the index of entries[0]. */
+  /** The log index of `entries[0]`. */
   offset: number;
-  /** Is the index after the last entry being written. Invariant: offset <= offsetInProgress <= offset + entries.length. */
+  /** The index after the last entry being written. Invariant: offset <= offsetInProgress <= offset + entries.length. */
   offsetInProgress: number;
   snapshotInProgress = false;
   #entries: Entry[] = [];

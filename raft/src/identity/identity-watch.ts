@@ -7,7 +7,7 @@ const INTERVAL_MS = 1_000;
 const VERIFY_MS = 500;
 const UNREADABLE = "the identity file cannot be read";
 
-/** A watch that goes on. */
+/** A running watch on the identity files, as returned by `watchIdentity`. */
 export interface IdentityWatch {
   /** Ends the process by an error. If its disk failed because it is gone, that is what it says: it calls for another repair. */
   fail(error: RheaError): void;

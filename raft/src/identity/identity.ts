@@ -27,9 +27,9 @@ export interface Identity {
   readonly unproven?: UnprovenBoots;
 }
 
-/** The two places. */
+/** The two directories that carry a store's identity: the log's and the data's. */
 export interface IdentityDirectories {
-  /** Where both are. */
+  /** The disk that holds both directories. */
   readonly disk: Disk;
   /** The log's directory. */
   readonly logDirectory: string;

@@ -88,7 +88,7 @@ export interface PendingInstall {
 
 /** One group's part of the log; reads are synchronous and see every append made so far, durable or not. */
 export interface GroupLog {
-  /** The group. */
+  /** The id of the group that owns this part of the log. */
   readonly groupId: number;
   /** Where it is in its life. */
   readonly lifecycle: GroupLifecycle;

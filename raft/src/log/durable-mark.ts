@@ -26,7 +26,6 @@ const FILE_BYTES = 1024;
 /** How long a mark may stay unsynced while the log is written to. */
 const SYNC_INTERVAL_MS = 1000;
 
-/** What {@link readMark} found. */
 export type MarkReading =
   | { readonly state: "good"; readonly mark: Mark; readonly generation: number }
   /** No log was ever opened here by a version that keeps one. */
@@ -66,7 +65,6 @@ function decodeSlot(bytes: Buffer, offset: number): { mark: Mark; generation: nu
   return { mark: { logId, segment: getU64(view, 24), frame: getU64(view, 32) }, generation: getU64(view, 16) };
 }
 
-/** What a {@link DurableMark} needs. */
 export interface DurableMarkOptions {
   readonly disk: Disk;
   readonly directory: string;

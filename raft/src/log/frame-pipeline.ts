@@ -18,7 +18,6 @@ const FRAME_CAPACITY_BYTES = 64 * 1024;
 const POOLED_WRITERS = 4;
 const POOLED_CAPACITY_BYTES = 2 * MAX_FRAME_BYTES;
 
-/** What the pipeline needs. */
 export interface PipelineOptions {
   readonly disk: Disk;
   readonly directory: string;

@@ -14,7 +14,6 @@ const TOLERATED_SEGMENTS = 64;
 /** Bytes rewritten before waiting for the disk: bounds what foreground appends queue behind. */
 const REWRITE_BATCH_BYTES = 512 * 1024;
 
-/** What the purger needs. */
 export interface PurgerOptions {
   readonly disk: Disk;
   readonly directory: string;

@@ -192,7 +192,6 @@ export function decodeHardState(body: ByteReader): HardState {
   return { term: body.u64(), vote: body.u64(), commit: body.u64() };
 }
 
-/** Writes a pending snapshot install. */
 export function encodeInstall(out: ByteWriter, install: PendingInstall): void {
   out.text(install.file);
   out.u64(install.index);
@@ -205,7 +204,6 @@ export function encodeInstall(out: ByteWriter, install: PendingInstall): void {
   out.u8(confState.autoLeave ? 1 : 0);
 }
 
-/** Reads a pending snapshot install. */
 export function decodeInstall(body: ByteReader): PendingInstall {
   const file = body.text();
   const index = body.u64();

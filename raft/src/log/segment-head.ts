@@ -22,7 +22,7 @@ export interface LogId {
 
 /** One group as the table of a head has it: everything but the entries. */
 export interface GroupSummary {
-  /** The group. */
+  /** The id of the group that this row describes. */
   readonly groupId: number;
   /** Where it is in its life. */
   readonly lifecycle: GroupLifecycle;

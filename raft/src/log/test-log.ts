@@ -48,7 +48,6 @@ export function created(groupId: number, peerId = groupId * 10): LogRecord {
   return { kind: "created", groupId, peerId, index: 0, term: 0 };
 }
 
-/** Makes a hard state record. */
 export function hardState(groupId: number, term: number, vote: number, commit: number): LogRecord {
   return { kind: "hardState", groupId, hardState: { term, vote, commit } };
 }

@@ -81,7 +81,6 @@ type Item =
   | { readonly kind: "snapshot"; readonly snapshot: SnapshotToLoad }
   | { readonly kind: "pause"; readonly pause: Pause };
 
-/** The applier of one group. */
 export class Applier {
   /** The highest index the state machine has. */
   applied: number;

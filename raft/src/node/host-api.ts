@@ -52,7 +52,7 @@ export type ReplicatorState = "created" | "online" | "offline" | "error" | "dest
 
 /** Replication from a leader here to one of its peers changed its state. */
 export interface ReplicatorChange {
-  /** The group. */
+  /** The id of the group whose leader reports the change. */
   readonly groupId: number;
   /** The peer that is replicated to. */
   readonly peer: PeerInfo;
@@ -113,7 +113,7 @@ export interface RaftHostOptions {
   readonly snapshotDirectory: string;
   /** The way to other processes. */
   readonly net: Net;
-  /** Time. */
+  /** The source of monotonic and wall-clock time. */
   readonly clock: Clock;
   /** Timers and the turn. */
   readonly scheduler: Scheduler;

@@ -26,7 +26,7 @@ export interface SnapshotOptions {
 export interface GroupOptions {
   /** The group, a whole number above 0. */
   readonly groupId: number;
-  /** This peer. */
+  /** The id of the group's peer in this process. */
   readonly peerId: PeerId;
   /** What the group replicates. */
   readonly stateMachine: StateMachine;
@@ -73,9 +73,9 @@ export type NodeState = RaftStateType | "transferring" | "error" | "shutting" | 
 
 /** A committed entry of a user. */
 export interface UserLog {
-  /** Its index. */
+  /** The entry's index in the raft log. */
   readonly index: number;
-  /** Its term. */
+  /** The term of the leader that created the entry. */
   readonly term: number;
   /** What was proposed. */
   readonly data: Uint8Array;
@@ -83,9 +83,9 @@ export interface UserLog {
 
 /** Figures of one node. Counts and sums are since the start of the node; ms are summed. */
 export interface NodeMetrics {
-  /** The group. */
+  /** The id of the group that these figures describe. */
   readonly groupId: number;
-  /** This peer. */
+  /** The id of the group's peer in this process. */
   readonly peerId: PeerId;
   /** What it is doing. */
   readonly state: NodeState;
@@ -152,9 +152,9 @@ export interface NodeMetrics {
 
 /** A group's state at a glance. */
 export interface NodeStatus {
-  /** The group. */
+  /** The id of the group that this status describes. */
   readonly groupId: number;
-  /** This peer. */
+  /** The id of the group's peer in this process. */
   readonly peerId: PeerId;
   /** Its current term. */
   readonly term: number;
@@ -192,9 +192,9 @@ export interface ChangeOptions {
 
 /** One group's peer in this process. */
 export interface RaftNode {
-  /** The group. */
+  /** The id of the group that this node belongs to. */
   readonly groupId: number;
-  /** This peer. */
+  /** This node's id within its group. */
   readonly peerId: PeerId;
   /** Whether this peer leads, as far as it knows. */
   readonly isLeader: boolean;
@@ -243,7 +243,7 @@ export interface RaftNode {
   resetPeers(peers: readonly PeerInfo[]): Promise<void>;
   /** Adds learners, all or none of those that are voters already. */
   addLearners(peers: readonly PeerInfo[]): Promise<void>;
-  /** Removes learners. */
+  /** Removes learners. Ignores ids that are not members; refuses the whole request if one is a voter. */
   removeLearners(peerIds: readonly PeerId[]): Promise<void>;
   /** Makes these, and no others, the learners. */
   resetLearners(peers: readonly PeerInfo[]): Promise<void>;

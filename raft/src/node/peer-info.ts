@@ -27,7 +27,7 @@ export interface GroupDescription {
 
 /** A message for a group that this host does not have. Only initial messages come here. */
 export interface UnknownPeerMessage extends GroupDescription {
-  /** The group. */
+  /** The id of the group that the message is addressed to. */
   readonly groupId: number;
   /** Whom the message is for. */
   readonly toPeer: PeerId;

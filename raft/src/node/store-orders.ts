@@ -5,7 +5,6 @@ import type { InstalledSnapshot } from "./apply.js";
 import type { AwaitedAppend, TurnOutput } from "./group-host.js";
 import type { StagedSlot } from "./snapshots/staged-slot.js";
 
-/** The orders of one group. */
 export class StoreOrders {
   readonly #groupId: number;
   readonly #staged: StagedSlot;

@@ -1,7 +1,6 @@
 /** Steps of time, at an even pace as far as the process gets to run. */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 
-/** What ticking needs. */
 export interface TicksOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;

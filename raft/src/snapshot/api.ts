@@ -56,7 +56,7 @@ export interface StoredSnapshot {
 
 /** Whose snapshots a storage keeps. */
 export interface SnapshotOwner {
-  /** The group. */
+  /** The id of the group whose state the snapshots hold. */
   readonly groupId: number;
   /** Its peer in this process. */
   readonly peerId: PeerId;

@@ -3,7 +3,6 @@ import { crc32, RheaError } from "@rhea/common";
 
 const HEAD_BYTES = 4;
 
-/** Encodes a description. */
 export function encodeManifest(content: object): Buffer {
   const body = Buffer.from(JSON.stringify(content));
   const head = Buffer.alloc(HEAD_BYTES);

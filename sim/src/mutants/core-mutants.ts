@@ -3,7 +3,6 @@ import type { Mutant } from "./mutant.js";
 
 const CORE = "raft/src/core";
 
-/** All of them. */
 export const CORE_MUTANTS: readonly Mutant[] = [
   {
     name: "voteTwice",

@@ -3,7 +3,6 @@ import type { Mutant } from "./mutant.js";
 
 const LOG = "raft/src/log";
 
-/** All of them. */
 export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: "skipSync",

@@ -11,7 +11,6 @@ export interface Change {
   readonly replace: string;
 }
 
-/** One planted bug. */
 interface PlantedBug extends Change {
   readonly name: string;
   /** Where the product is protected twice: what else must go. */

@@ -3,7 +3,6 @@ import type { Mutant } from "./mutant.js";
 
 const NODE = "raft/src/node";
 
-/** All of them. */
 export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: "answersBeforeDurable",

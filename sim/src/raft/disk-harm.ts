@@ -3,7 +3,6 @@ import type { EventQueue } from "../world/event-queue.js";
 import type { SimRandom } from "../world/random.js";
 import type { RaftProcess } from "./raft-process.js";
 
-/** What doing harm needs. */
 export interface HarmSetting {
   readonly queue: EventQueue;
   readonly random: SimRandom;

@@ -7,7 +7,6 @@ import type { SimRandom } from "../world/random.js";
 import type { Walls } from "../world/walls.js";
 import type { RaftProcess } from "./raft-process.js";
 
-/** What a scene needs. */
 export interface SceneSetting {
   readonly queue: EventQueue;
   readonly random: SimRandom;

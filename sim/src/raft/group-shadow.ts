@@ -62,7 +62,6 @@ export function applyRecord(table: ShadowTable, record: LogRecord): void {
   }
 }
 
-/** Copies a table. */
 export function copyTable(table: ShadowTable): ShadowTable {
   return new Map([...table].map(([groupId, shadow]) => [groupId, { ...shadow, terms: [...shadow.terms] }]));
 }

@@ -5,7 +5,6 @@ import type { EventQueue } from "../world/event-queue.js";
 import type { SimRandom } from "../world/random.js";
 import type { RaftProcess } from "./raft-process.js";
 
-/** What clients need. */
 export interface ClientSetting {
   readonly queue: EventQueue;
   readonly random: SimRandom;
@@ -20,7 +19,6 @@ export interface ClientSetting {
   mark(name: string): void;
 }
 
-/** The clients of a world. */
 export interface RaftClients {
   start(): void;
   /** No new operations; those under way end by themselves. */

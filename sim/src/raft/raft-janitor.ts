@@ -13,7 +13,6 @@ export interface KnownMembers {
   readonly peers: readonly PeerInfo[];
 }
 
-/** What the janitor needs. */
 export interface JanitorSetting {
   readonly groups: readonly number[];
   /** Voters that each group is to have. */
@@ -26,7 +25,6 @@ export interface JanitorSetting {
   mark(name: string): void;
 }
 
-/** The janitor of a world. */
 export interface Janitor {
   /** Looks at everything once. With `isTidying` it also brings each group to `replicas` voters and no learners. */
   sweep(isTidying: boolean): void;
@@ -41,7 +39,6 @@ export interface Janitor {
 
 const PATIENCE_MS = 600;
 
-/** Makes a janitor. */
 export function createJanitor(setting: JanitorSetting): Janitor {
   const lives = new Map<number, number>();
   const known = new Map<number, KnownMembers>();

@@ -63,7 +63,6 @@ export interface RaftNemesisSetting {
   readonly mark: (name: string) => void;
 }
 
-/** A nemesis at work. */
 export interface RaftNemesis {
   readonly isActive: boolean;
   start(): void;

@@ -28,7 +28,6 @@ import { judgeListOrder } from "./list-order.js";
 import { confStateOf, createRaftProcess, type RaftProcess, type RaftSetting } from "./raft-process.js";
 import { whatIsMissing } from "./raft-convergence.js";
 
-/** How one world is run. */
 export interface RaftWorldOptions {
   /** Default: by the seed. */
   readonly flavour?: Flavour;
@@ -36,7 +35,6 @@ export interface RaftWorldOptions {
   readonly logger?: Logger;
 }
 
-/** What a run did. */
 export interface RaftWorldReport {
   readonly seed: number;
   readonly flavour: Flavour;

@@ -39,7 +39,6 @@ export interface ClientsOptions {
   onViolation(error: Error): void;
 }
 
-/** The clients at work. */
 export interface Clients {
   readonly history: History<RegisterOp, RegisterResult>;
   readonly completed: number;

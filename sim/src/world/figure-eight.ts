@@ -7,7 +7,6 @@ import type { EventQueue } from "./event-queue.js";
 import type { SimRandom } from "./random.js";
 import type { Walls } from "./walls.js";
 
-/** What a scene needs. */
 export interface FigureEightOptions {
   readonly queue: EventQueue;
   readonly random: SimRandom;

@@ -28,7 +28,6 @@ export interface NemesisOptions {
   readonly focus: Focus | undefined;
 }
 
-/** A nemesis at work. */
 export interface Nemesis {
   start(): void;
   /** Ends all harm: starts what is down, heals the network, waits for nothing. */

@@ -79,7 +79,6 @@ function ensureCapacity(buffer: Buffer, size: number): Buffer {
   return larger;
 }
 
-/** Makes an empty disk. */
 export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
   let nextInode = 1;
   let generation = 0;

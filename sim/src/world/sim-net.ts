@@ -38,7 +38,6 @@ export interface NetFaults {
   unreliable: readonly string[];
 }
 
-/** The network of a world. */
 export interface SimNet {
   readonly faults: NetFaults;
   /**

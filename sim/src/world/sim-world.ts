@@ -30,7 +30,6 @@ export interface WorldOptions {
   readonly logger?: Logger;
 }
 
-/** What a run did. */
 export interface WorldReport {
   readonly seed: number;
   /** Why it failed, or undefined. */

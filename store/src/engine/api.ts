@@ -45,7 +45,6 @@ export interface InitialRegion {
   readonly voters: readonly { readonly peerId: number; readonly storeId: number }[];
 }
 
-/** How to open an engine. */
 export interface StoreEngineOptions {
   readonly env: StoreEnvironment;
   readonly clusterId: number;

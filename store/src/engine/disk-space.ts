@@ -17,7 +17,6 @@ export function judgeSpace(before: DiskSpace, freeBytes: number, reserveBytes: n
   return freeBytes < bounds.low * (before === "enough" ? 1 : BACK_RATIO) ? "low" : "enough";
 }
 
-/** What {@link SpaceWatch} watches. */
 export interface SpaceWatchOptions {
   readonly env: { readonly disk: Disk; readonly logger: Logger };
   readonly directories: readonly string[];

@@ -32,7 +32,6 @@ interface Store {
   onGone(regionId: number): void;
 }
 
-/** See the file's header. */
 export class PeerEnds {
   readonly #store: Store;
   readonly #questioned = new Set<Region>();

@@ -5,7 +5,6 @@ import { fileURLToPath } from "node:url";
 
 const MAIN = fileURLToPath(new URL("../bin/rhea-store.ts", import.meta.url));
 
-/** A started process. */
 export interface StoreProcess {
   readonly address: string;
   readonly statusAddress: string;

@@ -29,7 +29,6 @@ export interface RegionDescriptor {
   readonly peers: readonly PeerDescriptor[];
 }
 
-/** Makes the wire form. */
 export function descriptorToProto(descriptor: RegionDescriptor): Region {
   return {
     regionId: descriptor.regionId,

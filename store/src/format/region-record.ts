@@ -33,7 +33,6 @@ export interface ApplyState {
   readonly approximateKeys: number;
 }
 
-/** Encodes a region's record. */
 export function encodeRegionRecord(record: RegionRecord): Buffer {
   const region = Buffer.from(Region.encode(descriptorToProto(record.descriptor)).finish());
   const { descriptor: _, ...rest } = record;
@@ -51,7 +50,6 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
   return { ...rest, descriptor: descriptorFromProto(Region.decode(Buffer.from(region, "base64"))) };
 }
 
-/** Encodes an apply state. */
 export function encodeApplyState(state: ApplyState): Buffer {
   const bytes = Buffer.allocUnsafe(48);
   bytes.writeDoubleLE(state.index, 0);

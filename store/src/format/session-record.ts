@@ -37,7 +37,6 @@ export function emptySession(): SessionRecord {
   return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, use: 0, user: 0, results: new Map() };
 }
 
-/** Encodes a session. */
 export function encodeSession(session: SessionRecord): Buffer {
   const version = session.use === 0 ? 1 : 2;
   let length = 8 * FIELDS[version].length;

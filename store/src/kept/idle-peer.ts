@@ -22,7 +22,6 @@ export interface Hearsay {
   readonly isListed: boolean;
 }
 
-/** What the wait needs. */
 export interface IdleWait {
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -23,7 +23,6 @@ const SAVE_TIME_MS = 30_000;
 const FIRST_PAUSE_MS = 10_000;
 const LONGEST_PAUSE_MS = 300_000;
 
-/** What kept data work with. */
 export interface KeptDataOptions {
   readonly env: StoreEnvironment;
   readonly kv: KvEngine;

@@ -24,7 +24,6 @@ export interface KeptRecord {
   readonly place: "engine" | "files";
 }
 
-/** Encodes a record. */
 export function encodeKeptRecord(record: KeptRecord): Buffer {
   const region = Buffer.from(Region.encode(descriptorToProto(record.descriptor)).finish()).toString("base64");
   return sealed(Buffer.from(JSON.stringify({ ...record, descriptor: region })));

@@ -7,7 +7,6 @@ import { clusterMismatch } from "../service/routes.js";
 import type { KeptData, KeptInfo } from "./kept-data.js";
 import type { KeptRow } from "./kept-rows.js";
 
-/** Registers the calls. */
 export function addKeptService(
   server: RpcServer,
   kept: KeptData,

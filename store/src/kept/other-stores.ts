@@ -10,7 +10,6 @@ const ANSWER_MS = 2_000;
 /** An answer leads to further stores: those of the members that it names. More rounds than that bring nothing new. */
 const MAX_ROUNDS = 4;
 
-/** What the questions need. */
 export interface OtherStoresOptions {
   readonly net: Net;
   readonly scheduler: Scheduler;

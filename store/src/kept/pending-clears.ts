@@ -28,7 +28,6 @@ interface Clear extends KeyRange {
   readonly abandon: (error: RheaError) => void;
 }
 
-/** What the clears work on. */
 export interface PendingClearsOptions {
   readonly kv: KvEngine;
   readonly overlay: Overlay;
@@ -40,7 +39,6 @@ export interface PendingClearsOptions {
   readonly onFailed: (error: RheaError) => void;
 }
 
-/** The clears of one store. */
 export class PendingClears {
   readonly #options: PendingClearsOptions;
   #clears: Clear[] = [];

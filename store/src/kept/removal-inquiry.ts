@@ -24,7 +24,6 @@ export interface DoubtfulPeer {
   readonly state: string;
 }
 
-/** The inquiries of one store. */
 export class RemovalInquiries {
   readonly #stores: OtherStores;
   readonly #scheduler: Scheduler;

@@ -17,7 +17,6 @@ export interface JournalOperation {
   readonly value: Buffer | undefined;
 }
 
-/** Encodes one frame. */
 export function encodeFrame(sequence: number, operations: readonly JournalOperation[]): Buffer {
   let length = HEADER_BYTES;
   for (const { key, value } of operations) length += 5 + key.length + (value === undefined ? 0 : 4 + value.length);

@@ -9,7 +9,6 @@ import { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 
 type Tree = OrderedMap<Buffer>;
 
-/** How to open the engine. */
 export interface MemoryKvOptions {
   readonly disk: Disk;
   /** Directory of the journal; made if absent. */

@@ -10,7 +10,6 @@ export type OrderedMap<V> = InstanceType<typeof sortedBtree.default<string, V>>;
 // The package is CommonJS with an `__esModule` mark: an import's default is the class under some loaders and its namespace under others.
 const { default: BTree } = createRequire(import.meta.url)("sorted-btree") as { default: BTreeConstructor };
 
-/** Makes an empty map. */
 export function createOrderedMap<V>(): OrderedMap<V> {
   return new BTree<string, V>(undefined, (a, b) => (a < b ? -1 : a > b ? 1 : 0));
 }

@@ -18,7 +18,6 @@ export interface OverlayParticipant {
   collect(put: (key: string, value: Buffer | undefined) => void): () => void;
 }
 
-/** What an overlay needs. */
 export interface OverlayOptions {
   readonly kv: KvEngine;
   readonly markers: TurnMarkers;

@@ -15,7 +15,6 @@ import { PdMethods, type PdToStore, type StoreToPdInit } from "@rhea/proto";
 const CALL_TIMEOUT_MS = 3_000;
 const RETRY_MS = 200;
 
-/** What a channel needs. */
 export interface PdChannelOptions {
   readonly net: Net;
   readonly clock: Clock;

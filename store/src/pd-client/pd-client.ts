@@ -28,7 +28,6 @@ import { RegionReports } from "./region-reports.js";
 import { joinCluster } from "./registration.js";
 import { StepExecutor } from "./step-executor.js";
 
-/** What a client needs. */
 export interface PdClientOptions {
   readonly env: StoreEnvironment;
   readonly pd: PdChannel;

@@ -69,7 +69,6 @@ export async function whenPdHasRecords(
   }
 }
 
-/** What {@link joinCluster} needs. */
 export interface JoinOptions {
   readonly pd: PdCalls;
   readonly engine: StoreEngineCore;

@@ -14,7 +14,6 @@ const PIECE_BYTES = 1 << 20;
 /** From a start to the first look, and between two looks. */
 const LOOK_INTERVAL_MS = 10_000;
 
-/** What a {@link Ballast} needs. */
 export interface BallastOptions {
   readonly env: { readonly disk: Disk; readonly rng: Rng; readonly scheduler: Scheduler };
   /** The store's own directory, on the volume of its data. */

@@ -4,7 +4,6 @@ import { FEATURE_LEVEL, KvMethods } from "@rhea/proto";
 import type { StoreEngine } from "../engine/api.js";
 import type { FakePd } from "./fake-pd.js";
 
-/** What {@link startLevelSurvey} needs. */
 export interface LevelSurveyOptions {
   readonly net: Net;
   readonly scheduler: Scheduler;

@@ -13,7 +13,6 @@ const MAX_BYTES = 2 << 20;
 
 const viewedKeys = (command: Command): readonly string[] => ruleOf(command).views(command);
 
-/** See the file's header. */
 export class EntryView {
   /** The lengths of all values that `get` has given. */
   viewedBytes = 0;

@@ -26,7 +26,6 @@ export interface SnapshotManifest {
   readonly hash: number;
 }
 
-/** Encodes a manifest. */
 export function encodeManifest(manifest: SnapshotManifest): Buffer {
   const region = Buffer.from(Region.encode(descriptorToProto(manifest.descriptor)).finish()).toString("base64");
   return sealed(Buffer.from(JSON.stringify({ ...manifest, descriptor: region })));

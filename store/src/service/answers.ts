@@ -14,7 +14,6 @@ const USER_BYTES = 32 << 20;
 /** What a result or a row costs beside its bytes. */
 const OVERHEAD_BYTES = 32;
 
-/** See the file's header. */
 export class Answers implements TurnTask {
   readonly #stream: RpcStream<unknown, KvResponsesInit>;
   readonly #share: UserShare;

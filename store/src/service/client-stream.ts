@@ -48,7 +48,6 @@ interface CountingSink extends ReplySink {
   grow?(bytes: number): void;
 }
 
-/** See the file's header. */
 export class ClientStream implements Worker {
   readonly #stream: RpcStream<Uint8Array, KvResponsesInit>;
   readonly #store: Store;

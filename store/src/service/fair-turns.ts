@@ -13,7 +13,6 @@ export interface Worker {
   onWorked(ms: number): void;
 }
 
-/** See the file's header. */
 export class FairTurns {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;

@@ -5,7 +5,6 @@ import { createFakeKv } from "./fake-kv.js";
 import { createFakeRaft } from "./fake-raft.js";
 import { createVirtualEnv, type VirtualEnv } from "./virtual-env.js";
 
-/** The region's id. */
 export const ONLY_REGION = 10;
 
 /** Runs turns until a promise has ended, and gives its outcome. */

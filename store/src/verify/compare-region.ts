@@ -25,7 +25,6 @@ const FIRST_PAUSE_MS = 5;
 const LAST_PAUSE_MS = 500;
 const MAX_COMPARISON_ID = 2 ** 31;
 
-/** What a comparison works with. */
 export interface ComparingStore {
   readonly env: StoreEnvironment;
   readonly clusterId: number;

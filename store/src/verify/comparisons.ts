@@ -30,7 +30,6 @@ const MAX_RUNNING = 2;
 /** Between two looks at the schedule. */
 const LOOK_MS = 1_000;
 
-/** See the file's header. */
 export class Comparisons {
   readonly #options: ComparisonsOptions;
   readonly #store: ComparingStore;

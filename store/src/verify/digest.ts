@@ -68,7 +68,6 @@ export async function digestState(state: FixedState, pace: () => Promise<void>):
   return { index: state.applied.index, parts, rows, bytes, damage };
 }
 
-/** Encodes a digest. */
 export function digestToProto(digest: RegionDigest): Digest {
   return { ...digest, format: FORMAT, damage: digest.damage ?? "" };
 }

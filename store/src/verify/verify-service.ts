@@ -3,7 +3,6 @@ import type { RpcServer } from "@rhea/common";
 import { VerifyMethods } from "@rhea/proto";
 import type { Comparisons } from "./comparisons.js";
 
-/** Registers the Verify service. */
 export function addVerifyService(server: RpcServer, comparisons: Comparisons): void {
   server.unary(VerifyMethods.Digest, async (request) => comparisons.digest(request));
   server.unary(VerifyMethods.Compare, async ({ clusterId, regionId }) => {

@@ -32,7 +32,6 @@ export interface SimProcess {
   failingSinceMs: number;
 }
 
-/** A store. */
 export interface SimStore extends SimProcess {
   readonly storeId: number;
   isRegistered: boolean;
@@ -46,7 +45,6 @@ export interface SimStore extends SimProcess {
   leaseUntilMs: number;
 }
 
-/** A member of PD. */
 export interface SimPd extends SimProcess {
   readonly memberId: number;
   membership: "none" | "learner" | "voter" | "removed";
@@ -89,7 +87,6 @@ export interface SimCluster {
   hasRoom: boolean;
 }
 
-/** Makes an empty cluster. */
 export function newCluster(random: Random, hosts: number): SimCluster {
   return {
     random,

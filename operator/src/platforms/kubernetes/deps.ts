@@ -112,7 +112,6 @@ export interface CertificateMaker {
   ): Promise<SecretWrite>;
 }
 
-/** Settings of the operator. */
 export interface OperatorSettings {
   /** Image of new pods where the RheaCluster names none; full reference. */
   readonly defaultImage: string;

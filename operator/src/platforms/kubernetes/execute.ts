@@ -17,7 +17,6 @@ import { STORES, type PdCalls, type PlatformDeps } from "./deps.js";
 import { claimsOf, hasLogVolume, volumesOf } from "./member-volumes.js";
 import type { Writer } from "./writer.js";
 
-/** What actions are done with. */
 export interface ExecuteContext {
   readonly deps: Pick<PlatformDeps, "caches" | "kube" | "settings">;
   readonly objects: ClusterObjects;

@@ -33,7 +33,6 @@ export interface OperatorOptions {
   readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics };
 }
 
-/** A running operator. */
 export interface Operator {
   isLeader(): boolean;
   /** Why it cannot work yet, if it leads; undefined when it can. */

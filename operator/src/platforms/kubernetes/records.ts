@@ -27,7 +27,6 @@ import { claimsOf, volumesOf } from "./member-volumes.js";
 import { processState } from "./process-state.js";
 import type { Times } from "./times.js";
 
-/** What records are read from. */
 export interface RecordSources {
   readonly objects: ClusterObjects;
   readonly caches: Caches;

@@ -5,7 +5,6 @@ export interface Alarm {
   wait(timeoutMs: number): Promise<void>;
 }
 
-/** Makes an alarm. */
 export function createAlarm(): Alarm {
   let wake: (() => void) | undefined;
   let isRung = false;

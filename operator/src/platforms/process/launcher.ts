@@ -15,7 +15,6 @@ export interface Launcher {
   run(name: string, script: string, config: string): Promise<Required<ProcessEntry>["process"]>;
 }
 
-/** Makes a launcher. */
 export function createLauncher(
   { layout, clock, ports, onEvent }: Pick<PlatformOptions, "layout" | "clock" | "ports" | "onEvent">,
   supervisor: Supervisor,

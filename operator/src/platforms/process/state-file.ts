@@ -24,14 +24,12 @@ export interface ProcessEntry {
   readonly settings?: Readonly<Record<string, string>>;
 }
 
-/** A PD member's entry. */
 export interface PdEntry extends ProcessEntry {
   readonly ordinal: number;
   /** Its process was started to join others. */
   readonly joins?: boolean;
 }
 
-/** A store's entry. */
 export interface StoreEntry extends ProcessEntry {
   readonly ordinal: number;
   readonly drainedByOperator: boolean;

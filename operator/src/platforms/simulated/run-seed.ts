@@ -15,7 +15,6 @@ const SETTLE_MS = 20 * 60_000;
 const CONVERGE_MS = 25 * 60_000;
 const HOUR_MS = 3_600_000;
 
-/** How a world is run. */
 export interface RunOptions {
   readonly mutation?: Mutation;
   /** Hears the story, line by line. */
@@ -29,7 +28,6 @@ export interface RunOptions {
   readonly losesClaims?: "marked" | "removed";
 }
 
-/** What became of a world. */
 export interface RunReport {
   readonly seed: number;
   /** What went wrong; absent if nothing did. */

@@ -5,36 +5,36 @@
 import { confChangeOfEntry, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, MemoryStorage, RawNode } from "../index.js";
 import type { Entry, Message, PeerId, RaftConfig, ReadState } from "../index.js";
 
-/** Is the options a test may set for a peer. */
+/** The options that a test may set for one peer. */
 export type MemberOptions = Partial<Omit<RaftConfig, "id" | "storage" | "applied">>;
 
-/** Is the options a test may set for all peers, or by `each` for some. */
+/** The options that a test may set for all peers, or for individual ones through `each`. */
 export type GroupOptions = MemberOptions & {
   readonly voters?: readonly PeerId[];
   readonly learners?: readonly PeerId[];
   readonly each?: (id: PeerId) => MemberOptions;
 };
 
-/** Is one peer with its disk and what its state machine got. */
+/** One peer, with its disk and everything its state machine has received. */
 export interface Member {
   readonly id: PeerId;
   readonly storage: MemoryStorage;
   readonly applied: Entry[];
-  /** Is the contexts and indexes of answered reads. */
+  /** The contexts and indexes of answered reads. */
   readonly reads: { readonly context: string; readonly index: number }[];
-  /** Is what was ordered of the storage threads and not done yet; empty in the synchronous mode. */
+  /** Work queued for the storage threads and not yet done; empty in the synchronous mode. */
   readonly writes: Message[];
   readonly applies: Message[];
   readonly isAsync: boolean;
   raw: RawNode;
 }
 
-/** Is a group under test. It starts at index 1, term 1, so that a membership exists from the start. */
+/** A group under test. It starts at index 1, term 1, so that a membership exists from the start. */
 export class Group {
   readonly members = new Map<PeerId, Member>();
-  /** Is what was sent and neither delivered nor lost. */
+  /** Messages sent but not yet delivered or lost. */
   inTransit: Message[] = [];
-  /** Says whether a message reaches its receiver; tests replace it to cut links. */
+  /** Whether a message reaches its receiver; tests replace it to cut links. */
   passes: (m: Message) => boolean = () => true;
   /** Say whether a peer's storage threads do what they are told, in the asynchronous mode. */
   storesWrites: (id: PeerId) => boolean = () => true;

@@ -25,7 +25,6 @@ interface Parked {
   readonly deadlineMs: number;
 }
 
-/** What the queue needs. */
 export interface ProposalQueueOptions {
   readonly groupId: number;
   readonly limits: Pick<HostLimits, "maxPendingProposals" | "maxProposalBytes">;

@@ -53,7 +53,6 @@ export function giveUpLeadership(
   core.transferLeader(successor);
 }
 
-/** What a hand-over needs. */
 export interface HandOverOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -7,7 +7,6 @@ const STEPS = 8;
 /** How often a group looks again, while others try. */
 const ATTEMPTS = 6;
 
-/** What taking over needs. */
 export interface TakeOverOptions {
   readonly rng: Rng;
   readonly scheduler: Scheduler;

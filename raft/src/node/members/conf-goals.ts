@@ -48,7 +48,6 @@ export function changePeersGoal(present: Present, peers: readonly PeerInfo[], wi
   return goal("changePeers", [...peers, ...rest], { withoutCatchUp });
 }
 
-/** Adds learners. */
 export function addLearnersGoal(present: Present, peers: readonly PeerInfo[]): Goal {
   return merge(present, "addLearners", requireLearners(present, peers), {});
 }

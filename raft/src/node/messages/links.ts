@@ -34,7 +34,6 @@ export interface LinksOptions {
   readonly onStale: (error: RheaError) => void;
 }
 
-/** All links of a host. */
 export class Links {
   readonly #options: LinksOptions;
   readonly #links = new Map<number, PeerLink>();

@@ -22,7 +22,6 @@ export interface ReplicatorView {
   heardMs(peerId: PeerId): number;
 }
 
-/** The replicators of one group. */
 export class ReplicatorWatch {
   readonly #groupId: number;
   readonly #tell: (change: ReplicatorChange) => void;

@@ -22,7 +22,6 @@ export interface ReportedGroup {
   wakeForUpkeep(): void;
 }
 
-/** The reports of one group. */
 export class RoleReports {
   readonly #group: ReportedGroup;
   readonly #notices: Notices;

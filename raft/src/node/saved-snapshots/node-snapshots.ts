@@ -44,7 +44,6 @@ export interface OpenedSnapshots {
   readonly lost: string | undefined;
 }
 
-/** Figures of one group's snapshots. */
 export interface SnapshotFigures {
   readonly saved: number;
   readonly failed: number;
@@ -67,7 +66,6 @@ interface Save {
   readonly done: Promise<number>;
 }
 
-/** Snapshots of one group. */
 export class NodeSnapshots implements ScheduledGroup {
   readonly #options: NodeSnapshotsOptions;
   /** Newest first. Invariant: the first is whole, all have the log's beginning or more. */

@@ -38,7 +38,6 @@ interface Plan {
   isSaving: boolean;
 }
 
-/** What the schedule needs. */
 export interface SnapshotScheduleOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -3,7 +3,6 @@ import type { Clock, Scheduler } from "@rhea/common";
 /** What may be sent at once after a rest. Ms of the rate. */
 const BURST_MS = 100;
 
-/** What pacing needs. */
 export interface SendingPaceOptions {
   readonly maxBytesPerSecond: number;
   readonly clock: Clock;

@@ -18,7 +18,6 @@ import type { InstalledSnapshot } from "../apply.js";
 import { snapshotMetaFromWire } from "../messages/message-codec.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
-/** What receiving needs. */
 export interface SnapshotReceiveOptions {
   readonly maxSnapshots: number;
   readonly staging: SnapshotStaging;

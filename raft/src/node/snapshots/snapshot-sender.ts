@@ -27,7 +27,6 @@ const STALL_MS = 30_000;
 /** After a transfer for which there was no room nothing is saved for that store for so long: each save writes the whole state. */
 const FULL_PAUSE_MS = 5_000;
 
-/** One snapshot to send. */
 export interface SnapshotJob {
   readonly groupId: number;
   readonly toStore: number;
@@ -43,7 +42,6 @@ interface SentFile {
   readonly size: number;
 }
 
-/** What sending needs. */
 export interface SnapshotSendOptions {
   readonly maxSnapshots: number;
   /** Over all transfers. */

@@ -76,14 +76,14 @@ export interface CliService {
     peers: GivenConfiguration,
     options?: CliCallOptions,
   ): Promise<Configuration>;
-  /** Adds learners. */
+  /** Adds members that replicate the log but do not vote. */
   addLearners(
     groupId: number,
     configuration: GivenConfiguration,
     learners: GivenConfiguration,
     options?: CliCallOptions,
   ): Promise<Configuration>;
-  /** Removes learners. */
+  /** Removes non-voting members from the group. */
   removeLearners(
     groupId: number,
     configuration: GivenConfiguration,
@@ -113,13 +113,13 @@ export interface CliService {
   ): Promise<void>;
   /** Makes one peer save a snapshot; resolves with the index it reaches. Asked once, not repeated. */
   snapshot(groupId: number, peer: PeerInfo, options?: CliCallOptions): Promise<{ readonly index: number }>;
-  /** Who leads. */
+  /** Returns the leader, as confirmed by the leader itself: another peer's answer could be stale. */
   getLeader(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<PeerInfo>;
-  /** The voters. */
+  /** Asks the leader for the group's voters. */
   getPeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
   /** The voters that the leader heard of within an election timeout. */
   getAlivePeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
-  /** The learners. */
+  /** Asks the leader for the group's learners. */
   getLearners(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
   /** The learners that the leader heard of within an election timeout. */
   getAliveLearners(

@@ -9,7 +9,6 @@ import type { Configuration } from "./configuration.js";
 /** A method of the CliService. */
 export type CliMethod = RpcMethod<CliRequestInit, CliRequest, CliResponseInit, CliResponse>;
 
-/** What calls need. */
 export interface LeaderCallsOptions {
   readonly net: Net;
   readonly clock: Clock;
@@ -82,7 +81,6 @@ export class LeaderCalls {
     this.#leaders.delete(groupId);
   }
 
-  /** Closes all connections. */
   close(): void {
     this.#isClosed = true;
     for (const channel of this.#channels.values()) channel.close();

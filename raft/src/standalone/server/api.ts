@@ -13,7 +13,6 @@ import type {
 
 /** What an embedded server takes from its platform; `startRaftServer` of `@rhea/raft/env-node` gives Node's. */
 export interface RaftServerEnvironment {
-  /** Time. */
   readonly clock: Clock;
   /** Timers and the turn. */
   readonly scheduler: Scheduler;

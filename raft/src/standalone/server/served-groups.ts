@@ -10,7 +10,6 @@ import { fileSnapshotStorage } from "../../snapshot/index.js";
 import { readFirstMembers, removeFirstMembers, writeFirstMembers } from "./first-members.js";
 import type { GroupSettings, Settings } from "./settings.js";
 
-/** What the groups need. */
 export interface ServedGroupsOptions {
   readonly settings: Settings;
   readonly disk: Disk;
@@ -22,7 +21,6 @@ export interface ServedGroupsOptions {
   readonly onFatal: (error: RheaError) => void;
 }
 
-/** The groups of one server. */
 export class ServedGroups {
   readonly #options: ServedGroupsOptions;
   readonly #groups: ReadonlyMap<number, GroupSettings>;

@@ -58,7 +58,7 @@ interface Entry {
   readonly managers: Map<string, OwnedFields>;
 }
 
-/** See the file's header. Every method throws the error that the real client would throw. */
+/** Every method throws the error that the real client would throw. */
 export class ApiServer {
   /** Version of the newest change. */
   version = 1;

@@ -50,7 +50,6 @@ function keyOf(item: unknown, keys: readonly string[]): string {
   return isFields(item) ? `k:${keys.map((key) => String(item[key])).join("/")}` : `k:${String(item)}`;
 }
 
-/** No fields. */
 export function nothingOwned(): OwnedFields {
   return { children: new Map() };
 }

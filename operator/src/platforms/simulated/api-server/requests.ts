@@ -4,7 +4,6 @@ import { errorOfAnswer } from "../../../kube/kube-error.js";
 import type { OwnedFields } from "./field-ownership.js";
 import { copy, isFields, type Fields, type StoredObject } from "./json.js";
 
-/** How a write is made. */
 export interface WriteOptions {
   /** Field manager. */
   readonly manager: string;
@@ -14,7 +13,6 @@ export interface WriteOptions {
   readonly force?: boolean | undefined;
 }
 
-/** How a deletion is made. */
 export interface DeleteOptions {
   readonly manager: string;
   readonly uid?: string | undefined;

@@ -53,7 +53,6 @@ export interface SimulatedClient extends KubeClient {
   readonly calls: Map<string, number>;
 }
 
-/** Makes a client. */
 export function createSimulatedClient(options: SimulatedClientOptions): SimulatedClient {
   const { server, time, random, process, faults, fieldManager, onCall } = options;
   const calls = new Map<string, number>();

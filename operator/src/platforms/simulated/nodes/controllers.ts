@@ -28,7 +28,6 @@ const TRIGGERS = new Set([
   "namespaces",
 ]);
 
-/** What the controllers work on. */
 export interface ControllerSetting {
   readonly server: ApiServer;
   readonly time: VirtualTime;

@@ -47,7 +47,6 @@ export interface KubeletSetting {
   readonly onStart: (run: Run) => void;
 }
 
-/** All kubelets of the world. */
 export class Kubelets {
   /** By uid of the pod. */
   readonly runs = new Map<string, Run>();

@@ -18,7 +18,6 @@ interface Machine {
   lostAtMs: number;
 }
 
-/** The nodes of the world. */
 export class Machines {
   readonly #server: ApiServer;
   readonly #time: VirtualTime;

@@ -18,7 +18,6 @@ interface Attachment {
   readonly uid: string;
 }
 
-/** The volumes of the world. */
 export class Volumes {
   readonly #server: ApiServer;
   readonly #time: VirtualTime;

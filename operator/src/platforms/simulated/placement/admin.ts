@@ -37,7 +37,6 @@ export interface AdminSetting {
 
 const NOTHING = new Uint8Array();
 
-/** Makes the calls. */
 export function createSimulatedAdmin(setting: AdminSetting): PdCalls {
   const { placement, time, random, process, faults, onCall } = setting;
   const { pd } = placement;

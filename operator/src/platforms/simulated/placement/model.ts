@@ -64,7 +64,6 @@ export interface SimOperation {
   finishedMs: number;
 }
 
-/** PD's settings. */
 export interface SimConfig {
   replicas: number;
   repair: string;

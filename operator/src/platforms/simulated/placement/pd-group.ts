@@ -13,7 +13,6 @@ export interface Member {
   healthyMs: number;
 }
 
-/** See the file's header. */
 export class PdGroup {
   readonly members = new Map<string, Member>();
   /** Names that were members once and are not any more. */

@@ -22,7 +22,6 @@ const TICK_MS = 1_000;
 /** PD takes a store that it has not heard for longer for lost. */
 const SILENT_MS = 20_000;
 
-/** What the world gives. */
 export interface PlacementSetting {
   readonly time: VirtualTime;
   readonly random: Random;
@@ -34,7 +33,6 @@ export interface PlacementSetting {
   readonly onViolation: (what: string) => void;
 }
 
-/** See the file's header. */
 export class Placement {
   readonly pd: PdGroup;
   readonly stores = new Map<number, SimStore>();

@@ -3,7 +3,6 @@ import type { Mutation } from "./mutation.js";
 import { BOOKKEEPING, startOperator, type OperatorProcess } from "./operator-process.js";
 import type { World } from "./world.js";
 
-/** See the file's header. */
 export class Fleet {
   /** How many are wanted. */
   size = 1;

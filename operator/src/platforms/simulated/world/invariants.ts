@@ -17,7 +17,6 @@ export interface Wanted {
   readonly suspend: boolean;
 }
 
-/** Watches the world. */
 export function watchInvariants(world: World, wanted: () => Wanted): void {
   const { server } = world;
   server.onChange((entry) => {

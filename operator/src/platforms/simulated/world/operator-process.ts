@@ -27,7 +27,6 @@ export interface Write {
   readonly resource: string;
 }
 
-/** An operator that runs. */
 export interface OperatorProcess {
   readonly id: number;
   readonly process: ProcessTime;

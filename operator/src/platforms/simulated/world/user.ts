@@ -38,7 +38,6 @@ export function drawSpec({ random }: World): RheaClusterSpec {
   };
 }
 
-/** Writes the spec. */
 export function writeSpec({ server }: World, spec: RheaClusterSpec): void {
   server.apply(RESOURCES.rheaClusters, { metadata: { ...CLUSTER }, spec }, { ...MANAGER, force: true });
 }

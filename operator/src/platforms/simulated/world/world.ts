@@ -11,7 +11,6 @@ import { NAMESPACE, SYSTEM } from "./names.js";
 import { createRandom, type Random } from "./random.js";
 import { createVirtualTime, type VirtualTime } from "./virtual-time.js";
 
-/** See the file's header. */
 export class World {
   readonly time: VirtualTime;
   readonly random: Random;

@@ -1,14 +1,14 @@
-# The cluster that `npm start` runs, and that `kubectl apply -f` makes on a Kubernetes with the operator (docs/kubernetes.md). It fits on one
-# node with 2 CPUs. Edit this file while `npm start` runs: the change is applied when you save.
-# Every field with its default and unit: crds/rheacluster.yaml. Larger examples: examples/kubernetes/.
+# The cluster that `npm start` runs. It also works with `kubectl apply -f` once the operator is installed (docs/kubernetes.md), and fits
+# on one node with 2 CPUs. While `npm start` is running, changes to this file apply on save.
+# All fields, defaults and units: crds/rheacluster.yaml. Larger examples: examples/kubernetes/.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:
   name: demo
 spec:
   pd:
-    replicas: 1 # the placement driver: keeps the map of regions and moves them about
+    replicas: 1 # the placement driver: tracks regions and moves them between stores
   stores:
     replicas: 3 # try 5, then 3 again
   regions:
-    replicas: 3 # peers of each region, every one on another store
+    replicas: 3 # peers per region, each on a different store

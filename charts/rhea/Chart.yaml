@@ -1,11 +1,11 @@
 apiVersion: v2
 name: rhea
-description: The operator of Rhea, a strongly consistent, ordered key-value store, with the kinds RheaCluster and RheaStore.
+description: Operator for Rhea, a strongly consistent, ordered key-value store. Includes the RheaCluster and RheaStore CRDs.
 type: application
 version: 0.1.0
-# Tag of the image that is taken unless image.tag or image.digest says another.
+# Image tag to use unless image.tag or image.digest is set.
 appVersion: "0.1.0"
-# The rules of the CRDs use quantities (1.29).
+# The CRD validation rules use quantities, which need 1.29.
 kubeVersion: ">=1.29.0-0"
 keywords: [key-value, raft, operator, database]
 annotations:

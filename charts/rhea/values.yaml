@@ -1,28 +1,28 @@
-# Values of the chart. values.schema.json refuses every other key.
+# Chart values. values.schema.json rejects unknown keys.
 
-# The operator's image, which by default is the image of the clusters too.
+# Operator image. Also the default image for clusters.
 image:
-  # Host (and path) of a registry, for example registry.example:5000/mirror; empty takes what the nodes resolve by themselves, which is right
-  # for an image that was loaded into the nodes.
+  # Registry host and optional path, such as registry.example:5000/mirror. If empty, the nodes resolve the image name themselves.
+  # Leave it empty for an image preloaded on the nodes.
   registry: ""
   repository: rhea
-  # Empty: the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:...; wins over the tag.
+  # sha256:... Overrides the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets in the release's namespace. A RheaCluster has its own: spec.imagePullSecrets.
+  # Names of Secrets in the release namespace. Each RheaCluster sets its own in spec.imagePullSecrets.
   pullSecrets: []
 
-# Full reference of the image for clusters that name neither version nor image. Empty: the operator's own.
+# Full image reference for clusters that set neither version nor image. Defaults to the operator's image.
 defaultImage: ""
 
-# Namespaces whose RheaClusters the operator keeps. Empty: all. With a list, the operator may read and write in these alone.
+# Namespaces to watch for RheaClusters; empty means all. If set, the operator can only read and write in these namespaces.
 watchNamespaces: []
 
-# Operators that run; one leads, another takes over when it is gone.
+# Number of operator replicas. One leads; a standby takes over if it fails.
 replicas: 1
-# Clusters that are worked on at the same time.
+# Number of clusters to reconcile concurrently.
 workers: 4
 # error, warn, info or debug.
 logLevel: info
@@ -34,7 +34,7 @@ resources:
   limits:
     memory: 512Mi
 
-# Name of the Deployment and what belongs to it. Empty: RELEASE-operator.
+# Name of the Deployment and related objects. Defaults to RELEASE-operator.
 fullnameOverride: ""
 commonLabels: {}
 podLabels: {}
@@ -47,48 +47,48 @@ terminationGracePeriodSeconds: 30
 
 serviceAccount:
   create: true
-  # Empty: the name of the Deployment; without create: default.
+  # Defaults to the Deployment's name, or to "default" if create is false.
   name: ""
   annotations: {}
 
 rbac:
-  # The operator's own roles and bindings.
+  # Create the operator's roles and bindings.
   create: true
-  # Lets the cluster's roles admin, edit and view work with RheaClusters.
+  # Give the built-in admin, edit and view roles access to RheaClusters.
   aggregateToDefaultRoles: true
 
 crds:
-  # Installs the CRDs and upgrades them with the chart.
+  # Install and upgrade the CRDs with the chart.
   install: true
-  # Leaves them, and with them every RheaCluster, when the chart is uninstalled.
+  # Keep the CRDs, and therefore all RheaClusters, on uninstall.
   keep: true
 
-# Only with more than one replica.
+# Only applies with more than one replica.
 podDisruptionBudget:
   enabled: true
 
-# What may reach the operator's pod: its port of probes and metrics, and nothing else.
+# Allows ingress to the operator pod only on its probe and metrics port.
 networkPolicy:
   enabled: true
-  # Labels of the namespaces that may read the metrics. Empty: all. Probes come from the node and are let through by network plug-ins.
+  # Labels of the namespaces that may scrape metrics; empty means all. Network plugins allow probes, which come from the node.
   metricsNamespaceLabels: {}
 
 metrics:
-  # A Service for the operator's metrics.
+  # Service for the operator's metrics.
   service:
     enabled: true
     annotations: {}
-  # The kinds of monitoring.coreos.com must be there for what follows.
+  # The options below require the monitoring.coreos.com CRDs.
   serviceMonitor:
     enabled: false
     labels: {}
     interval: 30s
-  # The pods of all clusters.
+  # Scrapes the pods of all clusters.
   podMonitor:
     enabled: false
     labels: {}
     interval: 30s
-  # Alerts.
+  # Alerting rules.
   prometheusRule:
     enabled: false
     labels: {}

@@ -1,6 +1,6 @@
-# app.mjs as a Deployment that mounts the Secret demo-client: kubectl apply -f examples/app/app.yaml
-# It runs in Rhea's own image, which has Node and the client library, so that nothing has to be built. An application of yours is an image of
-# its own with @rhea/client among its dependencies; what it takes over from here is the volume `client`.
+# Runs app.mjs as a Deployment that mounts the demo-client Secret: kubectl apply -f examples/app/app.yaml
+# It uses the Rhea image, which includes Node and the client library, so there is nothing to build. For your own application, build
+# an image that depends on @rhea/client and copy the `client` volume from here.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -98,7 +98,7 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: client, mountPath: /etc/rhea/client, readOnly: true }
-            - { name: program, mountPath: /opt/rhea/app, readOnly: true } # beside the image's node_modules
+            - { name: program, mountPath: /opt/rhea/app, readOnly: true } # next to the image's node_modules
       volumes:
         - name: client
           secret:

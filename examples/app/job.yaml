@@ -1,5 +1,5 @@
-# Writes a key and reads it back with rheactl, with what the Secret demo-client has: kubectl apply -f examples/app/job.yaml
-# cluster.json names the addresses and the certificate's files beside it.
+# Writes a key and reads it back with rheactl, using the demo-client Secret: kubectl apply -f examples/app/job.yaml
+# cluster.json lists the addresses and the certificate files next to it.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,14 +1,14 @@
-# The operator chooses the number of stores by the number of regions: about 200 on a store. `kubectl scale` is refused while this stands.
+# The operator scales the stores to about 200 regions each. `kubectl scale` is rejected while autoscale is set.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:
   name: autoscale
 spec:
   stores:
-    replicas: 3 # only the start
+    replicas: 3 # initial number only
     autoscale:
       minReplicas: 3
       maxReplicas: 9
       targetRegionsPerStore: 200
-      scaleInDelaySeconds: 1800 # one store too many for half an hour, then it goes
-      mode: Auto # Plan: status.autoscale says what it would do
+      scaleInDelaySeconds: 1800 # remove a store that has been surplus for 30 minutes
+      mode: Auto # Plan only reports in status.autoscale

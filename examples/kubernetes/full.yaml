@@ -1,4 +1,4 @@
-# Every field, most of them with their defaults; see crds/rheacluster.yaml for what they mean. Not one to copy: examples/kubernetes/production.yaml is.
+# Every field, mostly with default values; see crds/rheacluster.yaml. For a starting point, use examples/kubernetes/production.yaml.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:
@@ -72,8 +72,8 @@ spec:
       heartbeatTicks: 2
     schedule:
       operationLimit: 8
-  mode: Paused # Reconcile is the default
-  pause: # only with mode Paused
+  mode: Paused # defaults to Reconcile
+  pause: # requires mode Paused
     until: "2030-01-01T00:00:00Z"
     reason: an example that does nothing by itself
   suspend: false

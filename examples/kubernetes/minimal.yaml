@@ -1,4 +1,4 @@
-# All that must be said. Three members of the placement driver, three stores with 10Gi each, three peers of each region, TLS everywhere.
+# The minimal spec: three PD members, three stores with 10Gi each, three peers per region and TLS everywhere.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:

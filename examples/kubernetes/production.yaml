@@ -1,5 +1,5 @@
-# Survives the loss of a zone, or of two stores at once, and is spread over zones first and nodes second. Adapt the sizes, the StorageClass
-# and the image; everything else may stay.
+# Survives the loss of a zone or of two stores at once. Spreads across zones first, then nodes. Adjust the sizes, StorageClass and
+# image; the rest can stay as is.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:
@@ -17,7 +17,7 @@ spec:
   stores:
     replicas: 6
     storage: { size: 200Gi, className: fast }
-    logStorage: { size: 20Gi, className: fast } # the log on a disk of its own: one disk's queue does not hold up the other
+    logStorage: { size: 20Gi, className: fast } # a separate disk, so log and data I/O do not block each other
     resources:
       requests: { cpu: "2", memory: 4Gi }
       limits: { memory: 8Gi }

@@ -1,4 +1,4 @@
-{{/* Name of the Deployment and of what belongs to it. */}}
+{{/* Name of the Deployment and related objects. */}}
 {{- define "rhea.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 63 | trimSuffix "-" -}}
@@ -9,12 +9,12 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Name of what has no namespace: two releases of one name in two namespaces do not meet. */}}
+{{/* Name for cluster-scoped objects. Keeps same-named releases in different namespaces apart. */}}
 {{- define "rhea.clusterWideName" -}}
 {{- printf "%s-%s" .Release.Namespace (include "rhea.fullname" .) -}}
 {{- end -}}
 
-{{/* Labels that choose the operator's pods. The policies of the clusters know the operator by the name, so it is always the same. */}}
+{{/* Selector labels for the operator pods. The name is fixed because each cluster's NetworkPolicy matches on it. */}}
 {{- define "rhea.selectorLabels" -}}
 app.kubernetes.io/name: rhea-operator
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -52,7 +52,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end -}}
 
-{{/* The restricted profile, for a container. */}}
+{{/* Restricted profile for a container. */}}
 {{- define "rhea.containerSecurity" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
@@ -60,7 +60,7 @@ capabilities:
   drop: [ALL]
 {{- end -}}
 
-{{/* The restricted profile, for a pod. */}}
+{{/* Restricted profile for a pod. */}}
 {{- define "rhea.podSecurity" -}}
 runAsNonRoot: true
 runAsUser: 65532
@@ -69,7 +69,7 @@ seccompProfile:
   type: RuntimeDefault
 {{- end -}}
 
-{{/* What the operator does in the namespaces of clusters. */}}
+{{/* The operator's permissions in watched namespaces. */}}
 {{- define "rhea.namespacedRules" -}}
 - apiGroups: [rheakv.io]
   resources: [rheaclusters]
@@ -94,7 +94,7 @@ seccompProfile:
   verbs: [create, patch]
 {{- end -}}
 
-{{/* What it reads of things that have no namespace. */}}
+{{/* Read access to cluster-scoped resources. */}}
 {{- define "rhea.clusterWideRules" -}}
 - apiGroups: [""]
   resources: [nodes, persistentvolumes]

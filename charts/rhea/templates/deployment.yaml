@@ -92,7 +92,7 @@ spec:
             - name: tmp
               mountPath: /tmp
       volumes:
-        # Certificates that the operator connects with, as files: in memory, never on a node's disk.
+        # The operator's client certificate files. Kept in memory, never on the node's disk.
         - name: tmp
           emptyDir:
             medium: Memory

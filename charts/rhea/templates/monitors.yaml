@@ -21,7 +21,7 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.metrics.serviceMonitor.interval }}
-      honorLabels: true # namespace and name are the clusters'
+      honorLabels: true # namespace and name refer to the cluster
 {{- end }}
 {{- if .Values.metrics.podMonitor.enabled }}
 ---

@@ -55,7 +55,7 @@ subjects:
     namespace: {{ $root.Release.Namespace }}
 {{- end }}
 ---
-# Leader election, and events about its lease.
+# Leader election and its Lease events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -103,7 +103,7 @@ rules:
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
     verbs: [get, update, patch]
-  # The marks drain and removeFirst; stores come and go by the operator alone.
+  # For setting drain and removeFirst. Only the operator creates and deletes stores.
   - apiGroups: [rheakv.io]
     resources: [rheastores]
     verbs: [update, patch]

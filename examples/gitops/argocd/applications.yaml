@@ -1,4 +1,4 @@
-# Two Applications: the operator by its chart, and the clusters of a folder. Put your own repository and registry in.
+# Two Applications: the operator chart and a directory of clusters. Substitute your own repository and registry.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -22,7 +22,7 @@ spec:
     automated: { prune: true, selfHeal: true }
     syncOptions: [CreateNamespace=true]
 ---
-# No ignoreDifferences: spec is never written by the operator, and what it makes for a cluster is not in git.
+# No ignoreDifferences needed: the operator never writes to spec, and the objects it creates are not in git.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -38,5 +38,5 @@ spec:
     server: https://kubernetes.default.svc
     namespace: rhea
   syncPolicy:
-    automated: { selfHeal: true } # without prune: a file that vanishes by mistake deletes no cluster
+    automated: { selfHeal: true } # no prune: removing a file by mistake deletes no cluster
     syncOptions: [CreateNamespace=true]

@@ -1,4 +1,4 @@
-# Teaches Argo CD the health of a RheaCluster and of its stores. `data` belongs into the ConfigMap argocd-cm that is there already:
+# Argo CD health checks for a RheaCluster and its stores. Merge `data` into the existing argocd-cm ConfigMap:
 #   kubectl -n argocd patch configmap argocd-cm --patch-file examples/gitops/argocd/argocd-cm.yaml
 # operator/src/api/gitops.test.ts runs these scripts.
 apiVersion: v1

@@ -1,5 +1,4 @@
-# What git holds of a cluster. The operator never writes into spec, so there is nothing to ignore and nothing that drifts; it fills in
-# defaults when it reads.
+# A cluster as stored in git. The operator applies defaults on read and never writes to spec, so there is no drift to ignore.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:

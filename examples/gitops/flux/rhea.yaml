@@ -1,4 +1,4 @@
-# A HelmRelease for the operator and a Kustomization for the clusters of a folder. Put your own repository and registry in.
+# A HelmRelease for the operator and a Kustomization for a directory of clusters. Substitute your own repository and registry.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata:
@@ -38,10 +38,10 @@ spec:
   path: examples/gitops/clusters
   sourceRef: { kind: GitRepository, name: rhea }
   targetNamespace: default
-  prune: false # a file that vanishes by mistake deletes no cluster
+  prune: false # removing a file by mistake deletes no cluster
   wait: true
   timeout: 10m
-  # The conditions are those of kstatus, so that `wait` is enough by itself; these expressions make a suspended cluster count as current too.
+  # The conditions follow kstatus, so `wait` works on its own. These expressions also treat a suspended cluster as current.
   healthCheckExprs:
     - apiVersion: rheakv.io/v1alpha1
       kind: RheaCluster

@@ -1,4 +1,4 @@
-# `helm test`: the image can be pulled and its programs start under the restricted profile.
+# `helm test` checks that the image can be pulled and its programs start under the restricted profile.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -77,7 +77,7 @@ spec:
     - jsonPath: .spec.stores.replicas
       name: Wanted
       type: integer
-    - description: Stores that serve.
+    - description: Number of serving stores.
       jsonPath: .status.replicas
       name: Stores
       type: integer
@@ -87,7 +87,7 @@ spec:
     - jsonPath: .status.regions.underReplicated
       name: Under-Replicated
       type: integer
-    - description: Members of the placement driver that run.
+    - description: Number of running PD members.
       jsonPath: .status.pd.members
       name: PD
       priority: 1
@@ -106,26 +106,27 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: RheaCluster is one Rhea cluster, its placement driver and its
-          stores.
+        description: RheaCluster is a Rhea cluster, made up of a placement driver
+          (PD) and stores.
         properties:
           apiVersion:
-            description: Version of this schema. No default.
+            description: API version of this schema.
             type: string
           kind:
-            description: Always RheaCluster. No default.
+            description: Always RheaCluster.
             type: string
           metadata:
             type: object
           spec:
-            description: RheaClusterSpec is what the user wants. Only stores is required.
+            description: RheaClusterSpec is the desired state of the cluster. Only
+              stores is required.
             properties:
               config:
-                description: ConfigSpec tunes the processes. A change of raft restarts
-                  them one by one, of logLevel and schedule acts at once.
+                description: ConfigSpec tunes the processes. Changes to raft trigger
+                  a rolling restart; changes to logLevel and schedule apply immediately.
                 properties:
                   logLevel:
-                    description: What the processes log. Default info.
+                    description: Log level of all processes. Defaults to info.
                     enum:
                     - error
                     - warn
@@ -133,25 +134,25 @@ spec:
                     - debug
                     type: string
                   raft:
-                    description: RaftSpec is the timing of the consensus groups.
+                    description: RaftSpec configures the timing of the raft groups.
                     properties:
                       electionTicks:
-                        description: A follower that hears nothing from its leader
-                          for this long, or a few ticks longer at random, campaigns.
-                          Default 8 ticks.
+                        description: Ticks a follower waits without hearing from its
+                          leader before it starts an election, plus a few ticks of
+                          random jitter. Defaults to 8.
                         format: int32
                         maximum: 1000
                         minimum: 3
                         type: integer
                       heartbeatTicks:
-                        description: Interval of a leader's heartbeats. Default 2
-                          ticks.
+                        description: Ticks between leader heartbeats. Defaults to
+                          2.
                         format: int32
                         maximum: 100
                         minimum: 1
                         type: integer
                       tickMs:
-                        description: Length of a tick. Default 75 milliseconds.
+                        description: Tick interval in milliseconds. Defaults to 75.
                         format: int32
                         maximum: 5000
                         minimum: 10
@@ -165,12 +166,13 @@ spec:
                       rule: '(has(self.electionTicks) ? self.electionTicks : 8) >=
                         3 * (has(self.heartbeatTicks) ? self.heartbeatTicks : 2)'
                   schedule:
-                    description: ScheduleSpec limits what the placement driver does
-                      at once.
+                    description: ScheduleSpec limits how much work PD schedules at
+                      once.
                     properties:
                       operationLimit:
-                        description: Operations of one kind that run at the same time,
-                          in drains, balancing and replacement. Default 8 operations.
+                        description: Maximum number of concurrent operations of each
+                          kind for draining, balancing and replacement. Defaults to
+                          8.
                         format: int32
                         maximum: 64
                         minimum: 1
@@ -178,53 +180,53 @@ spec:
                     type: object
                 type: object
               deletionPolicy:
-                description: What becomes of the volumes when the RheaCluster is deleted.
-                  Retain leaves them for a cluster of the same name, which takes them
-                  over; Delete deletes them with it. Default Retain.
+                description: What happens to the volumes when the RheaCluster is deleted.
+                  Retain keeps them for a new cluster of the same name to adopt; Delete
+                  removes them. Defaults to Retain.
                 enum:
                 - Retain
                 - Delete
                 type: string
               failover:
-                description: FailoverSpec says when a store counts as lost and is
+                description: FailoverSpec controls when a store is declared dead and
                   replaced.
                 properties:
                   deadAfterSeconds:
-                    description: A store that cannot run and that the placement driver
-                      has not heard of for this long is replaced. A store whose disk
-                      is lost is replaced at once. Default 300 seconds.
+                    description: Seconds without a heartbeat to PD before a store
+                      that cannot run is replaced. A store that has lost its disk
+                      is replaced immediately. Defaults to 300.
                     format: int32
                     maximum: 86400
                     minimum: 5
                     type: integer
                   maxReplacements:
-                    description: Dead stores that may be under replacement at the
-                      same time; 0 turns replacement off. Default 3 stores.
+                    description: Maximum number of dead stores to replace concurrently.
+                      0 disables replacement. Defaults to 3.
                     format: int32
                     maximum: 99
                     minimum: 0
                     type: integer
                 type: object
               image:
-                description: Full reference of the image that the cluster runs, with
-                  a tag or digest. Not together with version. Default as version says.
+                description: Full image reference, including a tag or digest. Mutually
+                  exclusive with version. If unset, see version.
                 maxLength: 512
                 pattern: ^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$
                 type: string
               imagePullPolicy:
-                description: When a node pulls the image. Default IfNotPresent.
+                description: Image pull policy. Defaults to IfNotPresent.
                 enum:
                 - Always
                 - IfNotPresent
                 - Never
                 type: string
               imagePullSecrets:
-                description: Secrets with the credentials of registries. Default none.
+                description: Secrets that hold registry credentials.
                 items:
-                  description: SecretName names a Secret of the cluster's namespace.
+                  description: SecretName refers to a Secret in the cluster's namespace.
                   properties:
                     name:
-                      description: Name of the Secret. No default.
+                      description: Name of the Secret.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -237,68 +239,66 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               mode:
-                description: Reconcile acts; Plan publishes in status.plan what it
-                  would do and does nothing; Paused looks on. Default Reconcile.
+                description: Reconcile applies changes; Plan only reports them in
+                  status.plan; Paused only observes. Defaults to Reconcile.
                 enum:
                 - Reconcile
                 - Plan
                 - Paused
                 type: string
               networkPolicy:
-                description: NetworkPolicySpec says who may reach the pods.
+                description: NetworkPolicySpec controls network access to the pods.
                 properties:
                   clientNamespaceSelector:
-                    description: NamespaceSelector chooses the namespaces whose pods
-                      may be clients. Default every namespace; a client needs a certificate
-                      in any case.
+                    description: NamespaceSelector selects the namespaces that clients
+                      may connect from. Defaults to all namespaces. Clients still
+                      need a certificate.
                     properties:
                       matchLabels:
                         additionalProperties:
                           maxLength: 63
                           type: string
-                        description: Labels that a namespace must carry. Default none,
-                          so that every namespace matches.
+                        description: Labels a namespace must have. If unset, all namespaces
+                          match.
                         maxProperties: 20
                         type: object
                         x-kubernetes-map-type: atomic
                     type: object
                   enabled:
-                    description: Whether there is a NetworkPolicy for the pods of
-                      the cluster. Default true.
+                    description: Whether to create a NetworkPolicy for the cluster's
+                      pods. Defaults to true.
                     type: boolean
                 type: object
               pause:
-                description: PauseSpec says until when and why mode Paused holds.
-                  Only with mode Paused. Default none, the mode holds until it is
-                  changed.
+                description: PauseSpec gives a pause an end time and a reason. Requires
+                  mode Paused. If unset, the pause lasts until mode is changed.
                 properties:
                   reason:
-                    description: Shown in the status. Default empty.
+                    description: Reason for the pause, shown in the status.
                     maxLength: 256
                     type: string
                   until:
-                    description: From then on the operator works as in mode Reconcile.
-                      Default never, RFC 3339.
+                    description: Time (RFC 3339) at which the operator resumes reconciling.
+                      If unset, the pause never expires.
                     format: date-time
                     maxLength: 40
                     type: string
                 type: object
               pd:
-                description: PdSpec describes the placement driver.
+                description: PdSpec configures the placement driver (PD).
                 properties:
                   nodeSelector:
                     additionalProperties:
                       maxLength: 63
                       type: string
-                    description: Labels that a node must carry to run members. Default
-                      none.
+                    description: Labels a node must have to run PD members.
                     maxProperties: 20
                     type: object
                     x-kubernetes-map-type: atomic
                   replicas:
-                    description: Members of the placement driver; it works while more
-                      than half of them run. Members are added and removed one at
-                      a time. Default 3 members.
+                    description: Number of PD members. PD is available while a majority
+                      is running. Members are added and removed one at a time. Defaults
+                      to 3.
                     enum:
                     - 1
                     - 3
@@ -306,19 +306,20 @@ spec:
                     format: int32
                     type: integer
                   resources:
-                    description: ResourcesSpec is what a pod asks for and what it
-                      may use. Default requests of cpu 100m and memory 128Mi, no limits.
+                    description: ResourcesSpec sets the compute resources of each
+                      pod. Defaults to requests of 100m CPU and 128Mi memory, with
+                      no limits.
                     properties:
                       limits:
-                        description: ResourceLimits is what a pod may use. A pod above
-                          its memory limit is killed.
+                        description: ResourceLimits caps the resources a pod may use.
+                          A pod that exceeds its memory limit is killed.
                         properties:
                           cpu:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Processor time. Default no limit, a quantity
-                              such as 500m or 2 in cores.
+                            description: CPU limit in cores, such as 500m or 2. Unlimited
+                              by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -326,8 +327,8 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Space for logs and temporary files. Default
-                              no limit, a quantity such as 1Gi in bytes.
+                            description: Storage limit for logs and temporary files,
+                              in bytes, such as 1Gi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -335,23 +336,23 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory. Default no limit, a quantity such
-                              as 512Mi in bytes.
+                            description: Memory limit in bytes, such as 512Mi. Unlimited
+                              by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
                         type: object
                       requests:
-                        description: ResourceRequests is what the scheduler sets aside.
-                          One that is absent is the limit, and without a limit the
-                          default.
+                        description: ResourceRequests lists the resources reserved
+                          for the pod. An omitted request uses the limit if one is
+                          set, otherwise the default.
                         properties:
                           cpu:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Processor time. Default as above, a quantity
-                              such as 500m or 2 in cores.
+                            description: CPU request in cores, such as 500m or 2.
+                              See resources for the default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -359,8 +360,8 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Space for logs and temporary files. Default
-                              none, a quantity such as 1Gi in bytes.
+                            description: Storage request for logs and temporary files,
+                              in bytes, such as 1Gi.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -368,8 +369,8 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory. Default as above, a quantity such
-                              as 512Mi in bytes.
+                            description: Memory request in bytes, such as 512Mi. See
+                              resources for the default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -387,55 +388,56 @@ spec:
                         || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
                   storage:
-                    description: PdStorageSpec is the volume of each member.
+                    description: PdStorageSpec configures the volume of each PD member.
                     properties:
                       className:
-                        description: StorageClass of the volume. Cannot be changed.
-                          Default the StorageClass that Kubernetes marks as default.
+                        description: StorageClass of the volume. Immutable. If unset,
+                          the default StorageClass is used.
                         maxLength: 253
                         minLength: 1
                         type: string
                       size:
-                        description: Size of the volume. It only grows. Default 1Gi,
-                          a quantity such as 1Gi in bytes.
+                        description: Volume size, as a quantity. Can only be increased.
+                          Defaults to 1Gi.
                         maxLength: 20
                         pattern: ^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$
                         type: string
                     type: object
                   tolerations:
-                    description: Taints of nodes that members put up with. Default
-                      none beside what Kubernetes adds.
+                    description: Tolerations for PD pods, in addition to those Kubernetes
+                      adds.
                     items:
                       description: Toleration matches taints by key, value and effect,
-                        as in a pod.
+                        as in a pod spec.
                       properties:
                         effect:
-                          description: Effect of the taint. Default every effect.
+                          description: Taint effect to match. If unset, matches all
+                            effects.
                           enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                           type: string
                         key:
-                          description: Key of the taint. Default every key, with operator
-                            Exists.
+                          description: Taint key to match. If unset, matches all keys
+                            and operator must be Exists.
                           maxLength: 317
                           type: string
                         operator:
-                          description: Exists matches every value, Equal the given
-                            one. Default Equal.
+                          description: Exists matches any value; Equal matches only
+                            the given value. Defaults to Equal.
                           enum:
                           - Exists
                           - Equal
                           type: string
                         tolerationSeconds:
-                          description: How long a NoExecute taint is put up with.
-                            Default for ever, in seconds.
+                          description: How long to tolerate a NoExecute taint, in
+                            seconds. If unset, it is tolerated forever.
                           format: int64
                           minimum: 0
                           type: integer
                         value:
-                          description: Value of the taint. Default empty.
+                          description: Taint value to match. Empty by default.
                           maxLength: 63
                           type: string
                       type: object
@@ -443,12 +445,11 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   topologyKeys:
-                    description: Labels of nodes over whose values members are spread,
-                      the most important first. A wish and not a condition, so all
-                      of them fit on one node. Default [topology.kubernetes.io/zone,
-                      kubernetes.io/hostname].
+                    description: Node labels to spread PD members across, most important
+                      first. Spreading is best effort, so all members can share one
+                      node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname].
                     items:
-                      description: Key of a label of nodes. No default.
+                      description: Node label key.
                       maxLength: 317
                       pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                       type: string
@@ -457,25 +458,26 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               regions:
-                description: RegionsSpec describes how the key range is cut and copied.
+                description: RegionsSpec configures how the key space is split and
+                  replicated.
                 properties:
                   maxBytes:
-                    description: A region larger than this is split near the middle.
-                      Default 100663296 bytes (96 MiB).
+                    description: Size in bytes above which a region is split roughly
+                      in half. Defaults to 100663296 (96 MiB).
                     format: int64
                     maximum: 17179869184
                     minimum: 65536
                     type: integer
                   maxKeys:
-                    description: A region with more keys than this is split near the
-                      middle. Default 960000 keys.
+                    description: Number of keys above which a region is split roughly
+                      in half. Defaults to 960000.
                     format: int64
                     maximum: 1000000000
                     minimum: 100
                     type: integer
                   replicas:
-                    description: Peers of each region; it survives the loss of (replicas
-                      - 1) / 2 stores. Default 3 peers.
+                    description: Number of peers per region. A region survives the
+                      loss of (replicas - 1) / 2 stores. Defaults to 3.
                     enum:
                     - 1
                     - 3
@@ -485,56 +487,57 @@ spec:
                     type: integer
                 type: object
               stores:
-                description: StoresSpec describes the store processes.
+                description: StoresSpec configures the stores.
                 properties:
                   autoscale:
-                    description: AutoscaleSpec lets the operator choose the number
-                      of stores by the number of regions. It stands aside while something
-                      is unhealthy. Default none, the number is stores.replicas.
+                    description: AutoscaleSpec lets the operator scale the stores
+                      based on the region count. Autoscaling pauses while anything
+                      is unhealthy. If unset, stores.replicas sets the number of stores.
                     properties:
                       cooldownSeconds:
-                        description: Least time from one change of the number to the
-                          next. Default 120 seconds.
+                        description: Minimum time between scaling steps, in seconds.
+                          Defaults to 120.
                         format: int32
                         maximum: 86400
                         minimum: 0
                         type: integer
                       maxReplicas:
-                        description: Most stores. No default, in stores.
+                        description: Maximum number of stores.
                         format: int32
                         maximum: 99
                         minimum: 1
                         type: integer
                       maxStep:
-                        description: Most stores that one change adds or removes.
-                          Default 1 store.
+                        description: Maximum number of stores to add or remove in
+                          one step. Defaults to 1.
                         format: int32
                         maximum: 20
                         minimum: 1
                         type: integer
                       minReplicas:
-                        description: Fewest stores. Default regions.replicas, in stores.
+                        description: Minimum number of stores. Defaults to regions.replicas.
                         format: int32
                         maximum: 99
                         minimum: 1
                         type: integer
                       mode:
-                        description: Auto acts; Plan only publishes in status.autoscale
-                          what it would do. Default Auto.
+                        description: Auto scales the cluster; Plan only reports what
+                          it would do in status.autoscale. Defaults to Auto.
                         enum:
                         - Auto
                         - Plan
                         type: string
                       scaleInDelaySeconds:
-                        description: Stores are removed when there has been one too
-                          many for this long without a break. Default 1800 seconds.
+                        description: How long the cluster must continuously have a
+                          surplus store before it scales in, in seconds. Defaults
+                          to 1800.
                         format: int32
                         maximum: 604800
                         minimum: 0
                         type: integer
                       targetRegionsPerStore:
-                        description: Regions with a peer on a store, on average, that
-                          are aimed at. Default 200 regions.
+                        description: Target average number of regions with a peer
+                          on each store. Defaults to 200.
                         format: int32
                         maximum: 100000
                         minimum: 1
@@ -543,34 +546,34 @@ spec:
                     - maxReplicas
                     type: object
                   engine:
-                    description: Where applied data lives. leveldb keeps it on disk;
-                      memory keeps it in memory with a file per region. Cannot be
-                      changed. Default leveldb.
+                    description: Storage engine for applied data. leveldb stores it
+                      on disk; memory holds it in memory, backed by one file per region.
+                      Immutable. Defaults to leveldb.
                     enum:
                     - leveldb
                     - memory
                     type: string
                   logStorage:
-                    description: LogStorageSpec is a volume of its own for the log
-                      of each store. It can neither be added nor removed later. Default
-                      none, the log is on the volume of the data.
+                    description: LogStorageSpec gives each store a separate volume
+                      for its log. Cannot be added or removed later. If unset, the
+                      log is kept on the data volume.
                     properties:
                       className:
-                        description: StorageClass of the volume. Cannot be changed.
-                          Default the StorageClass that Kubernetes marks as default.
+                        description: StorageClass of the volume. Immutable. If unset,
+                          the default StorageClass is used.
                         maxLength: 253
                         minLength: 1
                         type: string
                       size:
-                        description: Size of the volume. It only grows. Default 10Gi,
-                          a quantity such as 10Gi in bytes.
+                        description: Volume size, as a quantity. Can only be increased.
+                          Defaults to 10Gi.
                         maxLength: 20
                         pattern: ^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$
                         type: string
                     type: object
                   maxParallelScaleOut:
-                    description: Stores that are added at the same time. Default 1
-                      store.
+                    description: Maximum number of stores to add in parallel. Defaults
+                      to 1.
                     format: int32
                     maximum: 20
                     minimum: 1
@@ -579,33 +582,33 @@ spec:
                     additionalProperties:
                       maxLength: 63
                       type: string
-                    description: Labels that a node must carry to run stores. Default
-                      none.
+                    description: Labels a node must have to run stores.
                     maxProperties: 20
                     type: object
                     x-kubernetes-map-type: atomic
                   replicas:
-                    description: Stores to run. A higher number adds stores, a lower
-                      one drains and removes some. With autoscale only the number
-                      to begin with. No default, in stores.
+                    description: Number of stores. Increasing it adds stores; decreasing
+                      it drains and removes them. With autoscale, this is only the
+                      initial number.
                     format: int32
                     maximum: 99
                     minimum: 1
                     type: integer
                   resources:
-                    description: ResourcesSpec is what a pod asks for and what it
-                      may use. Default requests of cpu 100m and memory 256Mi, no limits.
+                    description: ResourcesSpec sets the compute resources of each
+                      pod. Defaults to requests of 100m CPU and 256Mi memory, with
+                      no limits.
                     properties:
                       limits:
-                        description: ResourceLimits is what a pod may use. A pod above
-                          its memory limit is killed.
+                        description: ResourceLimits caps the resources a pod may use.
+                          A pod that exceeds its memory limit is killed.
                         properties:
                           cpu:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Processor time. Default no limit, a quantity
-                              such as 500m or 2 in cores.
+                            description: CPU limit in cores, such as 500m or 2. Unlimited
+                              by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -613,8 +616,8 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Space for logs and temporary files. Default
-                              no limit, a quantity such as 1Gi in bytes.
+                            description: Storage limit for logs and temporary files,
+                              in bytes, such as 1Gi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -622,23 +625,23 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory. Default no limit, a quantity such
-                              as 512Mi in bytes.
+                            description: Memory limit in bytes, such as 512Mi. Unlimited
+                              by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
                         type: object
                       requests:
-                        description: ResourceRequests is what the scheduler sets aside.
-                          One that is absent is the limit, and without a limit the
-                          default.
+                        description: ResourceRequests lists the resources reserved
+                          for the pod. An omitted request uses the limit if one is
+                          set, otherwise the default.
                         properties:
                           cpu:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Processor time. Default as above, a quantity
-                              such as 500m or 2 in cores.
+                            description: CPU request in cores, such as 500m or 2.
+                              See resources for the default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -646,8 +649,8 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Space for logs and temporary files. Default
-                              none, a quantity such as 1Gi in bytes.
+                            description: Storage request for logs and temporary files,
+                              in bytes, such as 1Gi.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -655,8 +658,8 @@ spec:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory. Default as above, a quantity such
-                              as 512Mi in bytes.
+                            description: Memory request in bytes, such as 512Mi. See
+                              resources for the default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
@@ -674,58 +677,60 @@ spec:
                         || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
                   storage:
-                    description: StorageSpec is the volume of each store, for its
-                      data and, without logStorage, its log. A store above nine tenths
-                      of it shows in the Blocked condition.
+                    description: StorageSpec configures each store's data volume,
+                      which also holds the log unless logStorage is set. If size is
+                      set, the Blocked condition reports stores that are over 90%
+                      full.
                     properties:
                       className:
-                        description: StorageClass of the volume. Cannot be changed.
-                          Default the StorageClass that Kubernetes marks as default.
+                        description: StorageClass of the volume. Immutable. If unset,
+                          the default StorageClass is used.
                         maxLength: 253
                         minLength: 1
                         type: string
                       size:
-                        description: Size of the volume. Under npm start the space
-                          that a store may fill, not watched if absent. It only grows.
-                          Default 10Gi, a quantity such as 10Gi in bytes.
+                        description: Volume size, as a quantity. Can only be increased.
+                          Defaults to 10Gi. With npm start, the disk space a store
+                          may use. Usage is only monitored if this field is set.
                         maxLength: 20
                         pattern: ^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$
                         type: string
                     type: object
                   tolerations:
-                    description: Taints of nodes that stores put up with. Default
-                      none beside what Kubernetes adds.
+                    description: Tolerations for store pods, in addition to those
+                      Kubernetes adds.
                     items:
                       description: Toleration matches taints by key, value and effect,
-                        as in a pod.
+                        as in a pod spec.
                       properties:
                         effect:
-                          description: Effect of the taint. Default every effect.
+                          description: Taint effect to match. If unset, matches all
+                            effects.
                           enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                           type: string
                         key:
-                          description: Key of the taint. Default every key, with operator
-                            Exists.
+                          description: Taint key to match. If unset, matches all keys
+                            and operator must be Exists.
                           maxLength: 317
                           type: string
                         operator:
-                          description: Exists matches every value, Equal the given
-                            one. Default Equal.
+                          description: Exists matches any value; Equal matches only
+                            the given value. Defaults to Equal.
                           enum:
                           - Exists
                           - Equal
                           type: string
                         tolerationSeconds:
-                          description: How long a NoExecute taint is put up with.
-                            Default for ever, in seconds.
+                          description: How long to tolerate a NoExecute taint, in
+                            seconds. If unset, it is tolerated forever.
                           format: int64
                           minimum: 0
                           type: integer
                         value:
-                          description: Value of the taint. Default empty.
+                          description: Taint value to match. Empty by default.
                           maxLength: 63
                           type: string
                       type: object
@@ -733,12 +738,11 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   topologyKeys:
-                    description: Labels of nodes over whose values stores are spread,
-                      the most important first. A wish and not a condition, so all
-                      of them fit on one node. Default [topology.kubernetes.io/zone,
-                      kubernetes.io/hostname].
+                    description: Node labels to spread stores across, most important
+                      first. Spreading is best effort, so all stores can share one
+                      node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname].
                     items:
-                      description: Key of a label of nodes. No default.
+                      description: Node label key.
                       maxLength: 317
                       pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                       type: string
@@ -792,28 +796,28 @@ spec:
                     && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className
                     : '''')'
               suspend:
-                description: Stops all processes and keeps their data until it is
-                  false again. Default false.
+                description: If true, stops all processes but keeps their data. Set
+                  to false to resume. Defaults to false.
                 type: boolean
               tls:
-                description: TlsSpec describes the certificates of all parts and of
+                description: TlsSpec configures certificates for all components and
                   clients.
                 properties:
                   enabled:
-                    description: Whether everything but the status ports is encrypted
-                      and needs a certificate. Cannot be changed. Default true.
+                    description: Encrypts traffic and requires a certificate on all
+                      ports except the status ports. Immutable. Defaults to true.
                     type: boolean
                   issuerSecret:
-                    description: Secret of the cluster's namespace with the CA that
-                      signs, as tls.crt and tls.key, from cert-manager for example.
-                      Default a CA that the operator makes.
+                    description: Secret in the cluster's namespace that holds the
+                      signing CA as tls.crt and tls.key, for example from cert-manager.
+                      If unset, the operator generates a CA.
                     maxLength: 253
                     minLength: 1
                     type: string
                   leafValidDays:
-                    description: Life of the certificates of pods and clients; they
-                      are renewed after two thirds of it, without a restart. Default
-                      90 days.
+                    description: Validity of pod and client certificates, in days.
+                      They are renewed after two thirds of this period, without a
+                      restart. Defaults to 90.
                     format: int32
                     maximum: 825
                     minimum: 1
@@ -825,27 +829,28 @@ spec:
                     or tls.enabled: false'
                   rule: '!has(self.issuerSecret) || !has(self.enabled) || self.enabled'
               users:
-                description: Applications that may reach only some of the keys. Each
-                  gets the Secret NAME-user-USER. Changes act within seconds, without
-                  a restart. Default none.
+                description: Applications with access to only some keys. Each gets
+                  a Secret named NAME-user-USER. Changes apply within seconds, without
+                  a restart.
                 items:
-                  description: UserSpec is one user and the keys that it may reach.
+                  description: UserSpec defines a user and the keys it can access.
                   properties:
                     grants:
-                      description: What the user may read and write. No default.
+                      description: Keys the user can read or write.
                       items:
-                        description: GrantSpec opens the keys that begin with a prefix.
+                        description: GrantSpec grants access to all keys with a given
+                          prefix.
                         properties:
                           access:
-                            description: Either read, or write, which includes read.
-                              No default.
+                            description: Either read or write. Write access includes
+                              read access.
                             enum:
                             - read
                             - write
                             type: string
                           prefix:
-                            description: What the keys begin with, such as team-a/.
-                              An empty prefix means all keys. No default.
+                            description: Key prefix, such as team-a/. An empty prefix
+                              matches all keys.
                             maxLength: 256
                             type: string
                         required:
@@ -856,7 +861,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     name:
-                      description: Name of the user. No default.
+                      description: Name of the user.
                       maxLength: 40
                       minLength: 1
                       pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
@@ -871,9 +876,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               version:
-                description: Tag of the operator's own image that the cluster runs.
-                  Not together with image. Default, a pod keeps its image and a new
-                  pod takes the operator's.
+                description: Tag of the operator's image to run. Mutually exclusive
+                  with image. If neither is set, existing pods keep their image and
+                  new pods use the operator's.
                 maxLength: 128
                 pattern: ^[A-Za-z0-9_][A-Za-z0-9._-]*$
                 type: string
@@ -934,57 +939,52 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: RheaClusterStatus is what the operator saw last. Never written
-              by users.
+            description: RheaClusterStatus is the most recently observed state of
+              the cluster. Read-only.
             properties:
               autoscale:
-                description: AutoscaleStatus is what the autoscaler thinks. Absent
-                  without stores.autoscale.
+                description: AutoscaleStatus is the state of the autoscaler. Only
+                  set with stores.autoscale.
                 properties:
                   lastScaleAt:
-                    description: When the number was changed last. Default absent,
-                      RFC 3339.
+                    description: When the number of stores last changed (RFC 3339).
                     format: date-time
                     type: string
                   lowSince:
-                    description: Since when there have been too many stores. Default
-                      absent, RFC 3339.
+                    description: When the current surplus of stores began (RFC 3339).
                     format: date-time
                     type: string
                   message:
-                    description: Why it wants that, or what it waits for. Default
-                      empty.
+                    description: Why the autoscaler chose this number, or what it
+                      is waiting for.
                     type: string
                   regionsPerStore:
-                    description: Regions with a peer on a store, on average. No default,
-                      in regions.
+                    description: Average number of regions with a peer on each store.
                     type: number
                   wantedStores:
-                    description: Number of stores that it wants now. No default, in
-                      stores.
+                    description: Desired number of stores.
                     format: int32
                     type: integer
                 type: object
               blocked:
-                description: What holds up the next actions. Default none.
+                description: Issues that block the next actions.
                 items:
-                  description: BlockedStatus is one thing that the operator cannot
-                    do now.
+                  description: BlockedStatus describes something the operator cannot
+                    currently do.
                   properties:
                     nextTryAt:
-                      description: When it is tried again at the latest. Default absent,
-                        RFC 3339.
+                      description: Latest time of the next retry (RFC 3339).
                       format: date-time
                       type: string
                     object:
-                      description: What it is about, for example demo-store-2. No
-                        default.
+                      description: The affected object, for example demo-store-2.
                       type: string
                     reason:
-                      description: Why, with counted facts and the way out. No default.
+                      description: Why it is blocked, with the relevant counts and
+                        how to resolve it.
                       type: string
                     since:
-                      description: Since when. Default absent, RFC 3339.
+                      description: When it became blocked (RFC 3339).
                       format: date-time
                       type: string
                   required:
@@ -994,59 +994,57 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               certificates:
-                description: CertificatesStatus is the state of the certificates.
-                  Absent without TLS.
+                description: CertificatesStatus is the observed state of the certificates.
+                  Unset if TLS is disabled.
                 properties:
                   caExpiresAt:
-                    description: End of the CA that signs now. No default, RFC 3339.
+                    description: When the current signing CA expires (RFC 3339).
                     format: date-time
                     type: string
                   nextExpiryAt:
-                    description: The earliest end of a certificate that is in use.
-                      No default, RFC 3339.
+                    description: Earliest expiry of any certificate in use (RFC 3339).
                     format: date-time
                     type: string
                   rotation:
-                    description: What a change of the CA waits for. Default absent
-                      while none goes on.
+                    description: What the CA rotation is waiting for. Only set during
+                      a rotation.
                     type: string
                 type: object
               clusterId:
-                description: Id that all processes of the cluster carry, drawn when
-                  it is made and kept with its volumes. No default, no unit.
+                description: Cluster ID shared by all processes. Generated when the
+                  cluster is created and stored with its volumes.
                 format: int64
                 type: integer
               conditions:
-                description: Ready, Reconciling and Stalled as kstatus has them; Available,
-                  QuorumHealthy and Blocked. No default.
+                description: Current conditions. Ready, Reconciling and Stalled follow
+                  kstatus; the others are Available, QuorumHealthy and Blocked.
                 items:
-                  description: Condition is one observation with the time since when
-                    it holds.
+                  description: Condition describes one aspect of the cluster's state
+                    and when it last changed.
                   properties:
                     lastTransitionTime:
-                      description: When status last changed. No default, RFC 3339.
+                      description: When the status last changed (RFC 3339).
                       format: date-time
                       type: string
                     message:
-                      description: Why, with names and numbers. No default.
+                      description: Human-readable details, with names and counts.
                       type: string
                     observedGeneration:
-                      description: metadata.generation that this speaks of. Default
-                        absent, no unit.
+                      description: The metadata.generation that this condition reflects.
                       format: int64
                       type: integer
                     reason:
-                      description: Why, in one CamelCase word. No default.
+                      description: Reason for the status, in CamelCase.
                       type: string
                     status:
-                      description: Whether it holds. No default.
+                      description: Whether the condition holds.
                       enum:
                       - "True"
                       - "False"
                       - Unknown
                       type: string
                     type:
-                      description: What is observed. No default.
+                      description: Type of the condition.
                       type: string
                   required:
                   - type
@@ -1060,63 +1058,59 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               endpoints:
-                description: EndpointsStatus is where clients find the cluster.
+                description: EndpointsStatus tells clients how to reach the cluster.
                 properties:
                   clientSecret:
-                    description: Secret with ca.crt, tls.crt, tls.key and the addresses,
-                      for an application to mount. No default.
+                    description: Secret for applications to mount. Contains ca.crt,
+                      tls.crt, tls.key and the addresses.
                     type: string
                   pd:
-                    description: Address of the placement driver, HOST:PORT. No default.
+                    description: PD address, as HOST:PORT.
                     type: string
                   stores:
-                    description: Address under which every store is found, HOST:PORT.
-                      No default.
+                    description: Address that resolves to all stores, as HOST:PORT.
                     type: string
                 type: object
               image:
-                description: Image that pods are given. Default empty until it is
-                  known.
+                description: Image assigned to pods. Empty until known.
                 type: string
               observedGeneration:
-                description: metadata.generation of the spec that the rest of the
-                  status speaks of. Default -1, no unit.
+                description: The metadata.generation that this status reflects. Defaults
+                  to -1.
                 format: int64
                 type: integer
               pd:
-                description: PdStatus is the state of the placement driver.
+                description: PdStatus is the observed state of the placement driver
+                  (PD).
                 properties:
                   leader:
-                    description: Name of the member that leads. Default absent while
-                      none does.
+                    description: Name of the current leader, if any.
                     type: string
                   list:
-                    description: One entry per member. No default.
+                    description: Status of each member.
                     items:
-                      description: PdMemberStatus is the state of one member.
+                      description: PdMemberStatus is the observed state of a PD member.
                       properties:
                         id:
-                          description: Member id. Default absent until the member
-                            has joined, no unit.
+                          description: Member ID. Unset until the member has joined.
                           format: int64
                           type: integer
                         message:
-                          description: Why it is in this state. Default empty.
+                          description: Reason for the current state.
                           type: string
                         name:
-                          description: Name of the member, never used again for another.
-                            No default.
+                          description: Name of the member. Names are never reused.
                           type: string
                         node:
-                          description: Node that it runs on. Default absent.
+                          description: Node the member is running on.
                           type: string
                         ready:
-                          description: Whether it serves. No default.
+                          description: Whether it is serving requests.
                           type: boolean
                         state:
-                          description: Pending (has not begun to run), Starting, Up,
-                            Silent (runs, but the others do not hear it), Down, Dead,
-                            or Removed. No default.
+                          description: One of Pending (not yet running), Starting,
+                            Up, Silent (running, but the other members are not hearing
+                            from it), Down, Dead or Removed.
                           enum:
                           - Pending
                           - Starting
@@ -1136,36 +1130,36 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   members:
-                    description: Members that run. No default, in members.
+                    description: Number of running members.
                     format: int32
                     type: integer
                   message:
-                    description: Why it does not answer. Default empty.
+                    description: Why PD is not responding.
                     type: string
                   ready:
-                    description: Whether it answers. No default.
+                    description: Whether PD is responding.
                     type: boolean
                 required:
                 - ready
                 type: object
               plan:
-                description: The next actions, each with reason, proof and how it
-                  is undone. No default.
+                description: Upcoming actions, each with its reason, why it is safe
+                  and how to undo it.
                 items:
-                  description: PlannedAction is one step that the operator takes,
-                    or would take in mode Plan.
+                  description: PlannedAction is a step the operator takes, or would
+                    take in Plan mode.
                   properties:
                     action:
-                      description: What is done to what. No default.
+                      description: The action and its target.
                       type: string
                     proof:
-                      description: The counted facts that make it safe. No default.
+                      description: The counts that show the action is safe.
                       type: string
                     reason:
-                      description: Why. No default.
+                      description: Why the action is needed.
                       type: string
                     undo:
-                      description: How it is taken back. No default.
+                      description: How to undo the action.
                       type: string
                   required:
                   - action
@@ -1175,20 +1169,20 @@ spec:
                   type: object
                 type: array
               regions:
-                description: RegionsStatus counts the regions. Absent until the placement
-                  driver has answered.
+                description: RegionsStatus holds region counts. Unset until PD has
+                  responded.
                 properties:
                   noQuorum:
-                    description: Regions that cannot write. No default, in regions.
+                    description: Number of regions that cannot accept writes.
                     format: int32
                     type: integer
                   total:
-                    description: All regions. No default, in regions.
+                    description: Total number of regions.
                     format: int32
                     type: integer
                   underReplicated:
-                    description: Regions without the wanted number of healthy peers.
-                      No default, in regions.
+                    description: Number of regions without the desired number of healthy
+                      peers.
                     format: int32
                     type: integer
                 required:
@@ -1197,58 +1191,56 @@ spec:
                 - noQuorum
                 type: object
               replicas:
-                description: Stores that serve and are not leaving. No default, in
-                  stores.
+                description: Number of serving stores, excluding those being removed.
                 format: int32
                 type: integer
               selector:
-                description: Label selector of the stores' pods, for the scale subresource.
-                  No default.
+                description: Label selector for the store pods, used by the scale
+                  subresource.
                 type: string
               stores:
-                description: One entry per store. No default.
+                description: Status of each store.
                 items:
-                  description: StoreStatus is the state of one store.
+                  description: StoreStatus is the observed state of a store.
                   properties:
                     drainedRatio:
-                      description: Share of its regions that have left, while it drains.
-                        Default absent, 0 to 1.
+                      description: Fraction of the store's regions moved off so far,
+                        from 0 to 1. Only set while draining.
                       type: number
                     id:
-                      description: Store id given out by the placement driver. Default
-                        absent until the store has registered, no unit.
+                      description: Store ID assigned by PD. Unset until the store
+                        has registered.
                       format: int64
                       type: integer
                     leaders:
-                      description: Regions that it leads. No default, in regions.
+                      description: Number of regions this store leads.
                       format: int32
                       type: integer
                     message:
-                      description: Why it is in this state. Default empty.
+                      description: Reason for the current state.
                       type: string
                     name:
-                      description: Name of the store, never used again for another.
-                        No default.
+                      description: Name of the store. Names are never reused.
                       type: string
                     node:
-                      description: Node that it runs on, or that its volume is tied
-                        to. Default absent.
+                      description: Node the store is running on, or that its volume
+                        is bound to.
                       type: string
                     pendingPeers:
-                      description: Its peers that lag behind. No default, in peers.
+                      description: Number of lagging peers on this store.
                       format: int32
                       type: integer
                     ready:
-                      description: Whether it serves. No default.
+                      description: Whether it is serving requests.
                       type: boolean
                     regions:
-                      description: Regions with a peer on it. No default, in regions.
+                      description: Number of regions with a peer on this store.
                       format: int32
                       type: integer
                     state:
-                      description: Pending (has not begun to run), Starting, Up, Silent
-                        (runs, but the placement driver does not hear it), Down, Dead,
-                        Draining or Removed. No default.
+                      description: One of Pending (not yet running), Starting, Up,
+                        Silent (running, but PD is not receiving its heartbeats),
+                        Down, Dead, Draining or Removed.
                       enum:
                       - Pending
                       - Starting
@@ -1260,7 +1252,7 @@ spec:
                       - Removed
                       type: string
                     version:
-                      description: Tag of the image that it runs. Default absent.
+                      description: Tag of the image the store is running.
                       type: string
                   required:
                   - name
@@ -1348,23 +1340,23 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: RheaStore is one store of a RheaCluster.
+        description: RheaStore represents one store of a RheaCluster.
         properties:
           apiVersion:
-            description: Version of this schema. No default.
+            description: API version of this schema.
             type: string
           kind:
-            description: Always RheaStore. No default.
+            description: Always RheaStore.
             type: string
           metadata:
             type: object
           spec:
-            description: RheaStoreSpec says which store it is and what the user wants
-              of it.
+            description: RheaStoreSpec identifies the store and holds its desired
+              state.
             properties:
               clusterName:
-                description: RheaCluster of the same namespace that the store belongs
-                  to. Cannot be changed. No default.
+                description: Name of the RheaCluster, in the same namespace, that
+                  this store belongs to. Immutable.
                 maxLength: 40
                 minLength: 1
                 type: string
@@ -1373,12 +1365,12 @@ spec:
                     for ever'
                   rule: self == oldSelf
               drain:
-                description: Empty this store and put a new one in its place. Taken
-                  back by false while it lasts. Default false.
+                description: Drains this store and replaces it with a new one. Set
+                  to false to cancel a drain in progress. Defaults to false.
                 type: boolean
               ordinal:
-                description: Number of the store in its cluster, never used again
-                  for another. Cannot be changed. No default, no unit.
+                description: Ordinal of the store within its cluster. Ordinals are
+                  never reused. Immutable.
                 format: int32
                 minimum: 0
                 type: integer
@@ -1387,43 +1379,44 @@ spec:
                     pod and volumes'
                   rule: self == oldSelf
               removeFirst:
-                description: Choose this store before others when stores.replicas
-                  falls. Default false.
+                description: Removes this store before others when stores.replicas
+                  is decreased. Defaults to false.
                 type: boolean
             required:
             - clusterName
             - ordinal
             type: object
           status:
-            description: RheaStoreStatus is what the operator saw last. Never written
-              by users.
+            description: RheaStoreStatus is the most recently observed state of the
+              store. Read-only.
             properties:
               initialised:
-                description: Whether it has ever registered, so that its volume holds
-                  data and is never replaced by an empty one. Default false.
+                description: Whether the store has ever registered. If so, its volume
+                  holds data and is never replaced with an empty one. Defaults to
+                  false.
                 type: boolean
               leaders:
-                description: Regions that it leads. No default, in regions.
+                description: Number of regions this store leads.
                 format: int32
                 type: integer
               message:
-                description: Why it is in this state. Default empty.
+                description: Reason for the current state.
                 type: string
               node:
-                description: Node that it runs on, or that its volume is tied to.
-                  Default absent.
+                description: Node the store is running on, or that its volume is bound
+                  to.
                 type: string
               ready:
-                description: Whether it serves. Default false.
+                description: Whether the store is serving requests. Defaults to false.
                 type: boolean
               regions:
-                description: Regions with a peer on it. No default, in regions.
+                description: Number of regions with a peer on this store.
                 format: int32
                 type: integer
               state:
-                description: Pending (has not begun to run), Starting, Up, Silent
-                  (runs, but the placement driver does not hear it), Down, Dead, Draining
-                  or Removed. No default.
+                description: One of Pending (not yet running), Starting, Up, Silent
+                  (running, but PD is not receiving its heartbeats), Down, Dead, Draining
+                  or Removed.
                 enum:
                 - Pending
                 - Starting
@@ -1435,8 +1428,7 @@ spec:
                 - Removed
                 type: string
               storeId:
-                description: Store id given out by the placement driver. Default absent
-                  until the store has registered, no unit.
+                description: Store ID assigned by PD. Unset until the store has registered.
                 format: int64
                 type: integer
             type: object
@@ -1512,7 +1504,7 @@ rules:
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
     verbs: [get, update, patch]
-  # The marks drain and removeFirst; stores come and go by the operator alone.
+  # For setting drain and removeFirst. Only the operator creates and deletes stores.
   - apiGroups: [rheakv.io]
     resources: [rheastores]
     verbs: [update, patch]
@@ -1560,7 +1552,7 @@ subjects:
     namespace: rhea-system
 ---
 # Source: rhea/templates/rbac.yaml
-# Leader election, and events about its lease.
+# Leader election and its Lease events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -1716,7 +1708,7 @@ spec:
             - name: tmp
               mountPath: /tmp
       volumes:
-        # Certificates that the operator connects with, as files: in memory, never on a node's disk.
+        # The operator's client certificate files. Kept in memory, never on the node's disk.
         - name: tmp
           emptyDir:
             medium: Memory

@@ -1,5 +1,5 @@
-# RheaStore: one store of a RheaCluster, kept by the operator. Users set only `drain` and `removeFirst`. It can be rebuilt from volumes, pods
-# and what the placement driver knows: deleted by hand it is made again. After a change run `node operator/generate-api.mjs`.
+# RheaStore: one store of a RheaCluster, managed by the operator. Users set only `drain` and `removeFirst`. If deleted, it is
+# recreated from the volumes, pods and PD's records. After editing this file, run `node operator/generate-api.mjs`.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -52,7 +52,7 @@ spec:
           jsonPath: .metadata.creationTimestamp
       schema:
         openAPIV3Schema:
-          description: RheaStore is one store of a RheaCluster.
+          description: RheaStore represents one store of a RheaCluster.
           type: object
           required: [spec]
           x-kubernetes-validations:
@@ -60,20 +60,20 @@ spec:
               message: "metadata.name must be <spec.clusterName>-store-<spec.ordinal>"
           properties:
             apiVersion:
-              description: Version of this schema. No default.
+              description: API version of this schema.
               type: string
             kind:
-              description: Always RheaStore. No default.
+              description: Always RheaStore.
               type: string
             metadata:
               type: object
             spec:
-              description: RheaStoreSpec says which store it is and what the user wants of it.
+              description: RheaStoreSpec identifies the store and holds its desired state.
               type: object
               required: [clusterName, ordinal]
               properties:
                 clusterName:
-                  description: RheaCluster of the same namespace that the store belongs to. Cannot be changed. No default.
+                  description: Name of the RheaCluster, in the same namespace, that this store belongs to. Immutable.
                   type: string
                   minLength: 1
                   maxLength: 40
@@ -81,7 +81,7 @@ spec:
                     - rule: self == oldSelf
                       message: "clusterName is immutable: a store belongs to one cluster for ever"
                 ordinal:
-                  description: Number of the store in its cluster, never used again for another. Cannot be changed. No default, no unit.
+                  description: Ordinal of the store within its cluster. Ordinals are never reused. Immutable.
                   type: integer
                   format: int32
                   minimum: 0
@@ -89,40 +89,40 @@ spec:
                     - rule: self == oldSelf
                       message: "ordinal is immutable: it is part of the names of the store's pod and volumes"
                 drain:
-                  description: Empty this store and put a new one in its place. Taken back by false while it lasts. Default false.
+                  description: Drains this store and replaces it with a new one. Set to false to cancel a drain in progress. Defaults to false.
                   type: boolean
                 removeFirst:
-                  description: Choose this store before others when stores.replicas falls. Default false.
+                  description: Removes this store before others when stores.replicas is decreased. Defaults to false.
                   type: boolean
             status:
-              description: RheaStoreStatus is what the operator saw last. Never written by users.
+              description: RheaStoreStatus is the most recently observed state of the store. Read-only.
               type: object
               properties:
                 storeId:
-                  description: Store id given out by the placement driver. Default absent until the store has registered, no unit.
+                  description: Store ID assigned by PD. Unset until the store has registered.
                   type: integer
                   format: int64
                 state:
-                  description: Pending (has not begun to run), Starting, Up, Silent (runs, but the placement driver does not hear it), Down, Dead, Draining or Removed. No default.
+                  description: One of Pending (not yet running), Starting, Up, Silent (running, but PD is not receiving its heartbeats), Down, Dead, Draining or Removed.
                   type: string
                   enum: [Pending, Starting, Up, Silent, Down, Dead, Draining, Removed]
                 ready:
-                  description: Whether it serves. Default false.
+                  description: Whether the store is serving requests. Defaults to false.
                   type: boolean
                 initialised:
-                  description: Whether it has ever registered, so that its volume holds data and is never replaced by an empty one. Default false.
+                  description: Whether the store has ever registered. If so, its volume holds data and is never replaced with an empty one. Defaults to false.
                   type: boolean
                 node:
-                  description: Node that it runs on, or that its volume is tied to. Default absent.
+                  description: Node the store is running on, or that its volume is bound to.
                   type: string
                 leaders:
-                  description: Regions that it leads. No default, in regions.
+                  description: Number of regions this store leads.
                   type: integer
                   format: int32
                 regions:
-                  description: Regions with a peer on it. No default, in regions.
+                  description: Number of regions with a peer on this store.
                   type: integer
                   format: int32
                 message:
-                  description: Why it is in this state. Default empty.
+                  description: Reason for the current state.
                   type: string

@@ -21,446 +21,446 @@ export interface CelRule {
   readonly fieldPath?: string;
 }
 
-/** SecretName names a Secret of the cluster's namespace. */
+/** SecretName refers to a Secret in the cluster's namespace. */
 export interface SecretName {
-  /** Name of the Secret. No default. */
+  /** Name of the Secret. */
   readonly name: string;
 }
 
-/** PdStorageSpec is the volume of each member. */
+/** PdStorageSpec configures the volume of each PD member. */
 export interface PdStorageSpec {
-  /** Size of the volume. It only grows. Default 1Gi, a quantity such as 1Gi in bytes. */
+  /** Volume size, as a quantity. Can only be increased. Defaults to 1Gi. */
   readonly size?: string;
-  /** StorageClass of the volume. Cannot be changed. Default the StorageClass that Kubernetes marks as default. */
+  /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
 }
 
-/** ResourceRequests is what the scheduler sets aside. One that is absent is the limit, and without a limit the default. */
+/** ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default. */
 export interface ResourceRequests {
-  /** Processor time. Default as above, a quantity such as 500m or 2 in cores. */
+  /** CPU request in cores, such as 500m or 2. See resources for the default. */
   readonly cpu?: number | string;
-  /** Memory. Default as above, a quantity such as 512Mi in bytes. */
+  /** Memory request in bytes, such as 512Mi. See resources for the default. */
   readonly memory?: number | string;
-  /** Space for logs and temporary files. Default none, a quantity such as 1Gi in bytes. */
+  /** Storage request for logs and temporary files, in bytes, such as 1Gi. */
   readonly "ephemeral-storage"?: number | string;
 }
 
-/** ResourceLimits is what a pod may use. A pod above its memory limit is killed. */
+/** ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed. */
 export interface ResourceLimits {
-  /** Processor time. Default no limit, a quantity such as 500m or 2 in cores. */
+  /** CPU limit in cores, such as 500m or 2. Unlimited by default. */
   readonly cpu?: number | string;
-  /** Memory. Default no limit, a quantity such as 512Mi in bytes. */
+  /** Memory limit in bytes, such as 512Mi. Unlimited by default. */
   readonly memory?: number | string;
-  /** Space for logs and temporary files. Default no limit, a quantity such as 1Gi in bytes. */
+  /** Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default. */
   readonly "ephemeral-storage"?: number | string;
 }
 
-/** ResourcesSpec is what a pod asks for and what it may use. Default requests of cpu 100m and memory 128Mi, no limits. */
+/** ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits. */
 export interface ResourcesSpec {
-  /** ResourceRequests is what the scheduler sets aside. One that is absent is the limit, and without a limit the default. */
+  /** ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default. */
   readonly requests?: ResourceRequests;
-  /** ResourceLimits is what a pod may use. A pod above its memory limit is killed. */
+  /** ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed. */
   readonly limits?: ResourceLimits;
 }
 
-/** Toleration matches taints by key, value and effect, as in a pod. */
+/** Toleration matches taints by key, value and effect, as in a pod spec. */
 export interface Toleration {
-  /** Key of the taint. Default every key, with operator Exists. */
+  /** Taint key to match. If unset, matches all keys and operator must be Exists. */
   readonly key?: string;
-  /** Exists matches every value, Equal the given one. Default Equal. */
+  /** Exists matches any value; Equal matches only the given value. Defaults to Equal. */
   readonly operator?: "Exists" | "Equal";
-  /** Value of the taint. Default empty. */
+  /** Taint value to match. Empty by default. */
   readonly value?: string;
-  /** Effect of the taint. Default every effect. */
+  /** Taint effect to match. If unset, matches all effects. */
   readonly effect?: "NoSchedule" | "PreferNoSchedule" | "NoExecute";
-  /** How long a NoExecute taint is put up with. Default for ever, in seconds. */
+  /** How long to tolerate a NoExecute taint, in seconds. If unset, it is tolerated forever. */
   readonly tolerationSeconds?: number;
 }
 
-/** PdSpec describes the placement driver. */
+/** PdSpec configures the placement driver (PD). */
 export interface PdSpec {
-  /** Members of the placement driver; it works while more than half of them run. Members are added and removed one at a time. Default 3 members. */
+  /** Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3. */
   readonly replicas?: 1 | 3 | 5;
-  /** PdStorageSpec is the volume of each member. */
+  /** PdStorageSpec configures the volume of each PD member. */
   readonly storage?: PdStorageSpec;
-  /** ResourcesSpec is what a pod asks for and what it may use. Default requests of cpu 100m and memory 128Mi, no limits. */
+  /** ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits. */
   readonly resources?: ResourcesSpec;
-  /** Labels of nodes over whose values members are spread, the most important first. A wish and not a condition, so all of them fit on one node. Default [topology.kubernetes.io/zone, kubernetes.io/hostname]. */
+  /** Node labels to spread PD members across, most important first. Spreading is best effort, so all members can share one node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname]. */
   readonly topologyKeys?: readonly string[];
-  /** Labels that a node must carry to run members. Default none. */
+  /** Labels a node must have to run PD members. */
   readonly nodeSelector?: Readonly<Record<string, string>>;
-  /** Taints of nodes that members put up with. Default none beside what Kubernetes adds. */
+  /** Tolerations for PD pods, in addition to those Kubernetes adds. */
   readonly tolerations?: readonly Toleration[];
 }
 
-/** StorageSpec is the volume of each store, for its data and, without logStorage, its log. A store above nine tenths of it shows in the Blocked condition. */
+/** StorageSpec configures each store's data volume, which also holds the log unless logStorage is set. If size is set, the Blocked condition reports stores that are over 90% full. */
 export interface StorageSpec {
-  /** Size of the volume. Under npm start the space that a store may fill, not watched if absent. It only grows. Default 10Gi, a quantity such as 10Gi in bytes. */
+  /** Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set. */
   readonly size?: string;
-  /** StorageClass of the volume. Cannot be changed. Default the StorageClass that Kubernetes marks as default. */
+  /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
 }
 
-/** LogStorageSpec is a volume of its own for the log of each store. It can neither be added nor removed later. Default none, the log is on the volume of the data. */
+/** LogStorageSpec gives each store a separate volume for its log. Cannot be added or removed later. If unset, the log is kept on the data volume. */
 export interface LogStorageSpec {
-  /** Size of the volume. It only grows. Default 10Gi, a quantity such as 10Gi in bytes. */
+  /** Volume size, as a quantity. Can only be increased. Defaults to 10Gi. */
   readonly size?: string;
-  /** StorageClass of the volume. Cannot be changed. Default the StorageClass that Kubernetes marks as default. */
+  /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
 }
 
-/** AutoscaleSpec lets the operator choose the number of stores by the number of regions. It stands aside while something is unhealthy. Default none, the number is stores.replicas. */
+/** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
 export interface AutoscaleSpec {
-  /** Fewest stores. Default regions.replicas, in stores. */
+  /** Minimum number of stores. Defaults to regions.replicas. */
   readonly minReplicas?: number;
-  /** Most stores. No default, in stores. */
+  /** Maximum number of stores. */
   readonly maxReplicas: number;
-  /** Regions with a peer on a store, on average, that are aimed at. Default 200 regions. */
+  /** Target average number of regions with a peer on each store. Defaults to 200. */
   readonly targetRegionsPerStore?: number;
-  /** Stores are removed when there has been one too many for this long without a break. Default 1800 seconds. */
+  /** How long the cluster must continuously have a surplus store before it scales in, in seconds. Defaults to 1800. */
   readonly scaleInDelaySeconds?: number;
-  /** Least time from one change of the number to the next. Default 120 seconds. */
+  /** Minimum time between scaling steps, in seconds. Defaults to 120. */
   readonly cooldownSeconds?: number;
-  /** Most stores that one change adds or removes. Default 1 store. */
+  /** Maximum number of stores to add or remove in one step. Defaults to 1. */
   readonly maxStep?: number;
-  /** Auto acts; Plan only publishes in status.autoscale what it would do. Default Auto. */
+  /** Auto scales the cluster; Plan only reports what it would do in status.autoscale. Defaults to Auto. */
   readonly mode?: "Auto" | "Plan";
 }
 
-/** StoresSpec describes the store processes. */
+/** StoresSpec configures the stores. */
 export interface StoresSpec {
-  /** Stores to run. A higher number adds stores, a lower one drains and removes some. With autoscale only the number to begin with. No default, in stores. */
+  /** Number of stores. Increasing it adds stores; decreasing it drains and removes them. With autoscale, this is only the initial number. */
   readonly replicas: number;
-  /** Where applied data lives. leveldb keeps it on disk; memory keeps it in memory with a file per region. Cannot be changed. Default leveldb. */
+  /** Storage engine for applied data. leveldb stores it on disk; memory holds it in memory, backed by one file per region. Immutable. Defaults to leveldb. */
   readonly engine?: "leveldb" | "memory";
-  /** StorageSpec is the volume of each store, for its data and, without logStorage, its log. A store above nine tenths of it shows in the Blocked condition. */
+  /** StorageSpec configures each store's data volume, which also holds the log unless logStorage is set. If size is set, the Blocked condition reports stores that are over 90% full. */
   readonly storage?: StorageSpec;
-  /** LogStorageSpec is a volume of its own for the log of each store. It can neither be added nor removed later. Default none, the log is on the volume of the data. */
+  /** LogStorageSpec gives each store a separate volume for its log. Cannot be added or removed later. If unset, the log is kept on the data volume. */
   readonly logStorage?: LogStorageSpec;
-  /** ResourcesSpec is what a pod asks for and what it may use. Default requests of cpu 100m and memory 256Mi, no limits. */
+  /** ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 256Mi memory, with no limits. */
   readonly resources?: ResourcesSpec;
-  /** Labels of nodes over whose values stores are spread, the most important first. A wish and not a condition, so all of them fit on one node. Default [topology.kubernetes.io/zone, kubernetes.io/hostname]. */
+  /** Node labels to spread stores across, most important first. Spreading is best effort, so all stores can share one node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname]. */
   readonly topologyKeys?: readonly string[];
-  /** Labels that a node must carry to run stores. Default none. */
+  /** Labels a node must have to run stores. */
   readonly nodeSelector?: Readonly<Record<string, string>>;
-  /** Taints of nodes that stores put up with. Default none beside what Kubernetes adds. */
+  /** Tolerations for store pods, in addition to those Kubernetes adds. */
   readonly tolerations?: readonly Toleration[];
-  /** Stores that are added at the same time. Default 1 store. */
+  /** Maximum number of stores to add in parallel. Defaults to 1. */
   readonly maxParallelScaleOut?: number;
-  /** AutoscaleSpec lets the operator choose the number of stores by the number of regions. It stands aside while something is unhealthy. Default none, the number is stores.replicas. */
+  /** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
   readonly autoscale?: AutoscaleSpec;
 }
 
-/** RegionsSpec describes how the key range is cut and copied. */
+/** RegionsSpec configures how the key space is split and replicated. */
 export interface RegionsSpec {
-  /** Peers of each region; it survives the loss of (replicas - 1) / 2 stores. Default 3 peers. */
+  /** Number of peers per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3. */
   readonly replicas?: 1 | 3 | 5 | 7;
-  /** A region larger than this is split near the middle. Default 100663296 bytes (96 MiB). */
+  /** Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB). */
   readonly maxBytes?: number;
-  /** A region with more keys than this is split near the middle. Default 960000 keys. */
+  /** Number of keys above which a region is split roughly in half. Defaults to 960000. */
   readonly maxKeys?: number;
 }
 
-/** FailoverSpec says when a store counts as lost and is replaced. */
+/** FailoverSpec controls when a store is declared dead and replaced. */
 export interface FailoverSpec {
-  /** A store that cannot run and that the placement driver has not heard of for this long is replaced. A store whose disk is lost is replaced at once. Default 300 seconds. */
+  /** Seconds without a heartbeat to PD before a store that cannot run is replaced. A store that has lost its disk is replaced immediately. Defaults to 300. */
   readonly deadAfterSeconds?: number;
-  /** Dead stores that may be under replacement at the same time; 0 turns replacement off. Default 3 stores. */
+  /** Maximum number of dead stores to replace concurrently. 0 disables replacement. Defaults to 3. */
   readonly maxReplacements?: number;
 }
 
-/** RaftSpec is the timing of the consensus groups. */
+/** RaftSpec configures the timing of the raft groups. */
 export interface RaftSpec {
-  /** Length of a tick. Default 75 milliseconds. */
+  /** Tick interval in milliseconds. Defaults to 75. */
   readonly tickMs?: number;
-  /** A follower that hears nothing from its leader for this long, or a few ticks longer at random, campaigns. Default 8 ticks. */
+  /** Ticks a follower waits without hearing from its leader before it starts an election, plus a few ticks of random jitter. Defaults to 8. */
   readonly electionTicks?: number;
-  /** Interval of a leader's heartbeats. Default 2 ticks. */
+  /** Ticks between leader heartbeats. Defaults to 2. */
   readonly heartbeatTicks?: number;
 }
 
-/** ScheduleSpec limits what the placement driver does at once. */
+/** ScheduleSpec limits how much work PD schedules at once. */
 export interface ScheduleSpec {
-  /** Operations of one kind that run at the same time, in drains, balancing and replacement. Default 8 operations. */
+  /** Maximum number of concurrent operations of each kind for draining, balancing and replacement. Defaults to 8. */
   readonly operationLimit?: number;
 }
 
-/** ConfigSpec tunes the processes. A change of raft restarts them one by one, of logLevel and schedule acts at once. */
+/** ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately. */
 export interface ConfigSpec {
-  /** What the processes log. Default info. */
+  /** Log level of all processes. Defaults to info. */
   readonly logLevel?: "error" | "warn" | "info" | "debug";
-  /** RaftSpec is the timing of the consensus groups. */
+  /** RaftSpec configures the timing of the raft groups. */
   readonly raft?: RaftSpec;
-  /** ScheduleSpec limits what the placement driver does at once. */
+  /** ScheduleSpec limits how much work PD schedules at once. */
   readonly schedule?: ScheduleSpec;
 }
 
-/** PauseSpec says until when and why mode Paused holds. Only with mode Paused. Default none, the mode holds until it is changed. */
+/** PauseSpec gives a pause an end time and a reason. Requires mode Paused. If unset, the pause lasts until mode is changed. */
 export interface PauseSpec {
-  /** From then on the operator works as in mode Reconcile. Default never, RFC 3339. */
+  /** Time (RFC 3339) at which the operator resumes reconciling. If unset, the pause never expires. */
   readonly until?: string;
-  /** Shown in the status. Default empty. */
+  /** Reason for the pause, shown in the status. */
   readonly reason?: string;
 }
 
-/** TlsSpec describes the certificates of all parts and of clients. */
+/** TlsSpec configures certificates for all components and clients. */
 export interface TlsSpec {
-  /** Whether everything but the status ports is encrypted and needs a certificate. Cannot be changed. Default true. */
+  /** Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true. */
   readonly enabled?: boolean;
-  /** Secret of the cluster's namespace with the CA that signs, as tls.crt and tls.key, from cert-manager for example. Default a CA that the operator makes. */
+  /** Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. If unset, the operator generates a CA. */
   readonly issuerSecret?: string;
-  /** Life of the certificates of pods and clients; they are renewed after two thirds of it, without a restart. Default 90 days. */
+  /** Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90. */
   readonly leafValidDays?: number;
 }
 
-/** GrantSpec opens the keys that begin with a prefix. */
+/** GrantSpec grants access to all keys with a given prefix. */
 export interface GrantSpec {
-  /** What the keys begin with, such as team-a/. An empty prefix means all keys. No default. */
+  /** Key prefix, such as team-a/. An empty prefix matches all keys. */
   readonly prefix: string;
-  /** Either read, or write, which includes read. No default. */
+  /** Either read or write. Write access includes read access. */
   readonly access: "read" | "write";
 }
 
-/** UserSpec is one user and the keys that it may reach. */
+/** UserSpec defines a user and the keys it can access. */
 export interface UserSpec {
-  /** Name of the user. No default. */
+  /** Name of the user. */
   readonly name: string;
-  /** What the user may read and write. No default. */
+  /** Keys the user can read or write. */
   readonly grants: readonly GrantSpec[];
 }
 
-/** NamespaceSelector chooses the namespaces whose pods may be clients. Default every namespace; a client needs a certificate in any case. */
+/** NamespaceSelector selects the namespaces that clients may connect from. Defaults to all namespaces. Clients still need a certificate. */
 export interface NamespaceSelector {
-  /** Labels that a namespace must carry. Default none, so that every namespace matches. */
+  /** Labels a namespace must have. If unset, all namespaces match. */
   readonly matchLabels?: Readonly<Record<string, string>>;
 }
 
-/** NetworkPolicySpec says who may reach the pods. */
+/** NetworkPolicySpec controls network access to the pods. */
 export interface NetworkPolicySpec {
-  /** Whether there is a NetworkPolicy for the pods of the cluster. Default true. */
+  /** Whether to create a NetworkPolicy for the cluster's pods. Defaults to true. */
   readonly enabled?: boolean;
-  /** NamespaceSelector chooses the namespaces whose pods may be clients. Default every namespace; a client needs a certificate in any case. */
+  /** NamespaceSelector selects the namespaces that clients may connect from. Defaults to all namespaces. Clients still need a certificate. */
   readonly clientNamespaceSelector?: NamespaceSelector;
 }
 
-/** RheaClusterSpec is what the user wants. Only stores is required. */
+/** RheaClusterSpec is the desired state of the cluster. Only stores is required. */
 export interface RheaClusterSpec {
-  /** Tag of the operator's own image that the cluster runs. Not together with image. Default, a pod keeps its image and a new pod takes the operator's. */
+  /** Tag of the operator's image to run. Mutually exclusive with image. If neither is set, existing pods keep their image and new pods use the operator's. */
   readonly version?: string;
-  /** Full reference of the image that the cluster runs, with a tag or digest. Not together with version. Default as version says. */
+  /** Full image reference, including a tag or digest. Mutually exclusive with version. If unset, see version. */
   readonly image?: string;
-  /** When a node pulls the image. Default IfNotPresent. */
+  /** Image pull policy. Defaults to IfNotPresent. */
   readonly imagePullPolicy?: "Always" | "IfNotPresent" | "Never";
-  /** Secrets with the credentials of registries. Default none. */
+  /** Secrets that hold registry credentials. */
   readonly imagePullSecrets?: readonly SecretName[];
-  /** PdSpec describes the placement driver. */
+  /** PdSpec configures the placement driver (PD). */
   readonly pd?: PdSpec;
-  /** StoresSpec describes the store processes. */
+  /** StoresSpec configures the stores. */
   readonly stores: StoresSpec;
-  /** RegionsSpec describes how the key range is cut and copied. */
+  /** RegionsSpec configures how the key space is split and replicated. */
   readonly regions?: RegionsSpec;
-  /** FailoverSpec says when a store counts as lost and is replaced. */
+  /** FailoverSpec controls when a store is declared dead and replaced. */
   readonly failover?: FailoverSpec;
-  /** ConfigSpec tunes the processes. A change of raft restarts them one by one, of logLevel and schedule acts at once. */
+  /** ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately. */
   readonly config?: ConfigSpec;
-  /** Reconcile acts; Plan publishes in status.plan what it would do and does nothing; Paused looks on. Default Reconcile. */
+  /** Reconcile applies changes; Plan only reports them in status.plan; Paused only observes. Defaults to Reconcile. */
   readonly mode?: "Reconcile" | "Plan" | "Paused";
-  /** Stops all processes and keeps their data until it is false again. Default false. */
+  /** If true, stops all processes but keeps their data. Set to false to resume. Defaults to false. */
   readonly suspend?: boolean;
-  /** PauseSpec says until when and why mode Paused holds. Only with mode Paused. Default none, the mode holds until it is changed. */
+  /** PauseSpec gives a pause an end time and a reason. Requires mode Paused. If unset, the pause lasts until mode is changed. */
   readonly pause?: PauseSpec;
-  /** What becomes of the volumes when the RheaCluster is deleted. Retain leaves them for a cluster of the same name, which takes them over; Delete deletes them with it. Default Retain. */
+  /** What happens to the volumes when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain. */
   readonly deletionPolicy?: "Retain" | "Delete";
-  /** TlsSpec describes the certificates of all parts and of clients. */
+  /** TlsSpec configures certificates for all components and clients. */
   readonly tls?: TlsSpec;
-  /** Applications that may reach only some of the keys. Each gets the Secret NAME-user-USER. Changes act within seconds, without a restart. Default none. */
+  /** Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart. */
   readonly users?: readonly UserSpec[];
-  /** NetworkPolicySpec says who may reach the pods. */
+  /** NetworkPolicySpec controls network access to the pods. */
   readonly networkPolicy?: NetworkPolicySpec;
 }
 
-/** Condition is one observation with the time since when it holds. */
+/** Condition describes one aspect of the cluster's state and when it last changed. */
 export interface Condition {
-  /** What is observed. No default. */
+  /** Type of the condition. */
   readonly type: string;
-  /** Whether it holds. No default. */
+  /** Whether the condition holds. */
   readonly status: "True" | "False" | "Unknown";
-  /** Why, in one CamelCase word. No default. */
+  /** Reason for the status, in CamelCase. */
   readonly reason: string;
-  /** Why, with names and numbers. No default. */
+  /** Human-readable details, with names and counts. */
   readonly message: string;
-  /** When status last changed. No default, RFC 3339. */
+  /** When the status last changed (RFC 3339). */
   readonly lastTransitionTime: string;
-  /** metadata.generation that this speaks of. Default absent, no unit. */
+  /** The metadata.generation that this condition reflects. */
   readonly observedGeneration?: number;
 }
 
-/** PdMemberStatus is the state of one member. */
+/** PdMemberStatus is the observed state of a PD member. */
 export interface PdMemberStatus {
-  /** Name of the member, never used again for another. No default. */
+  /** Name of the member. Names are never reused. */
   readonly name: string;
-  /** Member id. Default absent until the member has joined, no unit. */
+  /** Member ID. Unset until the member has joined. */
   readonly id?: number;
-  /** Pending (has not begun to run), Starting, Up, Silent (runs, but the others do not hear it), Down, Dead, or Removed. No default. */
+  /** One of Pending (not yet running), Starting, Up, Silent (running, but the other members are not hearing from it), Down, Dead or Removed. */
   readonly state: "Pending" | "Starting" | "Up" | "Silent" | "Down" | "Dead" | "Removed";
-  /** Whether it serves. No default. */
+  /** Whether it is serving requests. */
   readonly ready: boolean;
-  /** Node that it runs on. Default absent. */
+  /** Node the member is running on. */
   readonly node?: string;
-  /** Why it is in this state. Default empty. */
+  /** Reason for the current state. */
   readonly message?: string;
 }
 
-/** PdStatus is the state of the placement driver. */
+/** PdStatus is the observed state of the placement driver (PD). */
 export interface PdStatus {
-  /** Whether it answers. No default. */
+  /** Whether PD is responding. */
   readonly ready: boolean;
-  /** Members that run. No default, in members. */
+  /** Number of running members. */
   readonly members?: number;
-  /** Name of the member that leads. Default absent while none does. */
+  /** Name of the current leader, if any. */
   readonly leader?: string;
-  /** Why it does not answer. Default empty. */
+  /** Why PD is not responding. */
   readonly message?: string;
-  /** One entry per member. No default. */
+  /** Status of each member. */
   readonly list?: readonly PdMemberStatus[];
 }
 
-/** StoreStatus is the state of one store. */
+/** StoreStatus is the observed state of a store. */
 export interface StoreStatus {
-  /** Name of the store, never used again for another. No default. */
+  /** Name of the store. Names are never reused. */
   readonly name: string;
-  /** Store id given out by the placement driver. Default absent until the store has registered, no unit. */
+  /** Store ID assigned by PD. Unset until the store has registered. */
   readonly id?: number;
-  /** Pending (has not begun to run), Starting, Up, Silent (runs, but the placement driver does not hear it), Down, Dead, Draining or Removed. No default. */
+  /** One of Pending (not yet running), Starting, Up, Silent (running, but PD is not receiving its heartbeats), Down, Dead, Draining or Removed. */
   readonly state: "Pending" | "Starting" | "Up" | "Silent" | "Down" | "Dead" | "Draining" | "Removed";
-  /** Whether it serves. No default. */
+  /** Whether it is serving requests. */
   readonly ready: boolean;
-  /** Regions that it leads. No default, in regions. */
+  /** Number of regions this store leads. */
   readonly leaders?: number;
-  /** Regions with a peer on it. No default, in regions. */
+  /** Number of regions with a peer on this store. */
   readonly regions?: number;
-  /** Its peers that lag behind. No default, in peers. */
+  /** Number of lagging peers on this store. */
   readonly pendingPeers?: number;
-  /** Share of its regions that have left, while it drains. Default absent, 0 to 1. */
+  /** Fraction of the store's regions moved off so far, from 0 to 1. Only set while draining. */
   readonly drainedRatio?: number;
-  /** Node that it runs on, or that its volume is tied to. Default absent. */
+  /** Node the store is running on, or that its volume is bound to. */
   readonly node?: string;
-  /** Tag of the image that it runs. Default absent. */
+  /** Tag of the image the store is running. */
   readonly version?: string;
-  /** Why it is in this state. Default empty. */
+  /** Reason for the current state. */
   readonly message?: string;
 }
 
-/** RegionsStatus counts the regions. Absent until the placement driver has answered. */
+/** RegionsStatus holds region counts. Unset until PD has responded. */
 export interface RegionsStatus {
-  /** All regions. No default, in regions. */
+  /** Total number of regions. */
   readonly total: number;
-  /** Regions without the wanted number of healthy peers. No default, in regions. */
+  /** Number of regions without the desired number of healthy peers. */
   readonly underReplicated: number;
-  /** Regions that cannot write. No default, in regions. */
+  /** Number of regions that cannot accept writes. */
   readonly noQuorum: number;
 }
 
-/** PlannedAction is one step that the operator takes, or would take in mode Plan. */
+/** PlannedAction is a step the operator takes, or would take in Plan mode. */
 export interface PlannedAction {
-  /** What is done to what. No default. */
+  /** The action and its target. */
   readonly action: string;
-  /** Why. No default. */
+  /** Why the action is needed. */
   readonly reason: string;
-  /** The counted facts that make it safe. No default. */
+  /** The counts that show the action is safe. */
   readonly proof: string;
-  /** How it is taken back. No default. */
+  /** How to undo the action. */
   readonly undo: string;
 }
 
-/** BlockedStatus is one thing that the operator cannot do now. */
+/** BlockedStatus describes something the operator cannot currently do. */
 export interface BlockedStatus {
-  /** What it is about, for example demo-store-2. No default. */
+  /** The affected object, for example demo-store-2. */
   readonly object: string;
-  /** Why, with counted facts and the way out. No default. */
+  /** Why it is blocked, with the relevant counts and how to resolve it. */
   readonly reason: string;
-  /** Since when. Default absent, RFC 3339. */
+  /** When it became blocked (RFC 3339). */
   readonly since?: string;
-  /** When it is tried again at the latest. Default absent, RFC 3339. */
+  /** Latest time of the next retry (RFC 3339). */
   readonly nextTryAt?: string;
 }
 
-/** EndpointsStatus is where clients find the cluster. */
+/** EndpointsStatus tells clients how to reach the cluster. */
 export interface EndpointsStatus {
-  /** Address of the placement driver, HOST:PORT. No default. */
+  /** PD address, as HOST:PORT. */
   readonly pd?: string;
-  /** Address under which every store is found, HOST:PORT. No default. */
+  /** Address that resolves to all stores, as HOST:PORT. */
   readonly stores?: string;
-  /** Secret with ca.crt, tls.crt, tls.key and the addresses, for an application to mount. No default. */
+  /** Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses. */
   readonly clientSecret?: string;
 }
 
-/** CertificatesStatus is the state of the certificates. Absent without TLS. */
+/** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
 export interface CertificatesStatus {
-  /** End of the CA that signs now. No default, RFC 3339. */
+  /** When the current signing CA expires (RFC 3339). */
   readonly caExpiresAt?: string;
-  /** The earliest end of a certificate that is in use. No default, RFC 3339. */
+  /** Earliest expiry of any certificate in use (RFC 3339). */
   readonly nextExpiryAt?: string;
-  /** What a change of the CA waits for. Default absent while none goes on. */
+  /** What the CA rotation is waiting for. Only set during a rotation. */
   readonly rotation?: string;
 }
 
-/** AutoscaleStatus is what the autoscaler thinks. Absent without stores.autoscale. */
+/** AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale. */
 export interface AutoscaleStatus {
-  /** Number of stores that it wants now. No default, in stores. */
+  /** Desired number of stores. */
   readonly wantedStores?: number;
-  /** Regions with a peer on a store, on average. No default, in regions. */
+  /** Average number of regions with a peer on each store. */
   readonly regionsPerStore?: number;
-  /** Since when there have been too many stores. Default absent, RFC 3339. */
+  /** When the current surplus of stores began (RFC 3339). */
   readonly lowSince?: string;
-  /** When the number was changed last. Default absent, RFC 3339. */
+  /** When the number of stores last changed (RFC 3339). */
   readonly lastScaleAt?: string;
-  /** Why it wants that, or what it waits for. Default empty. */
+  /** Why the autoscaler chose this number, or what it is waiting for. */
   readonly message?: string;
 }
 
-/** RheaClusterStatus is what the operator saw last. Never written by users. */
+/** RheaClusterStatus is the most recently observed state of the cluster. Read-only. */
 export interface RheaClusterStatus {
-  /** metadata.generation of the spec that the rest of the status speaks of. Default -1, no unit. */
+  /** The metadata.generation that this status reflects. Defaults to -1. */
   readonly observedGeneration?: number;
-  /** Ready, Reconciling and Stalled as kstatus has them; Available, QuorumHealthy and Blocked. No default. */
+  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy and Blocked. */
   readonly conditions?: readonly Condition[];
-  /** Stores that serve and are not leaving. No default, in stores. */
+  /** Number of serving stores, excluding those being removed. */
   readonly replicas?: number;
-  /** Label selector of the stores' pods, for the scale subresource. No default. */
+  /** Label selector for the store pods, used by the scale subresource. */
   readonly selector?: string;
-  /** Id that all processes of the cluster carry, drawn when it is made and kept with its volumes. No default, no unit. */
+  /** Cluster ID shared by all processes. Generated when the cluster is created and stored with its volumes. */
   readonly clusterId?: number;
-  /** Image that pods are given. Default empty until it is known. */
+  /** Image assigned to pods. Empty until known. */
   readonly image?: string;
-  /** PdStatus is the state of the placement driver. */
+  /** PdStatus is the observed state of the placement driver (PD). */
   readonly pd?: PdStatus;
-  /** One entry per store. No default. */
+  /** Status of each store. */
   readonly stores?: readonly StoreStatus[];
-  /** RegionsStatus counts the regions. Absent until the placement driver has answered. */
+  /** RegionsStatus holds region counts. Unset until PD has responded. */
   readonly regions?: RegionsStatus;
-  /** The next actions, each with reason, proof and how it is undone. No default. */
+  /** Upcoming actions, each with its reason, why it is safe and how to undo it. */
   readonly plan?: readonly PlannedAction[];
-  /** What holds up the next actions. Default none. */
+  /** Issues that block the next actions. */
   readonly blocked?: readonly BlockedStatus[];
-  /** EndpointsStatus is where clients find the cluster. */
+  /** EndpointsStatus tells clients how to reach the cluster. */
   readonly endpoints?: EndpointsStatus;
-  /** CertificatesStatus is the state of the certificates. Absent without TLS. */
+  /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
   readonly certificates?: CertificatesStatus;
-  /** AutoscaleStatus is what the autoscaler thinks. Absent without stores.autoscale. */
+  /** AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale. */
   readonly autoscale?: AutoscaleStatus;
 }
 
-/** RheaCluster is one Rhea cluster, its placement driver and its stores. */
+/** RheaCluster is a Rhea cluster, made up of a placement driver (PD) and stores. */
 export interface RheaCluster {
-  /** Version of this schema. No default. */
+  /** API version of this schema. */
   readonly apiVersion?: string;
-  /** Always RheaCluster. No default. */
+  /** Always RheaCluster. */
   readonly kind?: string;
   readonly metadata?: ObjectMeta;
-  /** RheaClusterSpec is what the user wants. Only stores is required. */
+  /** RheaClusterSpec is the desired state of the cluster. Only stores is required. */
   readonly spec: RheaClusterSpec;
-  /** RheaClusterStatus is what the operator saw last. Never written by users. */
+  /** RheaClusterStatus is the most recently observed state of the cluster. Read-only. */
   readonly status?: RheaClusterStatus;
 }
 
@@ -615,7 +615,7 @@ export const CEL_RULES: readonly CelRule[] = [
 
 /** The OpenAPI schema of RheaCluster. */
 export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
-  "description": "RheaCluster is one Rhea cluster, its placement driver and its stores.",
+  "description": "RheaCluster is a Rhea cluster, made up of a placement driver (PD) and stores.",
   "type": "object",
   "required": [
     "spec"
@@ -632,18 +632,18 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
   ],
   "properties": {
     "apiVersion": {
-      "description": "Version of this schema. No default.",
+      "description": "API version of this schema.",
       "type": "string"
     },
     "kind": {
-      "description": "Always RheaCluster. No default.",
+      "description": "Always RheaCluster.",
       "type": "string"
     },
     "metadata": {
       "type": "object"
     },
     "spec": {
-      "description": "RheaClusterSpec is what the user wants. Only stores is required.",
+      "description": "RheaClusterSpec is the desired state of the cluster. Only stores is required.",
       "type": "object",
       "required": [
         "stores"
@@ -697,19 +697,19 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       ],
       "properties": {
         "version": {
-          "description": "Tag of the operator's own image that the cluster runs. Not together with image. Default, a pod keeps its image and a new pod takes the operator's.",
+          "description": "Tag of the operator's image to run. Mutually exclusive with image. If neither is set, existing pods keep their image and new pods use the operator's.",
           "type": "string",
           "maxLength": 128,
           "pattern": "^[A-Za-z0-9_][A-Za-z0-9._-]*$"
         },
         "image": {
-          "description": "Full reference of the image that the cluster runs, with a tag or digest. Not together with version. Default as version says.",
+          "description": "Full image reference, including a tag or digest. Mutually exclusive with version. If unset, see version.",
           "type": "string",
           "maxLength": 512,
           "pattern": "^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$"
         },
         "imagePullPolicy": {
-          "description": "When a node pulls the image. Default IfNotPresent.",
+          "description": "Image pull policy. Defaults to IfNotPresent.",
           "type": "string",
           "enum": [
             "Always",
@@ -718,7 +718,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ]
         },
         "imagePullSecrets": {
-          "description": "Secrets with the credentials of registries. Default none.",
+          "description": "Secrets that hold registry credentials.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
@@ -726,14 +726,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "maxItems": 10,
           "items": {
-            "description": "SecretName names a Secret of the cluster's namespace.",
+            "description": "SecretName refers to a Secret in the cluster's namespace.",
             "type": "object",
             "required": [
               "name"
             ],
             "properties": {
               "name": {
-                "description": "Name of the Secret. No default.",
+                "description": "Name of the Secret.",
                 "type": "string",
                 "minLength": 1,
                 "maxLength": 253
@@ -742,11 +742,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "pd": {
-          "description": "PdSpec describes the placement driver.",
+          "description": "PdSpec configures the placement driver (PD).",
           "type": "object",
           "properties": {
             "replicas": {
-              "description": "Members of the placement driver; it works while more than half of them run. Members are added and removed one at a time. Default 3 members.",
+              "description": "Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3.",
               "type": "integer",
               "format": "int32",
               "enum": [
@@ -756,17 +756,17 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ]
             },
             "storage": {
-              "description": "PdStorageSpec is the volume of each member.",
+              "description": "PdStorageSpec configures the volume of each PD member.",
               "type": "object",
               "properties": {
                 "size": {
-                  "description": "Size of the volume. It only grows. Default 1Gi, a quantity such as 1Gi in bytes.",
+                  "description": "Volume size, as a quantity. Can only be increased. Defaults to 1Gi.",
                   "type": "string",
                   "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$",
                   "maxLength": 20
                 },
                 "className": {
-                  "description": "StorageClass of the volume. Cannot be changed. Default the StorageClass that Kubernetes marks as default.",
+                  "description": "StorageClass of the volume. Immutable. If unset, the default StorageClass is used.",
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
@@ -774,7 +774,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "resources": {
-              "description": "ResourcesSpec is what a pod asks for and what it may use. Default requests of cpu 100m and memory 128Mi, no limits.",
+              "description": "ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits.",
               "type": "object",
               "x-kubernetes-validations": [
                 {
@@ -790,11 +790,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ],
               "properties": {
                 "requests": {
-                  "description": "ResourceRequests is what the scheduler sets aside. One that is absent is the limit, and without a limit the default.",
+                  "description": "ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.",
                   "type": "object",
                   "properties": {
                     "cpu": {
-                      "description": "Processor time. Default as above, a quantity such as 500m or 2 in cores.",
+                      "description": "CPU request in cores, such as 500m or 2. See resources for the default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -808,7 +808,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory. Default as above, a quantity such as 512Mi in bytes.",
+                      "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -822,7 +822,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "ephemeral-storage": {
-                      "description": "Space for logs and temporary files. Default none, a quantity such as 1Gi in bytes.",
+                      "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -838,11 +838,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "limits": {
-                  "description": "ResourceLimits is what a pod may use. A pod above its memory limit is killed.",
+                  "description": "ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed.",
                   "type": "object",
                   "properties": {
                     "cpu": {
-                      "description": "Processor time. Default no limit, a quantity such as 500m or 2 in cores.",
+                      "description": "CPU limit in cores, such as 500m or 2. Unlimited by default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -856,7 +856,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory. Default no limit, a quantity such as 512Mi in bytes.",
+                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -870,7 +870,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "ephemeral-storage": {
-                      "description": "Space for logs and temporary files. Default no limit, a quantity such as 1Gi in bytes.",
+                      "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -888,19 +888,19 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "topologyKeys": {
-              "description": "Labels of nodes over whose values members are spread, the most important first. A wish and not a condition, so all of them fit on one node. Default [topology.kubernetes.io/zone, kubernetes.io/hostname].",
+              "description": "Node labels to spread PD members across, most important first. Spreading is best effort, so all members can share one node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname].",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 5,
               "items": {
-                "description": "Key of a label of nodes. No default.",
+                "description": "Node label key.",
                 "type": "string",
                 "maxLength": 317,
                 "pattern": "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$"
               }
             },
             "nodeSelector": {
-              "description": "Labels that a node must carry to run members. Default none.",
+              "description": "Labels a node must have to run PD members.",
               "type": "object",
               "x-kubernetes-map-type": "atomic",
               "maxProperties": 20,
@@ -910,21 +910,21 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "tolerations": {
-              "description": "Taints of nodes that members put up with. Default none beside what Kubernetes adds.",
+              "description": "Tolerations for PD pods, in addition to those Kubernetes adds.",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 20,
               "items": {
-                "description": "Toleration matches taints by key, value and effect, as in a pod.",
+                "description": "Toleration matches taints by key, value and effect, as in a pod spec.",
                 "type": "object",
                 "properties": {
                   "key": {
-                    "description": "Key of the taint. Default every key, with operator Exists.",
+                    "description": "Taint key to match. If unset, matches all keys and operator must be Exists.",
                     "type": "string",
                     "maxLength": 317
                   },
                   "operator": {
-                    "description": "Exists matches every value, Equal the given one. Default Equal.",
+                    "description": "Exists matches any value; Equal matches only the given value. Defaults to Equal.",
                     "type": "string",
                     "enum": [
                       "Exists",
@@ -932,12 +932,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     ]
                   },
                   "value": {
-                    "description": "Value of the taint. Default empty.",
+                    "description": "Taint value to match. Empty by default.",
                     "type": "string",
                     "maxLength": 63
                   },
                   "effect": {
-                    "description": "Effect of the taint. Default every effect.",
+                    "description": "Taint effect to match. If unset, matches all effects.",
                     "type": "string",
                     "enum": [
                       "NoSchedule",
@@ -946,7 +946,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     ]
                   },
                   "tolerationSeconds": {
-                    "description": "How long a NoExecute taint is put up with. Default for ever, in seconds.",
+                    "description": "How long to tolerate a NoExecute taint, in seconds. If unset, it is tolerated forever.",
                     "type": "integer",
                     "format": "int64",
                     "minimum": 0
@@ -957,7 +957,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "stores": {
-          "description": "StoresSpec describes the store processes.",
+          "description": "StoresSpec configures the stores.",
           "type": "object",
           "required": [
             "replicas"
@@ -1001,14 +1001,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "properties": {
             "replicas": {
-              "description": "Stores to run. A higher number adds stores, a lower one drains and removes some. With autoscale only the number to begin with. No default, in stores.",
+              "description": "Number of stores. Increasing it adds stores; decreasing it drains and removes them. With autoscale, this is only the initial number.",
               "type": "integer",
               "format": "int32",
               "minimum": 1,
               "maximum": 99
             },
             "engine": {
-              "description": "Where applied data lives. leveldb keeps it on disk; memory keeps it in memory with a file per region. Cannot be changed. Default leveldb.",
+              "description": "Storage engine for applied data. leveldb stores it on disk; memory holds it in memory, backed by one file per region. Immutable. Defaults to leveldb.",
               "type": "string",
               "enum": [
                 "leveldb",
@@ -1016,17 +1016,17 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ]
             },
             "storage": {
-              "description": "StorageSpec is the volume of each store, for its data and, without logStorage, its log. A store above nine tenths of it shows in the Blocked condition.",
+              "description": "StorageSpec configures each store's data volume, which also holds the log unless logStorage is set. If size is set, the Blocked condition reports stores that are over 90% full.",
               "type": "object",
               "properties": {
                 "size": {
-                  "description": "Size of the volume. Under npm start the space that a store may fill, not watched if absent. It only grows. Default 10Gi, a quantity such as 10Gi in bytes.",
+                  "description": "Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.",
                   "type": "string",
                   "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$",
                   "maxLength": 20
                 },
                 "className": {
-                  "description": "StorageClass of the volume. Cannot be changed. Default the StorageClass that Kubernetes marks as default.",
+                  "description": "StorageClass of the volume. Immutable. If unset, the default StorageClass is used.",
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
@@ -1034,17 +1034,17 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "logStorage": {
-              "description": "LogStorageSpec is a volume of its own for the log of each store. It can neither be added nor removed later. Default none, the log is on the volume of the data.",
+              "description": "LogStorageSpec gives each store a separate volume for its log. Cannot be added or removed later. If unset, the log is kept on the data volume.",
               "type": "object",
               "properties": {
                 "size": {
-                  "description": "Size of the volume. It only grows. Default 10Gi, a quantity such as 10Gi in bytes.",
+                  "description": "Volume size, as a quantity. Can only be increased. Defaults to 10Gi.",
                   "type": "string",
                   "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$",
                   "maxLength": 20
                 },
                 "className": {
-                  "description": "StorageClass of the volume. Cannot be changed. Default the StorageClass that Kubernetes marks as default.",
+                  "description": "StorageClass of the volume. Immutable. If unset, the default StorageClass is used.",
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
@@ -1052,7 +1052,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "resources": {
-              "description": "ResourcesSpec is what a pod asks for and what it may use. Default requests of cpu 100m and memory 256Mi, no limits.",
+              "description": "ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 256Mi memory, with no limits.",
               "type": "object",
               "x-kubernetes-validations": [
                 {
@@ -1068,11 +1068,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ],
               "properties": {
                 "requests": {
-                  "description": "ResourceRequests is what the scheduler sets aside. One that is absent is the limit, and without a limit the default.",
+                  "description": "ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.",
                   "type": "object",
                   "properties": {
                     "cpu": {
-                      "description": "Processor time. Default as above, a quantity such as 500m or 2 in cores.",
+                      "description": "CPU request in cores, such as 500m or 2. See resources for the default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1086,7 +1086,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory. Default as above, a quantity such as 512Mi in bytes.",
+                      "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1100,7 +1100,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "ephemeral-storage": {
-                      "description": "Space for logs and temporary files. Default none, a quantity such as 1Gi in bytes.",
+                      "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1116,11 +1116,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "limits": {
-                  "description": "ResourceLimits is what a pod may use. A pod above its memory limit is killed.",
+                  "description": "ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed.",
                   "type": "object",
                   "properties": {
                     "cpu": {
-                      "description": "Processor time. Default no limit, a quantity such as 500m or 2 in cores.",
+                      "description": "CPU limit in cores, such as 500m or 2. Unlimited by default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1134,7 +1134,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory. Default no limit, a quantity such as 512Mi in bytes.",
+                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1148,7 +1148,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "ephemeral-storage": {
-                      "description": "Space for logs and temporary files. Default no limit, a quantity such as 1Gi in bytes.",
+                      "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1166,19 +1166,19 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "topologyKeys": {
-              "description": "Labels of nodes over whose values stores are spread, the most important first. A wish and not a condition, so all of them fit on one node. Default [topology.kubernetes.io/zone, kubernetes.io/hostname].",
+              "description": "Node labels to spread stores across, most important first. Spreading is best effort, so all stores can share one node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname].",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 5,
               "items": {
-                "description": "Key of a label of nodes. No default.",
+                "description": "Node label key.",
                 "type": "string",
                 "maxLength": 317,
                 "pattern": "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$"
               }
             },
             "nodeSelector": {
-              "description": "Labels that a node must carry to run stores. Default none.",
+              "description": "Labels a node must have to run stores.",
               "type": "object",
               "x-kubernetes-map-type": "atomic",
               "maxProperties": 20,
@@ -1188,21 +1188,21 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "tolerations": {
-              "description": "Taints of nodes that stores put up with. Default none beside what Kubernetes adds.",
+              "description": "Tolerations for store pods, in addition to those Kubernetes adds.",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 20,
               "items": {
-                "description": "Toleration matches taints by key, value and effect, as in a pod.",
+                "description": "Toleration matches taints by key, value and effect, as in a pod spec.",
                 "type": "object",
                 "properties": {
                   "key": {
-                    "description": "Key of the taint. Default every key, with operator Exists.",
+                    "description": "Taint key to match. If unset, matches all keys and operator must be Exists.",
                     "type": "string",
                     "maxLength": 317
                   },
                   "operator": {
-                    "description": "Exists matches every value, Equal the given one. Default Equal.",
+                    "description": "Exists matches any value; Equal matches only the given value. Defaults to Equal.",
                     "type": "string",
                     "enum": [
                       "Exists",
@@ -1210,12 +1210,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     ]
                   },
                   "value": {
-                    "description": "Value of the taint. Default empty.",
+                    "description": "Taint value to match. Empty by default.",
                     "type": "string",
                     "maxLength": 63
                   },
                   "effect": {
-                    "description": "Effect of the taint. Default every effect.",
+                    "description": "Taint effect to match. If unset, matches all effects.",
                     "type": "string",
                     "enum": [
                       "NoSchedule",
@@ -1224,7 +1224,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     ]
                   },
                   "tolerationSeconds": {
-                    "description": "How long a NoExecute taint is put up with. Default for ever, in seconds.",
+                    "description": "How long to tolerate a NoExecute taint, in seconds. If unset, it is tolerated forever.",
                     "type": "integer",
                     "format": "int64",
                     "minimum": 0
@@ -1233,63 +1233,63 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "maxParallelScaleOut": {
-              "description": "Stores that are added at the same time. Default 1 store.",
+              "description": "Maximum number of stores to add in parallel. Defaults to 1.",
               "type": "integer",
               "format": "int32",
               "minimum": 1,
               "maximum": 20
             },
             "autoscale": {
-              "description": "AutoscaleSpec lets the operator choose the number of stores by the number of regions. It stands aside while something is unhealthy. Default none, the number is stores.replicas.",
+              "description": "AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.",
               "type": "object",
               "required": [
                 "maxReplicas"
               ],
               "properties": {
                 "minReplicas": {
-                  "description": "Fewest stores. Default regions.replicas, in stores.",
+                  "description": "Minimum number of stores. Defaults to regions.replicas.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 99
                 },
                 "maxReplicas": {
-                  "description": "Most stores. No default, in stores.",
+                  "description": "Maximum number of stores.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 99
                 },
                 "targetRegionsPerStore": {
-                  "description": "Regions with a peer on a store, on average, that are aimed at. Default 200 regions.",
+                  "description": "Target average number of regions with a peer on each store. Defaults to 200.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 100000
                 },
                 "scaleInDelaySeconds": {
-                  "description": "Stores are removed when there has been one too many for this long without a break. Default 1800 seconds.",
+                  "description": "How long the cluster must continuously have a surplus store before it scales in, in seconds. Defaults to 1800.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 0,
                   "maximum": 604800
                 },
                 "cooldownSeconds": {
-                  "description": "Least time from one change of the number to the next. Default 120 seconds.",
+                  "description": "Minimum time between scaling steps, in seconds. Defaults to 120.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 0,
                   "maximum": 86400
                 },
                 "maxStep": {
-                  "description": "Most stores that one change adds or removes. Default 1 store.",
+                  "description": "Maximum number of stores to add or remove in one step. Defaults to 1.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 20
                 },
                 "mode": {
-                  "description": "Auto acts; Plan only publishes in status.autoscale what it would do. Default Auto.",
+                  "description": "Auto scales the cluster; Plan only reports what it would do in status.autoscale. Defaults to Auto.",
                   "type": "string",
                   "enum": [
                     "Auto",
@@ -1301,11 +1301,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "regions": {
-          "description": "RegionsSpec describes how the key range is cut and copied.",
+          "description": "RegionsSpec configures how the key space is split and replicated.",
           "type": "object",
           "properties": {
             "replicas": {
-              "description": "Peers of each region; it survives the loss of (replicas - 1) / 2 stores. Default 3 peers.",
+              "description": "Number of peers per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.",
               "type": "integer",
               "format": "int32",
               "enum": [
@@ -1316,14 +1316,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ]
             },
             "maxBytes": {
-              "description": "A region larger than this is split near the middle. Default 100663296 bytes (96 MiB).",
+              "description": "Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB).",
               "type": "integer",
               "format": "int64",
               "minimum": 65536,
               "maximum": 17179869184
             },
             "maxKeys": {
-              "description": "A region with more keys than this is split near the middle. Default 960000 keys.",
+              "description": "Number of keys above which a region is split roughly in half. Defaults to 960000.",
               "type": "integer",
               "format": "int64",
               "minimum": 100,
@@ -1332,18 +1332,18 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "failover": {
-          "description": "FailoverSpec says when a store counts as lost and is replaced.",
+          "description": "FailoverSpec controls when a store is declared dead and replaced.",
           "type": "object",
           "properties": {
             "deadAfterSeconds": {
-              "description": "A store that cannot run and that the placement driver has not heard of for this long is replaced. A store whose disk is lost is replaced at once. Default 300 seconds.",
+              "description": "Seconds without a heartbeat to PD before a store that cannot run is replaced. A store that has lost its disk is replaced immediately. Defaults to 300.",
               "type": "integer",
               "format": "int32",
               "minimum": 5,
               "maximum": 86400
             },
             "maxReplacements": {
-              "description": "Dead stores that may be under replacement at the same time; 0 turns replacement off. Default 3 stores.",
+              "description": "Maximum number of dead stores to replace concurrently. 0 disables replacement. Defaults to 3.",
               "type": "integer",
               "format": "int32",
               "minimum": 0,
@@ -1352,11 +1352,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "config": {
-          "description": "ConfigSpec tunes the processes. A change of raft restarts them one by one, of logLevel and schedule acts at once.",
+          "description": "ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately.",
           "type": "object",
           "properties": {
             "logLevel": {
-              "description": "What the processes log. Default info.",
+              "description": "Log level of all processes. Defaults to info.",
               "type": "string",
               "enum": [
                 "error",
@@ -1366,7 +1366,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ]
             },
             "raft": {
-              "description": "RaftSpec is the timing of the consensus groups.",
+              "description": "RaftSpec configures the timing of the raft groups.",
               "type": "object",
               "x-kubernetes-validations": [
                 {
@@ -1377,21 +1377,21 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ],
               "properties": {
                 "tickMs": {
-                  "description": "Length of a tick. Default 75 milliseconds.",
+                  "description": "Tick interval in milliseconds. Defaults to 75.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 10,
                   "maximum": 5000
                 },
                 "electionTicks": {
-                  "description": "A follower that hears nothing from its leader for this long, or a few ticks longer at random, campaigns. Default 8 ticks.",
+                  "description": "Ticks a follower waits without hearing from its leader before it starts an election, plus a few ticks of random jitter. Defaults to 8.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 3,
                   "maximum": 1000
                 },
                 "heartbeatTicks": {
-                  "description": "Interval of a leader's heartbeats. Default 2 ticks.",
+                  "description": "Ticks between leader heartbeats. Defaults to 2.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
@@ -1400,11 +1400,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "schedule": {
-              "description": "ScheduleSpec limits what the placement driver does at once.",
+              "description": "ScheduleSpec limits how much work PD schedules at once.",
               "type": "object",
               "properties": {
                 "operationLimit": {
-                  "description": "Operations of one kind that run at the same time, in drains, balancing and replacement. Default 8 operations.",
+                  "description": "Maximum number of concurrent operations of each kind for draining, balancing and replacement. Defaults to 8.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
@@ -1415,7 +1415,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "mode": {
-          "description": "Reconcile acts; Plan publishes in status.plan what it would do and does nothing; Paused looks on. Default Reconcile.",
+          "description": "Reconcile applies changes; Plan only reports them in status.plan; Paused only observes. Defaults to Reconcile.",
           "type": "string",
           "enum": [
             "Reconcile",
@@ -1424,28 +1424,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ]
         },
         "suspend": {
-          "description": "Stops all processes and keeps their data until it is false again. Default false.",
+          "description": "If true, stops all processes but keeps their data. Set to false to resume. Defaults to false.",
           "type": "boolean"
         },
         "pause": {
-          "description": "PauseSpec says until when and why mode Paused holds. Only with mode Paused. Default none, the mode holds until it is changed.",
+          "description": "PauseSpec gives a pause an end time and a reason. Requires mode Paused. If unset, the pause lasts until mode is changed.",
           "type": "object",
           "properties": {
             "until": {
-              "description": "From then on the operator works as in mode Reconcile. Default never, RFC 3339.",
+              "description": "Time (RFC 3339) at which the operator resumes reconciling. If unset, the pause never expires.",
               "type": "string",
               "format": "date-time",
               "maxLength": 40
             },
             "reason": {
-              "description": "Shown in the status. Default empty.",
+              "description": "Reason for the pause, shown in the status.",
               "type": "string",
               "maxLength": 256
             }
           }
         },
         "deletionPolicy": {
-          "description": "What becomes of the volumes when the RheaCluster is deleted. Retain leaves them for a cluster of the same name, which takes them over; Delete deletes them with it. Default Retain.",
+          "description": "What happens to the volumes when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain.",
           "type": "string",
           "enum": [
             "Retain",
@@ -1453,7 +1453,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ]
         },
         "tls": {
-          "description": "TlsSpec describes the certificates of all parts and of clients.",
+          "description": "TlsSpec configures certificates for all components and clients.",
           "type": "object",
           "x-kubernetes-validations": [
             {
@@ -1464,17 +1464,17 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "properties": {
             "enabled": {
-              "description": "Whether everything but the status ports is encrypted and needs a certificate. Cannot be changed. Default true.",
+              "description": "Encrypts traffic and requires a certificate on all ports except the status ports. Immutable. Defaults to true.",
               "type": "boolean"
             },
             "issuerSecret": {
-              "description": "Secret of the cluster's namespace with the CA that signs, as tls.crt and tls.key, from cert-manager for example. Default a CA that the operator makes.",
+              "description": "Secret in the cluster's namespace that holds the signing CA as tls.crt and tls.key, for example from cert-manager. If unset, the operator generates a CA.",
               "type": "string",
               "minLength": 1,
               "maxLength": 253
             },
             "leafValidDays": {
-              "description": "Life of the certificates of pods and clients; they are renewed after two thirds of it, without a restart. Default 90 days.",
+              "description": "Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90.",
               "type": "integer",
               "format": "int32",
               "minimum": 1,
@@ -1483,7 +1483,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "users": {
-          "description": "Applications that may reach only some of the keys. Each gets the Secret NAME-user-USER. Changes act within seconds, without a restart. Default none.",
+          "description": "Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
@@ -1491,7 +1491,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "maxItems": 200,
           "items": {
-            "description": "UserSpec is one user and the keys that it may reach.",
+            "description": "UserSpec defines a user and the keys it can access.",
             "type": "object",
             "required": [
               "name",
@@ -1499,19 +1499,19 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             ],
             "properties": {
               "name": {
-                "description": "Name of the user. No default.",
+                "description": "Name of the user.",
                 "type": "string",
                 "pattern": "^[a-z]([-a-z0-9]*[a-z0-9])?$",
                 "minLength": 1,
                 "maxLength": 40
               },
               "grants": {
-                "description": "What the user may read and write. No default.",
+                "description": "Keys the user can read or write.",
                 "type": "array",
                 "x-kubernetes-list-type": "atomic",
                 "maxItems": 16,
                 "items": {
-                  "description": "GrantSpec opens the keys that begin with a prefix.",
+                  "description": "GrantSpec grants access to all keys with a given prefix.",
                   "type": "object",
                   "required": [
                     "prefix",
@@ -1519,12 +1519,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   ],
                   "properties": {
                     "prefix": {
-                      "description": "What the keys begin with, such as team-a/. An empty prefix means all keys. No default.",
+                      "description": "Key prefix, such as team-a/. An empty prefix matches all keys.",
                       "type": "string",
                       "maxLength": 256
                     },
                     "access": {
-                      "description": "Either read, or write, which includes read. No default.",
+                      "description": "Either read or write. Write access includes read access.",
                       "type": "string",
                       "enum": [
                         "read",
@@ -1538,19 +1538,19 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "networkPolicy": {
-          "description": "NetworkPolicySpec says who may reach the pods.",
+          "description": "NetworkPolicySpec controls network access to the pods.",
           "type": "object",
           "properties": {
             "enabled": {
-              "description": "Whether there is a NetworkPolicy for the pods of the cluster. Default true.",
+              "description": "Whether to create a NetworkPolicy for the cluster's pods. Defaults to true.",
               "type": "boolean"
             },
             "clientNamespaceSelector": {
-              "description": "NamespaceSelector chooses the namespaces whose pods may be clients. Default every namespace; a client needs a certificate in any case.",
+              "description": "NamespaceSelector selects the namespaces that clients may connect from. Defaults to all namespaces. Clients still need a certificate.",
               "type": "object",
               "properties": {
                 "matchLabels": {
-                  "description": "Labels that a namespace must carry. Default none, so that every namespace matches.",
+                  "description": "Labels a namespace must have. If unset, all namespaces match.",
                   "type": "object",
                   "x-kubernetes-map-type": "atomic",
                   "maxProperties": 20,
@@ -1566,26 +1566,26 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       }
     },
     "status": {
-      "description": "RheaClusterStatus is what the operator saw last. Never written by users.",
+      "description": "RheaClusterStatus is the most recently observed state of the cluster. Read-only.",
       "type": "object",
       "default": {
         "observedGeneration": -1
       },
       "properties": {
         "observedGeneration": {
-          "description": "metadata.generation of the spec that the rest of the status speaks of. Default -1, no unit.",
+          "description": "The metadata.generation that this status reflects. Defaults to -1.",
           "type": "integer",
           "format": "int64"
         },
         "conditions": {
-          "description": "Ready, Reconciling and Stalled as kstatus has them; Available, QuorumHealthy and Blocked. No default.",
+          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy and Blocked.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
             "type"
           ],
           "items": {
-            "description": "Condition is one observation with the time since when it holds.",
+            "description": "Condition describes one aspect of the cluster's state and when it last changed.",
             "type": "object",
             "required": [
               "type",
@@ -1596,11 +1596,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             ],
             "properties": {
               "type": {
-                "description": "What is observed. No default.",
+                "description": "Type of the condition.",
                 "type": "string"
               },
               "status": {
-                "description": "Whether it holds. No default.",
+                "description": "Whether the condition holds.",
                 "type": "string",
                 "enum": [
                   "True",
@@ -1609,20 +1609,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 ]
               },
               "reason": {
-                "description": "Why, in one CamelCase word. No default.",
+                "description": "Reason for the status, in CamelCase.",
                 "type": "string"
               },
               "message": {
-                "description": "Why, with names and numbers. No default.",
+                "description": "Human-readable details, with names and counts.",
                 "type": "string"
               },
               "lastTransitionTime": {
-                "description": "When status last changed. No default, RFC 3339.",
+                "description": "When the status last changed (RFC 3339).",
                 "type": "string",
                 "format": "date-time"
               },
               "observedGeneration": {
-                "description": "metadata.generation that this speaks of. Default absent, no unit.",
+                "description": "The metadata.generation that this condition reflects.",
                 "type": "integer",
                 "format": "int64"
               }
@@ -1630,56 +1630,56 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "replicas": {
-          "description": "Stores that serve and are not leaving. No default, in stores.",
+          "description": "Number of serving stores, excluding those being removed.",
           "type": "integer",
           "format": "int32"
         },
         "selector": {
-          "description": "Label selector of the stores' pods, for the scale subresource. No default.",
+          "description": "Label selector for the store pods, used by the scale subresource.",
           "type": "string"
         },
         "clusterId": {
-          "description": "Id that all processes of the cluster carry, drawn when it is made and kept with its volumes. No default, no unit.",
+          "description": "Cluster ID shared by all processes. Generated when the cluster is created and stored with its volumes.",
           "type": "integer",
           "format": "int64"
         },
         "image": {
-          "description": "Image that pods are given. Default empty until it is known.",
+          "description": "Image assigned to pods. Empty until known.",
           "type": "string"
         },
         "pd": {
-          "description": "PdStatus is the state of the placement driver.",
+          "description": "PdStatus is the observed state of the placement driver (PD).",
           "type": "object",
           "required": [
             "ready"
           ],
           "properties": {
             "ready": {
-              "description": "Whether it answers. No default.",
+              "description": "Whether PD is responding.",
               "type": "boolean"
             },
             "members": {
-              "description": "Members that run. No default, in members.",
+              "description": "Number of running members.",
               "type": "integer",
               "format": "int32"
             },
             "leader": {
-              "description": "Name of the member that leads. Default absent while none does.",
+              "description": "Name of the current leader, if any.",
               "type": "string"
             },
             "message": {
-              "description": "Why it does not answer. Default empty.",
+              "description": "Why PD is not responding.",
               "type": "string"
             },
             "list": {
-              "description": "One entry per member. No default.",
+              "description": "Status of each member.",
               "type": "array",
               "x-kubernetes-list-type": "map",
               "x-kubernetes-list-map-keys": [
                 "name"
               ],
               "items": {
-                "description": "PdMemberStatus is the state of one member.",
+                "description": "PdMemberStatus is the observed state of a PD member.",
                 "type": "object",
                 "required": [
                   "name",
@@ -1688,16 +1688,16 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 ],
                 "properties": {
                   "name": {
-                    "description": "Name of the member, never used again for another. No default.",
+                    "description": "Name of the member. Names are never reused.",
                     "type": "string"
                   },
                   "id": {
-                    "description": "Member id. Default absent until the member has joined, no unit.",
+                    "description": "Member ID. Unset until the member has joined.",
                     "type": "integer",
                     "format": "int64"
                   },
                   "state": {
-                    "description": "Pending (has not begun to run), Starting, Up, Silent (runs, but the others do not hear it), Down, Dead, or Removed. No default.",
+                    "description": "One of Pending (not yet running), Starting, Up, Silent (running, but the other members are not hearing from it), Down, Dead or Removed.",
                     "type": "string",
                     "enum": [
                       "Pending",
@@ -1710,15 +1710,15 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     ]
                   },
                   "ready": {
-                    "description": "Whether it serves. No default.",
+                    "description": "Whether it is serving requests.",
                     "type": "boolean"
                   },
                   "node": {
-                    "description": "Node that it runs on. Default absent.",
+                    "description": "Node the member is running on.",
                     "type": "string"
                   },
                   "message": {
-                    "description": "Why it is in this state. Default empty.",
+                    "description": "Reason for the current state.",
                     "type": "string"
                   }
                 }
@@ -1727,14 +1727,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "stores": {
-          "description": "One entry per store. No default.",
+          "description": "Status of each store.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
             "name"
           ],
           "items": {
-            "description": "StoreStatus is the state of one store.",
+            "description": "StoreStatus is the observed state of a store.",
             "type": "object",
             "required": [
               "name",
@@ -1743,16 +1743,16 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             ],
             "properties": {
               "name": {
-                "description": "Name of the store, never used again for another. No default.",
+                "description": "Name of the store. Names are never reused.",
                 "type": "string"
               },
               "id": {
-                "description": "Store id given out by the placement driver. Default absent until the store has registered, no unit.",
+                "description": "Store ID assigned by PD. Unset until the store has registered.",
                 "type": "integer",
                 "format": "int64"
               },
               "state": {
-                "description": "Pending (has not begun to run), Starting, Up, Silent (runs, but the placement driver does not hear it), Down, Dead, Draining or Removed. No default.",
+                "description": "One of Pending (not yet running), Starting, Up, Silent (running, but PD is not receiving its heartbeats), Down, Dead, Draining or Removed.",
                 "type": "string",
                 "enum": [
                   "Pending",
@@ -1766,45 +1766,45 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 ]
               },
               "ready": {
-                "description": "Whether it serves. No default.",
+                "description": "Whether it is serving requests.",
                 "type": "boolean"
               },
               "leaders": {
-                "description": "Regions that it leads. No default, in regions.",
+                "description": "Number of regions this store leads.",
                 "type": "integer",
                 "format": "int32"
               },
               "regions": {
-                "description": "Regions with a peer on it. No default, in regions.",
+                "description": "Number of regions with a peer on this store.",
                 "type": "integer",
                 "format": "int32"
               },
               "pendingPeers": {
-                "description": "Its peers that lag behind. No default, in peers.",
+                "description": "Number of lagging peers on this store.",
                 "type": "integer",
                 "format": "int32"
               },
               "drainedRatio": {
-                "description": "Share of its regions that have left, while it drains. Default absent, 0 to 1.",
+                "description": "Fraction of the store's regions moved off so far, from 0 to 1. Only set while draining.",
                 "type": "number"
               },
               "node": {
-                "description": "Node that it runs on, or that its volume is tied to. Default absent.",
+                "description": "Node the store is running on, or that its volume is bound to.",
                 "type": "string"
               },
               "version": {
-                "description": "Tag of the image that it runs. Default absent.",
+                "description": "Tag of the image the store is running.",
                 "type": "string"
               },
               "message": {
-                "description": "Why it is in this state. Default empty.",
+                "description": "Reason for the current state.",
                 "type": "string"
               }
             }
           }
         },
         "regions": {
-          "description": "RegionsStatus counts the regions. Absent until the placement driver has answered.",
+          "description": "RegionsStatus holds region counts. Unset until PD has responded.",
           "type": "object",
           "required": [
             "total",
@@ -1813,27 +1813,27 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           ],
           "properties": {
             "total": {
-              "description": "All regions. No default, in regions.",
+              "description": "Total number of regions.",
               "type": "integer",
               "format": "int32"
             },
             "underReplicated": {
-              "description": "Regions without the wanted number of healthy peers. No default, in regions.",
+              "description": "Number of regions without the desired number of healthy peers.",
               "type": "integer",
               "format": "int32"
             },
             "noQuorum": {
-              "description": "Regions that cannot write. No default, in regions.",
+              "description": "Number of regions that cannot accept writes.",
               "type": "integer",
               "format": "int32"
             }
           }
         },
         "plan": {
-          "description": "The next actions, each with reason, proof and how it is undone. No default.",
+          "description": "Upcoming actions, each with its reason, why it is safe and how to undo it.",
           "type": "array",
           "items": {
-            "description": "PlannedAction is one step that the operator takes, or would take in mode Plan.",
+            "description": "PlannedAction is a step the operator takes, or would take in Plan mode.",
             "type": "object",
             "required": [
               "action",
@@ -1843,30 +1843,30 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             ],
             "properties": {
               "action": {
-                "description": "What is done to what. No default.",
+                "description": "The action and its target.",
                 "type": "string"
               },
               "reason": {
-                "description": "Why. No default.",
+                "description": "Why the action is needed.",
                 "type": "string"
               },
               "proof": {
-                "description": "The counted facts that make it safe. No default.",
+                "description": "The counts that show the action is safe.",
                 "type": "string"
               },
               "undo": {
-                "description": "How it is taken back. No default.",
+                "description": "How to undo the action.",
                 "type": "string"
               }
             }
           }
         },
         "blocked": {
-          "description": "What holds up the next actions. Default none.",
+          "description": "Issues that block the next actions.",
           "type": "array",
           "x-kubernetes-list-type": "atomic",
           "items": {
-            "description": "BlockedStatus is one thing that the operator cannot do now.",
+            "description": "BlockedStatus describes something the operator cannot currently do.",
             "type": "object",
             "required": [
               "object",
@@ -1874,20 +1874,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             ],
             "properties": {
               "object": {
-                "description": "What it is about, for example demo-store-2. No default.",
+                "description": "The affected object, for example demo-store-2.",
                 "type": "string"
               },
               "reason": {
-                "description": "Why, with counted facts and the way out. No default.",
+                "description": "Why it is blocked, with the relevant counts and how to resolve it.",
                 "type": "string"
               },
               "since": {
-                "description": "Since when. Default absent, RFC 3339.",
+                "description": "When it became blocked (RFC 3339).",
                 "type": "string",
                 "format": "date-time"
               },
               "nextTryAt": {
-                "description": "When it is tried again at the latest. Default absent, RFC 3339.",
+                "description": "Latest time of the next retry (RFC 3339).",
                 "type": "string",
                 "format": "date-time"
               }
@@ -1895,68 +1895,68 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "endpoints": {
-          "description": "EndpointsStatus is where clients find the cluster.",
+          "description": "EndpointsStatus tells clients how to reach the cluster.",
           "type": "object",
           "properties": {
             "pd": {
-              "description": "Address of the placement driver, HOST:PORT. No default.",
+              "description": "PD address, as HOST:PORT.",
               "type": "string"
             },
             "stores": {
-              "description": "Address under which every store is found, HOST:PORT. No default.",
+              "description": "Address that resolves to all stores, as HOST:PORT.",
               "type": "string"
             },
             "clientSecret": {
-              "description": "Secret with ca.crt, tls.crt, tls.key and the addresses, for an application to mount. No default.",
+              "description": "Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses.",
               "type": "string"
             }
           }
         },
         "certificates": {
-          "description": "CertificatesStatus is the state of the certificates. Absent without TLS.",
+          "description": "CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled.",
           "type": "object",
           "properties": {
             "caExpiresAt": {
-              "description": "End of the CA that signs now. No default, RFC 3339.",
+              "description": "When the current signing CA expires (RFC 3339).",
               "type": "string",
               "format": "date-time"
             },
             "nextExpiryAt": {
-              "description": "The earliest end of a certificate that is in use. No default, RFC 3339.",
+              "description": "Earliest expiry of any certificate in use (RFC 3339).",
               "type": "string",
               "format": "date-time"
             },
             "rotation": {
-              "description": "What a change of the CA waits for. Default absent while none goes on.",
+              "description": "What the CA rotation is waiting for. Only set during a rotation.",
               "type": "string"
             }
           }
         },
         "autoscale": {
-          "description": "AutoscaleStatus is what the autoscaler thinks. Absent without stores.autoscale.",
+          "description": "AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale.",
           "type": "object",
           "properties": {
             "wantedStores": {
-              "description": "Number of stores that it wants now. No default, in stores.",
+              "description": "Desired number of stores.",
               "type": "integer",
               "format": "int32"
             },
             "regionsPerStore": {
-              "description": "Regions with a peer on a store, on average. No default, in regions.",
+              "description": "Average number of regions with a peer on each store.",
               "type": "number"
             },
             "lowSince": {
-              "description": "Since when there have been too many stores. Default absent, RFC 3339.",
+              "description": "When the current surplus of stores began (RFC 3339).",
               "type": "string",
               "format": "date-time"
             },
             "lastScaleAt": {
-              "description": "When the number was changed last. Default absent, RFC 3339.",
+              "description": "When the number of stores last changed (RFC 3339).",
               "type": "string",
               "format": "date-time"
             },
             "message": {
-              "description": "Why it wants that, or what it waits for. Default empty.",
+              "description": "Why the autoscaler chose this number, or what it is waiting for.",
               "type": "string"
             }
           }

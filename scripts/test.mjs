@@ -12,6 +12,8 @@ import { SetupError } from "./setup/setup-error.mjs";
 const AT_ONCE = 2;
 /** The simulator spreads its seeds over all cores itself, and whole clusters want their time: these run alone. */
 const ALONE = ["sim", "e2e"];
+/** For the tests of one folder. Those of e2e take 10 minutes on two quiet cores, and twice that on busy ones. */
+const LIMIT_MS = 30 * 60_000;
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
 /**
@@ -48,6 +50,7 @@ async function runTests(folder) {
   try {
     const { ok, output, seconds } = await runCommand(["mocha", "--forbid-only", specOf(folder)], {
       env: { RHEA_TEST_TOTALS: totalsFile },
+      limitMs: LIMIT_MS,
     });
     console.log(`\n${folder} (${seconds.toFixed(1)} s)\n${output.trimEnd()}`);
     const counted = readTotals(totalsFile);
@@ -56,9 +59,10 @@ async function runTests(folder) {
     totals.failed += counted.failed;
     const replay = counted.seed === undefined ? "" : ` (SEED=${counted.seed} npm test -- ${folder})`;
     for (const { title, why } of counted.failures) failures.push(`${folder}: ${title}${replay}: ${why}`);
-    if (!ok && counted.failed === 0) {
+    if (counted.running !== undefined || (!ok && counted.failed === 0)) {
       totals.failed++;
-      failures.push(`${folder}: the test process did not end well${replay}`);
+      const where = counted.running === undefined ? "" : ` in "${counted.running}"`;
+      failures.push(`${folder}: the test process did not end well${where}${replay}`);
     }
   } finally {
     rmSync(scratch, { recursive: true, force: true });
@@ -67,7 +71,7 @@ async function runTests(folder) {
 
 /**
  * @param {string} path
- * @returns {{ passed: number, failed: number, skipped: number, failures: readonly { title: string, why: string }[], seed?: string }}
+ * @returns {{ passed: number, failed: number, skipped: number, failures: readonly { title: string, why: string }[], running?: string, seed?: string }}
  */
 function readTotals(path) {
   try {

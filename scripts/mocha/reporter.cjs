@@ -3,12 +3,16 @@
 const { writeFileSync } = require("node:fs");
 const Mocha = require("mocha");
 
-const { EVENT_RUN_END, EVENT_TEST_PASS, EVENT_TEST_FAIL, EVENT_TEST_PENDING } = Mocha.Runner.constants;
+const { EVENT_RUN_END, EVENT_SUITE_BEGIN, EVENT_TEST_BEGIN, EVENT_TEST_PASS, EVENT_TEST_FAIL, EVENT_TEST_PENDING } =
+  Mocha.Runner.constants;
 const SLOW_MS = 1_000;
 /** Of what an error says, in the list of failures. */
 const WHY_LENGTH = 400;
 
-/** Reports a run; with the environment variable RHEA_TEST_TOTALS it also writes the totals, what failed, why, and the seed to that file, as JSON. */
+/**
+ * Reports a run; with the environment variable RHEA_TEST_TOTALS it also writes the totals, what failed, why, and the seed to that file, as JSON.
+ * It does so before each test, with its title, so that a run that is stopped or dies still tells.
+ */
 module.exports = class ClosingLineReporter extends Mocha.reporters.Base {
   /**
    * @param {import("mocha").Runner} runner
@@ -31,6 +35,13 @@ module.exports = class ClosingLineReporter extends Mocha.reporters.Base {
       suites.set(title, suite);
       return suite;
     };
+    const writeTotals = (/** @type {string | undefined} */ running) => {
+      const failures = this.failures.map((test) => ({ title: test.fullTitle(), why: firstWords(test.err) }));
+      const totals = { passed, failed, skipped: skipped.length, failures, running, seed: process.env.RHEA_TEST_SEED };
+      if (process.env.RHEA_TEST_TOTALS) writeFileSync(process.env.RHEA_TEST_TOTALS, JSON.stringify(totals));
+    };
+    runner.on(EVENT_SUITE_BEGIN, (suite) => writeTotals(suite.fullTitle()));
+    runner.on(EVENT_TEST_BEGIN, (test) => writeTotals(test.fullTitle()));
     runner.on(EVENT_TEST_PASS, (test) => {
       passed++;
       const suite = suiteOf(test);
@@ -53,9 +64,7 @@ module.exports = class ClosingLineReporter extends Mocha.reporters.Base {
       for (const test of slow) console.log(`  slow: ${test.fullTitle()} (${test.duration} ms)`);
       for (const test of skipped) console.log(`  skipped: ${test.fullTitle()}`);
       if (this.failures.length > 0) Mocha.reporters.Base.list(this.failures);
-      const failures = this.failures.map((test) => ({ title: test.fullTitle(), why: firstWords(test.err) }));
-      const totals = { passed, failed, skipped: skipped.length, failures, seed: process.env.RHEA_TEST_SEED };
-      if (process.env.RHEA_TEST_TOTALS) writeFileSync(process.env.RHEA_TEST_TOTALS, JSON.stringify(totals));
+      writeTotals(undefined);
       console.log(`${passed} passed, ${failed} failed${skipped.length > 0 ? `, ${skipped.length} skipped` : ""}`);
     });
   }

@@ -23,4 +23,12 @@ describe("the reporter", function () {
     const expected = { passed: 1, failed: 1, skipped: 0, failures, seed: "77" };
     assert.deepEqual(JSON.parse(readFileSync(totals, "utf8")), expected);
   });
+
+  it("tells which test was running when the process died", async () => {
+    const spec = join(scratch, "dies.test.mjs");
+    const totals = join(scratch, "died.json");
+    writeFileSync(spec, `describe("a sample", () => { it("dies", () => { process.kill(process.pid, "SIGKILL"); }); });`);
+    await runCommand(["mocha", spec], { env: { RHEA_TEST_TOTALS: totals, SEED: "77" } });
+    assert.equal(JSON.parse(readFileSync(totals, "utf8")).running, "a sample dies");
+  });
 });

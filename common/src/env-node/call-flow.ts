@@ -45,7 +45,24 @@ class Account {
   messages = 0;
   /** Streams that wait because too many messages came, in order. */
   readonly slowed = new Set<Duplex>();
+  /** Calls that wait for a turn of their own, in order. */
+  readonly line = new Map<CallFlow, () => void>();
+  #isServing = false;
   #sinceMs = performance.now();
+
+  /** Runs the first in line, unless one has run in this turn of the event loop. */
+  serve(): void {
+    const [first] = this.line;
+    if (first === undefined || this.#isServing) return;
+    const [flow, work] = first;
+    this.line.delete(flow);
+    this.#isServing = true;
+    setImmediate(() => {
+      this.#isServing = false;
+      this.serve();
+    });
+    work();
+  }
 
   /** Whether more of a stream may be read now; else it is resumed when. */
   admits(stream: Duplex): boolean {
@@ -174,6 +191,12 @@ export class CallFlow {
     else this.#stream.resume();
   }
 
+  /** Runs `work` in a turn in which no other call of this owner and method does; never, if the call ends before. */
+  inOwnTurn(work: () => void): void {
+    this.#account.line.set(this, work);
+    this.#account.serve();
+  }
+
   /** Throws SERVER_BUSY while its owner leaves too many answers unread. */
   requireRoomToAnswer(): void {
     const { answerBytes } = this.#account;
@@ -273,6 +296,7 @@ export class CallFlow {
   #leave(): void {
     this.hold(false);
     this.#isOver = true;
+    this.#account.line.delete(this);
     this.#body = undefined;
     this.#release();
   }

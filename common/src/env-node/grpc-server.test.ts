@@ -10,6 +10,7 @@ const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Arra
 const codec = { encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode };
 const Ask: RpcMethod<string, string, string, string> = { path: "/test.T/Ask", kind: "unary", ...codec };
 const Talk: typeof Ask = { path: "/test.T/Talk", kind: "stream", ...codec };
+const Routes: typeof Ask = { ...Ask, path: "/test.T/Routes", callers: ["client"] };
 const Pour: typeof Ask = { ...Talk, path: "/test.T/Pour" };
 /** Longer than a test may take. */
 const FOR_EVER_MS = 600_000;
@@ -26,6 +27,7 @@ describe("a gRPC server", () => {
   beforeEach(async () => {
     server = grpcNet().createServer();
     server.unary(Ask, (_, { remote }) => answer(remote));
+    server.unary(Routes, (_, { remote }) => answer(remote));
     server.stream(Talk, () => undefined);
     server.stream(Pour, (stream) => void stream.send("x".repeat(1 << 20)));
     for (const role of ["store", "client"] as const)
@@ -83,6 +85,18 @@ describe("a gRPC server", () => {
     assert.equal(await ask(), "SERVER_BUSY");
     session.destroy();
     while ((await ask()) === "SERVER_BUSY");
+  });
+
+  it("works on a burst of a client's calls one at a time, and answers all", async () => {
+    const seen = { atWork: 0, most: 0 };
+    answer = async () => {
+      seen.most = Math.max(seen.most, ++seen.atWork);
+      await Promise.resolve();
+      seen.atWork--;
+      return "routes";
+    };
+    const calls = Array.from({ length: 200 }, () => channel.unary(Routes, "", { timeoutMs: FOR_EVER_MS }));
+    assert.deepEqual([new Set(await Promise.all(calls)), seen.most], [new Set(["routes"]), 1]);
   });
 
   it("lets a store send 8 MiB in one round trip, and a client 64 KiB", async () => {

@@ -124,7 +124,12 @@ export class GrpcServer implements RpcServer {
     };
     this.#register(method, (call, context, flow) => {
       flow.listen((bytes) => {
-        if (call.writable) void answer(call, bytes, context, flow);
+        const work = (): void => {
+          if (call.writable) void answer(call, bytes, context, flow);
+        };
+        // A few bytes can ask for megabytes of routes. Side by side, all answers would be built before the first is counted.
+        if (method.callers?.includes("client") === true) flow.inOwnTurn(work);
+        else work();
       });
     });
   }

@@ -20,6 +20,7 @@ describe("view of PD", () => {
       stores: () => Promise.resolve([]),
       operations: () => Promise.resolve([]),
       regions: ({ startKey, limit = 0 } = {}) => {
+        assert.ok(limit * 8_400 < 16 << 20, "with the longest keys this page would not fit into a message");
         const first = Number(startKey ?? 0);
         const count = Math.min(limit, total - first);
         const routes = Array.from({ length: count }, (_, i) => ({

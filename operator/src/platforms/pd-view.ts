@@ -13,8 +13,8 @@ import type { PdOperation, PdRegion, PdStore, PdView } from "../plan/index.js";
 /** How many finished operations are asked for: enough to see the failures of the last seconds. */
 const OPERATIONS = 200;
 
-/** Regions asked for at once: PD gives no more. */
-const REGION_PAGE = 10_000;
+/** Regions asked for at once. Users choose the bounds of regions, 8 KiB for each, and a page must fit into a message of 16 MiB. */
+const REGION_PAGE = 1_000;
 
 const NO_RECORDS = [[], { routes: [], health: [] }, []] as const;
 

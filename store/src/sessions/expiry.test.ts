@@ -22,6 +22,7 @@ describe("when sessions expire", () => {
       [[16, 20_000, WALL_MS - 20_000]],
     ],
     ["at once, whatever clocks say, in one that overflows", [region(65, 1_500)], [[65, 1_000, undefined]]],
+    ["even those in use, where they would take all memory", [region(129, 0), region(1, 0)], [[129, 0, undefined]]],
   ] as const) {
     it(what, () => {
       const due = planExpiry(regions, 600_000, WALL_MS);

@@ -1,10 +1,11 @@
 /** When leaders have their regions forget idle clients. Pure. The choice goes through the log, so it may depend on what only this process knows. */
 import type { SessionTable } from "./session-table.js";
 
-/** The fuller the tables of a process are together, the sooner sessions go. Fullest first. */
+/** The fuller the tables of a process are together, the sooner sessions go. Fullest first; in the end those in use go too. */
 const UNDER_PRESSURE = [
-  { aboveBytes: 64 << 20, idleMs: 1_000 },
-  { aboveBytes: 32 << 20, idleMs: 20_000 },
+  { aboveBytes: 128 << 20, idleMs: 0, ignoresClocks: true },
+  { aboveBytes: 64 << 20, idleMs: 1_000, ignoresClocks: true },
+  { aboveBytes: 32 << 20, idleMs: 20_000, ignoresClocks: false },
 ] as const;
 /** A region waits so many times as long, so that many go with one entry. */
 const PATIENCE = 1.5;
@@ -38,7 +39,7 @@ export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: num
     return {
       region,
       idleMs,
-      issuedBefore: hurry === UNDER_PRESSURE[0] ? undefined : Math.max(1, Math.floor(wallMs - idleMs)),
+      issuedBefore: hurry?.ignoresClocks === true ? undefined : Math.max(1, Math.floor(wallMs - idleMs)),
     };
   });
   return due.sort((a, b) => b.region.sessions.bytes - a.region.sessions.bytes).slice(0, AT_ONCE);

@@ -1,5 +1,5 @@
 /** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
-import { DATA, namespaceRange } from "../format/keys.js";
+import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import type { Extent } from "../region/load.js";
 import type { Region } from "../region/region.js";
 import { createPacer } from "./pacer.js";
@@ -16,13 +16,36 @@ export interface Measurement {
   readonly middleKey: string | undefined;
 }
 
-/** Walks a region's data as of now. */
+/** A key, and the bytes from the sample before up to it. */
+interface Sample {
+  readonly key: string;
+  readonly bytes: number;
+}
+
+/** Walks a region's values and sequences. */
 export async function measureRegion(region: Region): Promise<Measurement> {
-  const { clock, scheduler } = region.context.env;
-  const pace = createPacer(clock, scheduler);
-  const { start, end } = region.descriptor;
-  const iterator = region.context.overlay.iterate(namespaceRange(DATA, start, end));
-  let samples: { key: string; below: number }[] = [];
+  const range = region.descriptor;
+  const [values, sequences] = await Promise.all([walk(region, DATA, range), walk(region, SEQUENCES, range)]);
+  const bytes = values.bytes + sequences.bytes;
+  const samples = [...values.samples, ...sequences.samples].sort((a, b) => (a.key < b.key ? -1 : 1));
+  let below = 0;
+  let middle: { key: string; miss: number } | undefined;
+  for (const sample of samples) {
+    below += sample.bytes;
+    const miss = Math.abs(below - bytes / 2);
+    if (middle === undefined || miss < middle.miss) middle = { key: sample.key, miss };
+  }
+  return { bytes, keys: values.keys + sequences.keys, middleKey: middle?.key };
+}
+
+async function walk(
+  { context }: Region,
+  namespace: string,
+  { start, end }: { readonly start: string; readonly end: string },
+): Promise<Extent & { readonly samples: readonly Sample[] }> {
+  const pace = createPacer(context.env.clock, context.env.scheduler);
+  const iterator = context.overlay.iterate(namespaceRange(namespace, start, end));
+  let marks: { key: string; below: number }[] = [];
   let spacing = 1;
   let bytes = 0;
   let keys = 0;
@@ -31,9 +54,9 @@ export async function measureRegion(region: Region): Promise<Measurement> {
       for (const { key, value } of rows) {
         const userKey = key.slice(1);
         // The region's own start would leave nothing on the left.
-        if (keys > 0 && keys % spacing === 0 && userKey > start) samples.push({ key: userKey, below: bytes });
-        if (samples.length > MAX_SAMPLES) {
-          samples = samples.filter((_, i) => i % 2 === 1);
+        if (keys > 0 && keys % spacing === 0 && userKey > start) marks.push({ key: userKey, below: bytes });
+        if (marks.length > MAX_SAMPLES) {
+          marks = marks.filter((_, i) => i % 2 === 1);
           spacing *= 2;
         }
         bytes += key.length + value.length;
@@ -44,12 +67,8 @@ export async function measureRegion(region: Region): Promise<Measurement> {
   } finally {
     await iterator.close();
   }
-  let middle: { key: string; below: number } | undefined;
-  for (const sample of samples) {
-    if (middle === undefined || Math.abs(sample.below - bytes / 2) < Math.abs(middle.below - bytes / 2))
-      middle = sample;
-  }
-  return { bytes, keys, middleKey: middle?.key };
+  const samples = marks.map(({ key, below }, i) => ({ key, bytes: below - (marks[i - 1]?.below ?? 0) }));
+  return { bytes, keys, samples };
 }
 
 /** Measures due regions one after the other. */

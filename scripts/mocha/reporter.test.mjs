@@ -27,7 +27,10 @@ describe("the reporter", function () {
   it("tells which test was running when the process died", async () => {
     const spec = join(scratch, "dies.test.mjs");
     const totals = join(scratch, "died.json");
-    writeFileSync(spec, `describe("a sample", () => { it("dies", () => { process.kill(process.pid, "SIGKILL"); }); });`);
+    writeFileSync(
+      spec,
+      `describe("a sample", () => { it("dies", () => { process.kill(process.pid, "SIGKILL"); }); });`,
+    );
     await runCommand(["mocha", spec], { env: { RHEA_TEST_TOTALS: totals, SEED: "77" } });
     assert.equal(JSON.parse(readFileSync(totals, "utf8")).running, "a sample dies");
   });

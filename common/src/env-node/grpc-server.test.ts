@@ -87,16 +87,17 @@ describe("a gRPC server", () => {
     while ((await ask()) === "SERVER_BUSY");
   });
 
-  it("works on a burst of a client's calls one at a time, and answers all", async () => {
-    const seen = { atWork: 0, most: 0 };
-    answer = async () => {
-      seen.most = Math.max(seen.most, ++seen.atWork);
-      await Promise.resolve();
-      seen.atWork--;
-      return "routes";
+  it("spreads a burst of a client's calls over many turns, and answers all", async () => {
+    const seen = { inThisTurn: 0, most: 0 };
+    answer = () => {
+      seen.most = Math.max(seen.most, ++seen.inThisTurn);
+      setImmediate(() => (seen.inThisTurn = 0));
+      return Promise.resolve("routes");
     };
     const calls = Array.from({ length: 200 }, () => channel.unary(Routes, "", { timeoutMs: FOR_EVER_MS }));
-    assert.deepEqual([new Set(await Promise.all(calls)), seen.most], [new Set(["routes"]), 1]);
+    assert.deepEqual(new Set(await Promise.all(calls)), new Set(["routes"]));
+    // The next call may begin just before the count is set back.
+    assert.ok(seen.most <= 2, `${seen.most} calls were worked on in one turn`);
   });
 
   it("lets a store send 8 MiB in one round trip, and a client 64 KiB", async () => {

@@ -37,7 +37,6 @@ async function openStore() {
       send({ results = [] }: KvResponsesInit): boolean {
         for (const { read, error } of results) {
           if (wire.isDeaf) wire.queuedBytes += read?.value?.length ?? 0;
-          if (wire.isDeaf) for (const one of error?.currentRegions ?? []) wire.queuedBytes += one.endKey?.length ?? 0;
           if (error === undefined) wire.answers++;
           order.push(name);
         }
@@ -91,18 +90,6 @@ describe("clients' streams", () => {
     assert.ok(share.unsentWith({ unsentBytes: 0 }) > 32 * MIB, "closed on one side, their answers still wait");
     for (const one of deaf) one.wire.queuedBytes = 0;
     assert.deepEqual([share.open, share.unsentWith({ unsentBytes: 0 })], [0, 0]);
-  });
-
-  it("count the regions that errors name among what waits for a user", async () => {
-    const { subject, ask, pass } = await openStore();
-    await settled(
-      subject.env,
-      subject.region.split(Buffer.alloc(4_096, "m"), 20, [21], subject.region.descriptor.epoch),
-    );
-    const deaf = Array.from({ length: 100 }, () => ask("mallory", gets(300, "z"), true));
-    await pass(5_000);
-    const waiting = deaf.reduce((sum, one) => sum + one.wire.queuedBytes, 0);
-    assert.ok(waiting > 16 * MIB && waiting <= 66 * MIB, `${waiting} bytes wait`);
   });
 
   it("serve all large messages and scans that wait in line, also behind a client that leaves", async () => {

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
+import type { KvResponsesInit } from "@rhea/proto";
+import { TurnQueue } from "../engine/turn-queue.js";
+import { open } from "../testing/test-engine.js";
+import { Answers } from "./answers.js";
+import { UserShares } from "./user-share.js";
+
+describe("the answers for a client that takes none", () => {
+  it("keep 64 MiB of the regions that errors name, and the errors without them from there on", async () => {
+    const { env, engine } = await open();
+    const key = Buffer.alloc(4_096);
+    const region = { regionId: 1, startKey: key, endKey: key, epoch: { confVer: 1, version: 1 }, peers: [] };
+    const error = new RheaError("EPOCH_NOT_MATCH", "moved", { details: { currentRegions: [region] } });
+    const codes: unknown[] = [];
+    const wire = {
+      remote: "mallory",
+      queuedBytes: 0,
+      listen: () => undefined,
+      close: () => undefined,
+      send({ results = [] }: KvResponsesInit): boolean {
+        for (const result of results) {
+          codes.push(result.error?.code);
+          wire.queuedBytes += 2 * key.length * (result.error?.currentRegions?.length ?? 0);
+        }
+        return false;
+      },
+    };
+    const share = new UserShares(env).of();
+    const answers = new Answers(wire, share, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
+    for (let id = 0; id < 10_000; id++) answers.error(id, error);
+    await env.settle();
+    assert.deepEqual([codes.length, new Set(codes)], [10_000, new Set(["EPOCH_NOT_MATCH"])]);
+    assert.equal(Math.round(wire.queuedBytes / 2 ** 20), 64);
+  });
+});

@@ -5,6 +5,7 @@ const { join } = require("node:path");
 /** Package folder -> the packages it may import. A folder that is not named here may import anything public. */
 const ARROWS = {
   common: [],
+  testkit: ["common"],
   proto: [],
   raft: ["common", "proto"],
   store: ["raft", "common", "proto"],
@@ -53,7 +54,10 @@ const arrows = PACKAGES.map((name) => ({
   to: {
     path: `^${anyOf(PACKAGES)}/`,
     // The offline commands of rheactl read a stopped store's files: only those doors are open to cli.
-    pathNot: [`^${anyOf([name, ...ARROWS[name]])}/`, ...(name === "cli" ? offlineDoors : [])],
+    pathNot: [
+      `^${anyOf([name, ...ARROWS[name], ...(name === "common" ? [] : ["testkit"])])}/`,
+      ...(name === "cli" ? offlineDoors : []),
+    ],
   },
 }));
 
@@ -134,6 +138,14 @@ module.exports = {
       severity: "error",
       from: { path: `^${anyOf(PACKAGES)}/src/`, pathNot: "(?:\\.test|-suite)\\.ts$" },
       to: { dependencyTypes: ["npm-no-pkg", "npm-unknown"] },
+    },
+    {
+      name: "testkit-is-for-tests",
+      comment:
+        "No program contains the testkit: only tests, their support in folders named testing, and the simulator import it.",
+      severity: "error",
+      from: { pathNot: ["^(?:testkit|sim)/", "/(?:testing|simulated|simulation)/", "(?:\\.test|-suite)\\.ts$"] },
+      to: { path: "^testkit/" },
     },
     {
       name: "tests-are-leaves",

@@ -12,7 +12,7 @@ const INJECTED =
 
 /** Packages, or parts of them, in which nothing but `env-node` may touch the machine. */
 const PURE = [
-  ...["common", "raft", "store", "pd", "client", "history", "sim"].map((name) => `${name}/src/**/*.ts`),
+  ...["common", "testkit", "raft", "store", "pd", "client", "history", "sim"].map((name) => `${name}/src/**/*.ts`),
   "operator/src/plan/**/*.ts",
 ];
 const EDGES = ["*/src/env-node/**"];

@@ -1,6 +1,5 @@
 /** Harm that no process may survive unnoticed: a flipped bit, a disk that is gone, an older image brought back. */
-import type { EventQueue } from "../world/event-queue.js";
-import type { SimRandom } from "../world/random.js";
+import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { RaftProcess } from "./raft-process.js";
 
 export interface HarmSetting {

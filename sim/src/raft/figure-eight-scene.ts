@@ -2,9 +2,7 @@
  * Plays figure 8 of the raft paper on one group: a leader is cut off before anybody has the entry that begins its term, the next one too,
  * then the first comes back, wins, spreads its old entry, and is cut off at the moment it applies that; then the second comes back.
  */
-import type { EventQueue } from "../world/event-queue.js";
-import type { SimRandom } from "../world/random.js";
-import type { Walls } from "../world/walls.js";
+import type { EventQueue, SimRandom, Walls } from "@rhea/testkit";
 import type { RaftProcess } from "./raft-process.js";
 
 export interface SceneSetting {

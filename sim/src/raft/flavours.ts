@@ -1,5 +1,5 @@
 /** What kind of world a seed makes: sizes, times, and which harm is common in it. */
-import type { SimRandom } from "../world/random.js";
+import type { SimRandom } from "@rhea/testkit";
 import type { FaultWeights } from "./raft-nemesis.js";
 import type { ProcessShape } from "./raft-process.js";
 

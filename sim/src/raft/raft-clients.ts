@@ -1,8 +1,7 @@
 /** Clients of a raft world: append to lists and read them, wherever they find somebody who takes the call. */
 import { RheaError } from "@rhea/common";
 import type { AppendListOp, AppendListResult, History } from "@rhea/history";
-import type { EventQueue } from "../world/event-queue.js";
-import type { SimRandom } from "../world/random.js";
+import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { RaftProcess } from "./raft-process.js";
 
 export interface ClientSetting {

@@ -1,10 +1,7 @@
 /** Does the harm in raft worlds: faults of network, disk, clock and process, and changes of membership, each undone after a while. */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo, RaftNode } from "@rhea/raft";
-import type { EventQueue } from "../world/event-queue.js";
-import type { SimRandom } from "../world/random.js";
-import type { SimNet } from "../world/sim-net.js";
-import type { Link, Walls } from "../world/walls.js";
+import type { EventQueue, Link, SimNet, SimRandom, Walls } from "@rhea/testkit";
 import { disturbDisk } from "./disk-harm.js";
 import type { Janitor } from "./raft-janitor.js";
 import type { RaftProcess } from "./raft-process.js";

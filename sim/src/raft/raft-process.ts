@@ -11,11 +11,16 @@ import {
 } from "@rhea/common";
 import { createRaftHost, openLog, type HostLimits, type PeerInfo, type RaftHost, type RaftLog } from "@rhea/raft";
 import type { ConfState } from "@rhea/raft";
-import type { EventQueue } from "../world/event-queue.js";
-import { createProcessTime, pickPace, type ProcessTime } from "../world/process-time.js";
-import type { SimRandom } from "../world/random.js";
-import { createSimDisk, type SimDisk } from "../world/sim-disk.js";
-import type { SimNet } from "../world/sim-net.js";
+import {
+  createProcessTime,
+  createSimDisk,
+  pickPace,
+  type EventQueue,
+  type ProcessTime,
+  type SimDisk,
+  type SimNet,
+  type SimRandom,
+} from "@rhea/testkit";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
 import { emptyState, loadState, RegisterMachine, removeState, type RegisterState } from "./register-machine.js";
 import { createLogAccount, type LogAccount } from "./watched-log.js";

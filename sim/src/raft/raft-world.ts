@@ -12,11 +12,7 @@ import {
 } from "@rhea/history";
 import { RaftMethods, type RaftBatchInit, type RaftBatchReplyInit } from "@rhea/proto";
 import type { PeerInfo } from "@rhea/raft";
-import { createEventQueue } from "../world/event-queue.js";
-import { createProcessTime } from "../world/process-time.js";
-import { createRandom } from "../world/random.js";
-import { createSimNet } from "../world/sim-net.js";
-import { createWalls } from "../world/walls.js";
+import { createEventQueue, createProcessTime, createRandom, createSimNet, createWalls } from "@rhea/testkit";
 import { createConsensusChecker } from "../world/consensus-checker.js";
 import { banish } from "./disk-harm.js";
 import { createFigureEightScene } from "./figure-eight-scene.js";

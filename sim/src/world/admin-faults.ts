@@ -1,9 +1,8 @@
 /** What people ask of PD while all else goes wrong: splits, moves, leaders elsewhere, drains. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import type { EventQueue } from "./event-queue.js";
+import type { EventQueue, SimRandom } from "@rhea/testkit";
 import { drawKey } from "./clients.js";
-import type { SimRandom } from "./random.js";
 import type { SimStore } from "./sim-store.js";
 
 /** What these faults may touch. */

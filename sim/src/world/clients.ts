@@ -13,10 +13,7 @@ import {
   type SequenceOp,
   type SequenceResult,
 } from "@rhea/history";
-import type { EventQueue } from "./event-queue.js";
-import { createProcessTime, type ProcessTime } from "./process-time.js";
-import type { SimRandom } from "./random.js";
-import type { SimNet } from "./sim-net.js";
+import { createProcessTime, type EventQueue, type ProcessTime, type SimNet, type SimRandom } from "@rhea/testkit";
 
 const CLIENTS = 12;
 const KEYS = 24;

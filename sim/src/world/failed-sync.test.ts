@@ -2,9 +2,7 @@ import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import { openLog, type LogRecord, type RaftLog } from "@rhea/raft";
 import { openMemoryKv, type KvEngine } from "@rhea/store";
-import { createEventQueue } from "./event-queue.js";
-import { createRandom } from "./random.js";
-import { createSimDisk } from "./sim-disk.js";
+import { createEventQueue, createRandom, createSimDisk } from "@rhea/testkit";
 
 const DIRECTORY = "/log";
 

@@ -3,9 +3,7 @@
  * then the first comes back, wins, spreads its old entry, and is cut off at the moment it applies that; then the second comes back.
  * One store is in exile at any time; whoever wins among the others goes next and frees it. The moments vary.
  */
-import type { EventQueue } from "./event-queue.js";
-import type { SimRandom } from "./random.js";
-import type { Walls } from "./walls.js";
+import type { EventQueue, SimRandom, Walls } from "@rhea/testkit";
 
 export interface FigureEightOptions {
   readonly queue: EventQueue;

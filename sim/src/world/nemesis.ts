@@ -1,15 +1,12 @@
 /** Does the harm: one fault at a time or several, each undone after a while, so that the world always can heal. */
 import type { Admin } from "@rhea/client";
+import { createWalls, type EventQueue, type Link, type SimNet, type SimRandom } from "@rhea/testkit";
 import { createAdminFaults, drawLeader, type Led } from "./admin-faults.js";
-import type { EventQueue } from "./event-queue.js";
-import type { SimRandom } from "./random.js";
-import type { SimNet } from "./sim-net.js";
 import type { SimStore } from "./sim-store.js";
 import type { Focus } from "./focus.js";
 import { createFigureEight } from "./figure-eight.js";
 import type { SimPd } from "./sim-pd.js";
 import { createSiteFaults } from "./site-faults.js";
-import { createWalls, type Link } from "./walls.js";
 
 /** What a nemesis may touch. */
 export interface NemesisOptions {

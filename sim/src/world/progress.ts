@@ -1,6 +1,6 @@
 /** Lets virtual time pass until something is so, or it is a finding that it is not. */
 import { InvariantError, RheaError } from "@rhea/common";
-import type { EventQueue } from "./event-queue.js";
+import type { EventQueue } from "@rhea/testkit";
 
 const STEP_MS = 250;
 

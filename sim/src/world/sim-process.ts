@@ -1,11 +1,16 @@
 /** One process of a store world: its disk and its name stay, its lives come and go. Stores and PD members are both of them. */
 import { RheaError, silentLogger, type Logger } from "@rhea/common";
 import type { StoreEnvironment } from "@rhea/store";
-import type { EventQueue } from "./event-queue.js";
-import { createProcessTime, pickPace, type ProcessTime } from "./process-time.js";
-import type { SimRandom } from "./random.js";
-import { createSimDisk, type SimDisk } from "./sim-disk.js";
-import type { SimNet } from "./sim-net.js";
+import {
+  createProcessTime,
+  createSimDisk,
+  pickPace,
+  type EventQueue,
+  type ProcessTime,
+  type SimDisk,
+  type SimNet,
+  type SimRandom,
+} from "@rhea/testkit";
 
 /** What all processes of a world share. */
 export interface ProcessSetting {

@@ -5,15 +5,12 @@
 import { createAdmin } from "@rhea/client";
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { RaftMethods, type RaftBatchInit } from "@rhea/proto";
+import { createEventQueue, createProcessTime, createRandom, createSimNet, type SimRandom } from "@rhea/testkit";
 import { createClients } from "./clients.js";
-import { createEventQueue } from "./event-queue.js";
 import type { Focus } from "./focus.js";
 import { createNemesis } from "./nemesis.js";
-import { createProcessTime } from "./process-time.js";
 import { createUntil } from "./progress.js";
-import { createRandom, type SimRandom } from "./random.js";
 import { createConsensusChecker } from "./consensus-checker.js";
-import { createSimNet } from "./sim-net.js";
 import { createSimPd, type SimPd } from "./sim-pd.js";
 import { createSimStore, type SimStore, type StoreSetting } from "./sim-store.js";
 import { checkWorld, compareReplicas, compareWithPd, isConverged } from "./world-checks.js";

@@ -1,10 +1,8 @@
 /** What happens to machines and whole sites: restarts of everything, disks that come back older, PD that is away. */
 import type { Admin } from "@rhea/client";
-import type { EventQueue } from "./event-queue.js";
-import type { SimRandom } from "./random.js";
+import type { EventQueue, SimRandom, Walls } from "@rhea/testkit";
 import type { SimPd } from "./sim-pd.js";
 import type { SimStore } from "./sim-store.js";
-import type { Walls } from "./walls.js";
 
 /** What these faults may touch. */
 export interface SiteFaultsOptions {

@@ -4,13 +4,10 @@
  */
 import { createAdmin } from "@rhea/client";
 import { InvariantError, type Logger } from "@rhea/common";
+import { createEventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
 import { createClients, type Clients } from "./clients.js";
-import { createEventQueue } from "./event-queue.js";
-import { createProcessTime } from "./process-time.js";
 import { createUntil } from "./progress.js";
-import { createRandom } from "./random.js";
 import { createConsensusChecker } from "./consensus-checker.js";
-import { createSimNet } from "./sim-net.js";
 import { createSimPd, type SimPd } from "./sim-pd.js";
 import { createSimStore, type SimStore } from "./sim-store.js";
 import type { WorldReport } from "./sim-world.js";

@@ -1,6 +1,6 @@
 /** Virtual time. One queue holds all that will happen; ties go by order of planning, so a seed replays exactly. */
 import type { TimerHandle } from "@rhea/common";
-import { drainMicrotasks } from "../env-node/drain.js";
+import { drainMicrotasks } from "./env-node/drain.js";
 
 /** A class, as its handle and without closures: tens of thousands are made per virtual second. */
 class Event implements TimerHandle {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { RheaError, type RpcMethod } from "@rhea/common";
 import { createEventQueue } from "./event-queue.js";
 import { createRandom } from "./random.js";
-import { createSimDisk } from "./sim-disk.js";
 import { createSimNet } from "./sim-net.js";
 
 const codec = {
@@ -13,111 +12,6 @@ const codec = {
 };
 const Upper: RpcMethod<string, string, string, string> = { path: "/t/Upper", kind: "unary", ...codec };
 const Talk: RpcMethod<string, string, string, string> = { path: "/t/Talk", kind: "stream", ...codec };
-
-describe("event queue", () => {
-  it("runs by time, then by order of planning, and settles promises after each event", async () => {
-    const queue = createEventQueue();
-    const seen: string[] = [];
-    queue.plan(5, () => seen.push("c"));
-    queue.plan(1, () => {
-      seen.push("a");
-      void Promise.resolve().then(() => seen.push("a'"));
-    });
-    queue.plan(1, () => seen.push("b"));
-    queue.plan(1, () => seen.push("never")).cancel();
-    await queue.runUntil(10);
-    assert.deepEqual(seen, ["a", "a'", "b", "c"]);
-    assert.equal(queue.nowMs, 10);
-  });
-
-  it("keeps order in a heap of random times", async () => {
-    const random = createRandom(7);
-    const queue = createEventQueue();
-    const seen: number[] = [];
-    const times = Array.from({ length: 500 }, () => random.int(100));
-    for (const time of times) queue.plan(time, () => seen.push(time));
-    await queue.runUntil(1000);
-    assert.deepEqual(
-      seen,
-      times.toSorted((a, b) => a - b),
-    );
-  });
-});
-
-describe("simulated disk", () => {
-  /** Runs `act` in virtual time. */
-  async function run<T>(queue: ReturnType<typeof createEventQueue>, act: () => Promise<T>): Promise<T> {
-    let result: { value: T } | undefined;
-    let failure: unknown;
-    act().then(
-      (value) => {
-        result = { value };
-      },
-      (error: unknown) => {
-        failure = error;
-      },
-    );
-    await queue.runUntil(queue.nowMs + 1000);
-    if (result === undefined) throw failure instanceof Error ? failure : new Error("did not finish");
-    return result.value;
-  }
-
-  it("keeps what was synced over any crash, and tears only what was not", async () => {
-    const outcomes = new Set<string>();
-    for (let seed = 1; seed <= 60; seed++) {
-      const queue = createEventQueue();
-      const disk = createSimDisk(queue, createRandom(seed));
-      await run(queue, async () => {
-        await disk.mkdir("/d");
-        const file = await disk.open("/d/f", { create: true });
-        await file.write(0, [Buffer.alloc(1024, "a")]);
-        await file.datasync();
-        await disk.syncDir("/d");
-        await file.write(1024, [Buffer.alloc(1024, "b")]);
-      });
-      disk.crash();
-      const content = await run(queue, async () => (await disk.view().open("/d/f", { create: false })).read(0, 5000));
-      assert(content.subarray(0, 1024).equals(Buffer.alloc(1024, "a")), "synced bytes");
-      outcomes.add(String(content.length));
-    }
-    assert.deepEqual([...outcomes].sort(), ["1024", "1536", "2048"]);
-  });
-
-  it("may lose a file whose directory was not synced, and lies when told to", async () => {
-    let lost = 0;
-    for (let seed = 1; seed <= 40; seed++) {
-      const queue = createEventQueue();
-      const disk = createSimDisk(queue, createRandom(seed));
-      await run(queue, async () => {
-        await disk.mkdir("/d");
-        const file = await disk.open("/d/f", { create: true });
-        await file.write(0, [Buffer.from("x")]);
-        await file.datasync();
-      });
-      disk.crash();
-      if (disk.files().length === 0) lost++;
-    }
-    assert(lost > 5 && lost < 35, `lost ${String(lost)} of 40`);
-  });
-
-  it("fails on demand, and a dead process never hears back", async () => {
-    const queue = createEventQueue();
-    const disk = createSimDisk(queue, createRandom(1));
-    await run(queue, async () => {
-      const file = await disk.open("/f", { create: true });
-      disk.failNext("datasync", "EIO", 1);
-      await assert.rejects(file.datasync(), /EIO/);
-    });
-    let heard = false;
-    const old = disk.view();
-    void old.stat("/f").then(() => {
-      heard = true;
-    });
-    disk.crash();
-    await queue.runUntil(queue.nowMs + 100);
-    assert.equal(heard, false);
-  });
-});
 
 describe("simulated network", () => {
   it("carries calls and streams, and holds them back while blocked", async () => {

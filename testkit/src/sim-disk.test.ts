@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { createEventQueue } from "./event-queue.js";
+import { createRandom } from "./random.js";
+import { createSimDisk } from "./sim-disk.js";
+
+describe("simulated disk", () => {
+  /** Runs `act` in virtual time. */
+  async function run<T>(queue: ReturnType<typeof createEventQueue>, act: () => Promise<T>): Promise<T> {
+    let result: { value: T } | undefined;
+    let failure: unknown;
+    act().then(
+      (value) => {
+        result = { value };
+      },
+      (error: unknown) => {
+        failure = error;
+      },
+    );
+    await queue.runUntil(queue.nowMs + 1000);
+    if (result === undefined) throw failure instanceof Error ? failure : new Error("did not finish");
+    return result.value;
+  }
+
+  it("keeps what was synced over any crash, and tears only what was not", async () => {
+    const outcomes = new Set<string>();
+    for (let seed = 1; seed <= 60; seed++) {
+      const queue = createEventQueue();
+      const disk = createSimDisk(queue, createRandom(seed));
+      await run(queue, async () => {
+        await disk.mkdir("/d");
+        const file = await disk.open("/d/f", { create: true });
+        await file.write(0, [Buffer.alloc(1024, "a")]);
+        await file.datasync();
+        await disk.syncDir("/d");
+        await file.write(1024, [Buffer.alloc(1024, "b")]);
+      });
+      disk.crash();
+      const content = await run(queue, async () => (await disk.view().open("/d/f", { create: false })).read(0, 5000));
+      assert(content.subarray(0, 1024).equals(Buffer.alloc(1024, "a")), "synced bytes");
+      outcomes.add(String(content.length));
+    }
+    assert.deepEqual([...outcomes].sort(), ["1024", "1536", "2048"]);
+  });
+
+  it("may lose a file whose directory was not synced, and lies when told to", async () => {
+    let lost = 0;
+    for (let seed = 1; seed <= 40; seed++) {
+      const queue = createEventQueue();
+      const disk = createSimDisk(queue, createRandom(seed));
+      await run(queue, async () => {
+        await disk.mkdir("/d");
+        const file = await disk.open("/d/f", { create: true });
+        await file.write(0, [Buffer.from("x")]);
+        await file.datasync();
+      });
+      disk.crash();
+      if (disk.files().length === 0) lost++;
+    }
+    assert(lost > 5 && lost < 35, `lost ${String(lost)} of 40`);
+  });
+
+  it("fails on demand, and a dead process never hears back", async () => {
+    const queue = createEventQueue();
+    const disk = createSimDisk(queue, createRandom(1));
+    await run(queue, async () => {
+      const file = await disk.open("/f", { create: true });
+      disk.failNext("datasync", "EIO", 1);
+      await assert.rejects(file.datasync(), /EIO/);
+    });
+    let heard = false;
+    const old = disk.view();
+    void old.stat("/f").then(() => {
+      heard = true;
+    });
+    disk.crash();
+    await queue.runUntil(queue.nowMs + 100);
+    assert.equal(heard, false);
+  });
+});

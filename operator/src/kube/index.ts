@@ -26,7 +26,7 @@ export { loadKubeConfig } from "./endpoint.js";
 export type { KubeConnection, KubeEndpoint } from "./endpoint.js";
 export { createInformer } from "./informer.js";
 export type { Change, Informer, InformerCounters, InformerOptions, InformerView } from "./informer.js";
-export { isGone, isKubeConflict, isKubeNotFound } from "./kube-error.js";
+export { errorOfAnswer, isGone, isKubeConflict, isKubeNotFound } from "./kube-error.js";
 export { objectKey } from "./objects.js";
 export type {
   ConfigMap,

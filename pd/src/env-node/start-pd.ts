@@ -10,7 +10,7 @@ import {
   raiseTimes,
   type ClusterSettings,
 } from "../cluster/index.js";
-import { startMember, type RunningPd } from "../process/index.js";
+import { startMember, type MemberConfig, type RunningPd } from "../process/index.js";
 import type { PD_CONFIG } from "./config-schema.js";
 import { statusPages } from "./status-pages.js";
 
@@ -27,27 +27,29 @@ export async function startPd(
   onFatal: (error: RheaError) => void,
   onLogLevel: (level: string) => void = () => undefined,
 ): Promise<RunningPd> {
-  const settings = settingsOf(config, logger);
+  const member = memberConfigOf(config, logger);
   const { net, refusals, hasDebugPages } = memberNet(config, "pd", logger);
-  return startMember(
-    {
-      ...config,
-      settings,
-      copyOf: config.copyOf.map(Number),
-      isExpected: config.initialState === "existing",
-      beginsWithoutRecords: config.initialState === "lost",
-      version: VERSION,
-      featureLevel: FEATURE_LEVEL,
-    },
-    {
-      env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
-      openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
-      openStatus: (member) =>
-        startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(member, refusals) }),
-      onFatal,
-      onLogLevel,
-    },
-  );
+  return startMember(member, {
+    env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
+    openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
+    openStatus: (pd) =>
+      startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, refusals) }),
+    onFatal,
+    onLogLevel,
+  });
+}
+
+/** What `rhea-pd`'s keys tell a member. Throws INVALID_CONFIG. */
+export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
+  return {
+    ...config,
+    settings: settingsOf(config, logger),
+    copyOf: config.copyOf.map(Number),
+    isExpected: config.initialState === "existing",
+    beginsWithoutRecords: config.initialState === "lost",
+    version: VERSION,
+    featureLevel: FEATURE_LEVEL,
+  };
 }
 
 /** Turns configuration into settings; what cannot be is INVALID_CONFIG. Times that an earlier version took are raised: PD must start after an upgrade. */

@@ -21,7 +21,6 @@ const PACKAGES = Object.keys(ARROWS);
 /** The files whose types may refer to each other; `no-cycles` says why. Any other file that joins their circle is refused. */
 const KNOTS = [
   "^raft/src/core/(?:raft|priority|reads|replication|step-(?:candidate|follower|leader))\\.ts$",
-  "^store/src/region/(?:region|context|proposals|reads|repeats|epoch-errors)\\.ts$",
   "^operator/src/platforms/simulated/placement/(?:placement|schedule)\\.ts$",
 ];
 
@@ -90,7 +89,7 @@ module.exports = {
       name: "no-cycles",
       comment:
         "Files do not import each other in a circle, not even for types: move what both need, or name what the lower one needs in an interface. " +
-        "Excepted are Raft with its steps, Region with its queues and context, and the simulated Placement with its schedule: " +
+        "Excepted are Raft with its steps, and the simulated Placement with its schedule: " +
         "each is one state machine in several files, and an interface between them would only copy the class.",
       severity: "error",
       from: { pathNot: KNOTS },

@@ -1,13 +1,13 @@
 /** The errors of a request that speaks of a region as it no longer is; they carry the regions as they are. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { descriptorToDetail, type Epoch } from "../format/descriptor.js";
-import type { Region } from "./region.js";
+import type { RegionView } from "./view.js";
 
 /** Holders of keys that an error names, at most: each may take 8 KiB. The client asks again for the rest. */
 const MAX_HOLDERS = 16;
 
 /** EPOCH_NOT_MATCH with the region and, for what it lost by a split, its neighbours on this store. `keys`: Latin-1. */
-export function epochError(region: Region, asked: Epoch, keys: readonly string[]): RheaError {
+export function epochError(region: RegionView, asked: Epoch, keys: readonly string[]): RheaError {
   const { confVer, version } = region.descriptor.epoch;
   return new RheaError(
     "EPOCH_NOT_MATCH",
@@ -17,7 +17,7 @@ export function epochError(region: Region, asked: Epoch, keys: readonly string[]
 }
 
 /** KEY_NOT_IN_REGION with the regions that hold `keys` here. */
-export function keyError(region: Region, key: string): RheaError {
+export function keyError(region: RegionView, key: string): RheaError {
   return new RheaError(
     "KEY_NOT_IN_REGION",
     `key ${fromLatin1(key.slice(0, 32)).toString("hex")} is not in region ${region.regionId}: refresh the route and retry`,
@@ -26,7 +26,7 @@ export function keyError(region: Region, key: string): RheaError {
 }
 
 /** NOT_LEADER with the leader as far as known. */
-export function notLeaderError(region: Region): RheaError {
+export function notLeaderError(region: RegionView): RheaError {
   // A peer in error may still think that it leads: it is no hint for its clients.
   const leader = region.leader?.peerId === region.peerId ? undefined : region.leader;
   const address = leader === undefined ? undefined : region.context.clientAddress(leader.storeId);
@@ -46,7 +46,7 @@ export function notLeaderError(region: Region): RheaError {
  * What clients hear when this peer failed to do something for them. A failure of this peer alone is no answer to their request: another replica may
  * well serve them. Those that they act on by themselves pass.
  */
-export function peerError(region: Region, failure: RheaError): RheaError {
+export function peerError(region: RegionView, failure: RheaError): RheaError {
   if (failure.code === "NOT_LEADER") return withHint(region, failure);
   if (failure.retryable || failure.code === "CORRUPTION" || failure.code === "DISK_FAILED") return failure;
   const { maybeApplied } = failure.details;
@@ -61,7 +61,7 @@ export function peerError(region: Region, failure: RheaError): RheaError {
 }
 
 /** Raft names a leader by its raft port, which clients may not reach, or names none. */
-function withHint(region: Region, failure: RheaError): RheaError {
+function withHint(region: RegionView, failure: RheaError): RheaError {
   const { leader = notLeaderError(region).details.leader } = failure.details;
   if (leader === undefined) return failure;
   const { peerId, storeId } = leader;
@@ -70,8 +70,8 @@ function withHint(region: Region, failure: RheaError): RheaError {
   return new RheaError("NOT_LEADER", failure.message, { details, cause: failure });
 }
 
-function currentRegions(region: Region, keys: readonly string[]): ReturnType<typeof descriptorToDetail>[] {
-  const found = new Set<Region>([region]);
+function currentRegions(region: RegionView, keys: readonly string[]): ReturnType<typeof descriptorToDetail>[] {
+  const found = new Set<RegionView>([region]);
   for (const key of keys) {
     const holder = region.context.ranges.find(key);
     if (holder?.state === "live" && found.add(holder).size >= MAX_HOLDERS) break;

@@ -7,9 +7,9 @@ import { encodeEntry } from "../format/entry.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
 import { checkCommand, ruleOf, standsAlone } from "./commands/table.js";
 import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
-import type { Region } from "./region.js";
 import { refusalOfFuture } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
+import type { RegionView } from "./view.js";
 
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
@@ -28,14 +28,14 @@ const RANGE_WEIGHT = BACKLOG / 4;
  * for one epoch goes into the log under that epoch and no other, so that every replica can judge it.
  */
 export class ProposalQueue implements TurnTask {
-  readonly #region: Region;
+  readonly #region: RegionView;
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
   #checkedFor: Epoch;
   /** By user, since this peer leads. */
   #backlogs: Map<number, number> | undefined;
 
-  constructor(region: Region) {
+  constructor(region: RegionView) {
     this.#region = region;
     this.#checkedFor = region.descriptor.epoch;
   }

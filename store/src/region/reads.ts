@@ -10,8 +10,8 @@ import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, peerError } from "./epoch-errors.js";
-import type { Region } from "./region.js";
 import type { ReplySink } from "./reply-sink.js";
+import type { RegionView } from "./view.js";
 
 interface PendingRead {
   readonly id: number;
@@ -31,10 +31,10 @@ const MAX_MULTI_GET_BYTES = 1 << 20;
 
 /** Reads that wait for the end of the turn. */
 export class ReadQueue implements TurnTask {
-  readonly #region: Region;
+  readonly #region: RegionView;
   #pending: PendingRead[] = [];
 
-  constructor(region: Region) {
+  constructor(region: RegionView) {
     this.#region = region;
   }
 
@@ -75,7 +75,7 @@ export class ReadQueue implements TurnTask {
   }
 }
 
-function serve(region: Region, pending: PendingRead): void {
+function serve(region: RegionView, pending: PendingRead): void {
   const { sink, read } = pending;
   const isScan = read.kind === ReadKind.READ_SCAN || read.kind === ReadKind.READ_REVERSE_SCAN;
   const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET;
@@ -83,7 +83,7 @@ function serve(region: Region, pending: PendingRead): void {
   else sink.whenReady({ mayTakeLong, serve: () => serveNow(region, pending) });
 }
 
-function serveNow(region: Region, pending: PendingRead): Promise<void> | undefined {
+function serveNow(region: RegionView, pending: PendingRead): Promise<void> | undefined {
   const { id, sink } = pending;
   const fail = (error: unknown): void => {
     const answer = RheaError.from(error);
@@ -104,7 +104,7 @@ function serveNow(region: Region, pending: PendingRead): Promise<void> | undefin
   return undefined;
 }
 
-function executeRead(region: Region, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
+function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
   if (region.state !== "live" || region.hasLeft) {
     throw new RheaError(
       "REGION_NOT_FOUND",
@@ -152,12 +152,12 @@ function executeRead(region: Region, { read, epoch, sink }: PendingRead): ReadRe
 }
 
 /** Reads one value as applied here. Throws KEY_NOT_IN_REGION, CORRUPTION. */
-export function readValue(region: Region, namespace: string, key: Uint8Array): Buffer | undefined {
+export function readValue(region: RegionView, namespace: string, key: Uint8Array): Buffer | undefined {
   return valueAt(region.context.overlay, namespace + ownKey(region, key));
 }
 
 /** The key as Latin-1. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
-function ownKey(region: Region, key: Uint8Array): string {
+function ownKey(region: RegionView, key: Uint8Array): string {
   checkKey(key);
   const userKey = toLatin1(key);
   if (!isInRange(userKey, region.descriptor.start, region.descriptor.end)) throw keyError(region, userKey);
@@ -170,7 +170,7 @@ function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string): Buffer | un
 }
 
 /** All values are of the moment of the call, however long it takes. In key order, so that a block of the engine is mostly unpacked once. */
-function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit | Promise<ReadResultInit> {
+function multiGet(region: RegionView, read: Read, sink: ReplySink): ReadResultInit | Promise<ReadResultInit> {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
   const { overlay, env } = region.context;
   const keys = read.keys.map((key) => ownKey(region, key)).sort();
@@ -203,7 +203,7 @@ function multiGet(region: Region, read: Read, sink: ReplySink): ReadResultInit |
 }
 
 /** One page of [start, end) within the region, of one moment. */
-async function scan(region: Region, read: Read, sink: ReplySink): Promise<ReadResultInit> {
+async function scan(region: RegionView, read: Read, sink: ReplySink): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
   const beganMs = env.clock.monotonicMs();
@@ -233,7 +233,7 @@ export interface PageRequest {
 
 /** Reads a page as applied here at the moment of the call; steps aside while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
 export async function scanPage(
-  region: Region,
+  region: RegionView,
   request: PageRequest,
 ): Promise<{ rows: { key: Buffer; value: Buffer }[]; more: boolean; workBytes: number }> {
   const { start, end } = cutToRegion(region, request);
@@ -265,7 +265,7 @@ export async function scanPage(
 }
 
 function cutToRegion(
-  region: Region,
+  region: RegionView,
   range: { readonly start: string; readonly end: string },
 ): { start: string; end: string } {
   const { descriptor } = region;

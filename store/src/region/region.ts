@@ -1,18 +1,22 @@
 /** One region's peer on this store: its state in memory, its queues, and the records that ride with its writes. */
 import { InvariantError, RheaError } from "@rhea/common";
-import type { ConfState, RaftNode } from "@rhea/raft";
+import type { ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import type { RegionState } from "../engine/api.js";
+import type { DiskRoom } from "../engine/disk-room.js";
+import type { RangeIndex } from "../engine/range-index.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type ApplyState, type RegionRecord } from "../format/region-record.js";
+import type { KvEngine } from "../kv/engine.js";
 import type { OverlayParticipant } from "../overlay/overlay.js";
-import type { RegionContext } from "./context.js";
+import type { SessionTable } from "../sessions/session-table.js";
+import type { FixedStates } from "../verify/fixed-states.js";
 import { RegionLoad } from "./load.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
-import type { SessionTable } from "../sessions/session-table.js";
+import type { RegionView, StoreView } from "./view.js";
 
 /** What a region starts from: its stored records. */
 export interface StoredRegion {
@@ -21,8 +25,43 @@ export interface StoredRegion {
   readonly sessions: SessionTable;
 }
 
+/** The child that a split brings to life on this store. */
+export interface ChildPlan {
+  readonly descriptor: RegionDescriptor;
+  readonly peerId: number;
+}
+
+/** The store as its regions see it. The store engine provides it, and is called back through it. */
+export interface RegionContext extends StoreView {
+  readonly kv: KvEngine;
+  readonly ranges: RangeIndex<Region>;
+  readonly room: DiskRoom;
+  readonly host: RaftHost;
+  /** What was fixed for comparisons of replicas. */
+  readonly fixedStates: FixedStates;
+  /** An applied entry was made for this level: its proposer knew it to be in force. */
+  onFeatureLevel(level: number): void;
+  /** Whether this store may get the child of a split: no tombstone, condemnation or peer of that region is in the way. */
+  mayCreateChild(plan: ChildPlan): boolean;
+  /** Registers and starts a child whose records are durable. */
+  startChild(child: Region, campaign: boolean): void;
+  /** Keeps data that no region here owns any more, for a while; recorded with the next batch. `reason`: a clause. */
+  keep(stored: StoredRegion, reason: string): void;
+  /** Resolves when nothing of former regions is left in the range: before anyone puts data there. */
+  vacate(range: { readonly start: string; readonly end: string }): Promise<void>;
+  /** This peer is no member any more: destroys it once the members can do without its vote. */
+  destroyRemoved(region: Region): void;
+  onLeadership(region: Region, isLeader: boolean, term: number): void;
+  onChanged(region: Region): void;
+  onFault(region: Region, error: RheaError): void;
+  /** Ends a peer for good, also over restarts. Called while it applies an entry, which has to throw what is returned. */
+  condemn(region: Region, reason: string): RheaError;
+  /** Commands applied, errors answered: for metrics. */
+  onApplied(commands: number): void;
+}
+
 /** A region's peer. Changed only by applied entries, membership changes and snapshots, all on the event loop. */
-export class Region implements OverlayParticipant {
+export class Region implements RegionView, OverlayParticipant {
   readonly context: RegionContext;
   readonly regionId: number;
   readonly peerId: number;

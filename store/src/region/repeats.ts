@@ -2,14 +2,14 @@
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import type { SessionLookup } from "../sessions/session-table.js";
-import type { Region } from "./region.js";
+import type { RegionView } from "./view.js";
 
 /** How far a client's clock may be ahead. Its sessions stay for so much longer. */
 const MAX_AHEAD_MS = 86_400_000;
 
 /** The first result of a repeated command, or why there is none. */
 export function answerToRepeat(
-  region: Region,
+  region: RegionView,
   command: Command,
   user: number,
   known: Exclude<SessionLookup, { kind: "new" }>,
@@ -35,7 +35,7 @@ export function answerToRepeat(
 }
 
 /** Before the log: once a command from the future is forgotten, all that its user issued before it count as too old. */
-export function refusalOfFuture(region: Region, command: Command, user: number): RheaError | undefined {
+export function refusalOfFuture(region: RegionView, command: Command, user: number): RheaError | undefined {
   if (command.issuedAt <= region.time.stamp + MAX_AHEAD_MS) return undefined;
   const issueAt = timeToIssueAt(region, user);
   const aheadMs = command.issuedAt - Math.max(region.context.env.clock.wallMs(), region.time.now());
@@ -48,11 +48,11 @@ export function refusalOfFuture(region: Region, command: Command, user: number):
   );
 }
 
-function timeToIssueAt({ sessions, context }: Region, user: number): number {
+function timeToIssueAt({ sessions, context }: RegionView, user: number): number {
   return Math.max(sessions.watermark(user), Math.floor(context.env.clock.wallMs()));
 }
 
-function expired({ regionId }: Region, { seq }: Command, why: string, issueAt?: number): RheaError {
+function expired({ regionId }: RegionView, { seq }: Command, why: string, issueAt?: number): RheaError {
   const details = { regionId, maybeApplied: true, ...(issueAt === undefined ? {} : { issueAt }) };
   return new RheaError("SESSION_EXPIRED", `region ${regionId}: command ${seq} ${why}`, { details });
 }

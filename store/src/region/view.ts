@@ -1,0 +1,44 @@
+/** A region and its store as seen by the code that takes requests in and answers them, which applies nothing. `Region` implements it. */
+import type { RheaError } from "@rhea/common";
+import type { RaftNode } from "@rhea/raft";
+import type { RegionState, StoreEnvironment, StoreLimits } from "../engine/api.js";
+import type { RangeHolder } from "../engine/range-index.js";
+import type { TurnQueue } from "../engine/turn-queue.js";
+import type { Overlay } from "../overlay/overlay.js";
+import type { LargeResults } from "../sessions/large-results.js";
+import type { SessionTable } from "../sessions/session-table.js";
+import type { RegionLoad } from "./load.js";
+import type { RegionTime } from "./region-time.js";
+
+export interface StoreView {
+  readonly env: StoreEnvironment;
+  readonly storeId: number;
+  readonly limits: StoreLimits;
+  readonly overlay: Overlay;
+  readonly ranges: { find(key: string): RegionView | undefined };
+  readonly turns: TurnQueue;
+  readonly largeResults: LargeResults;
+  /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
+  isShortOfSpace(regionId: number): boolean;
+  /** The cluster's feature level in force: formats and commands of a higher one must not be written. */
+  readonly featureLevel: number;
+  /** Address of a store for leader hints. */
+  clientAddress(storeId: number): string | undefined;
+}
+
+export interface RegionView extends RangeHolder {
+  readonly context: StoreView;
+  readonly peerId: number;
+  readonly state: RegionState;
+  readonly fault: RheaError | undefined;
+  readonly exclusive: Promise<void> | undefined;
+  readonly hasLeft: boolean;
+  readonly isIncomplete: boolean;
+  readonly isLeader: boolean;
+  readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
+  readonly time: RegionTime;
+  readonly load: RegionLoad;
+  readonly sessions: SessionTable;
+  requireNode(): RaftNode;
+  reportFault(error: RheaError): void;
+}

@@ -19,10 +19,7 @@ const ARROWS = {
 const PACKAGES = Object.keys(ARROWS);
 
 /** The files whose types may refer to each other; `no-cycles` says why. Any other file that joins their circle is refused. */
-const KNOTS = [
-  "^raft/src/core/(?:raft|priority|reads|replication|step-(?:candidate|follower|leader))\\.ts$",
-  "^operator/src/platforms/simulated/placement/(?:placement|schedule)\\.ts$",
-];
+const KNOTS = ["^operator/src/platforms/simulated/placement/(?:placement|schedule)\\.ts$"];
 
 /** The doors of a package: the source files its `exports` name. */
 function doors(folder) {
@@ -89,8 +86,7 @@ module.exports = {
       name: "no-cycles",
       comment:
         "Files do not import each other in a circle, not even for types: move what both need, or name what the lower one needs in an interface. " +
-        "Excepted are Raft with its steps, and the simulated Placement with its schedule: " +
-        "each is one state machine in several files, and an interface between them would only copy the class.",
+        "Excepted is the simulated Placement with its schedule.",
       severity: "error",
       from: { pathNot: KNOTS },
       to: { circular: true },

@@ -194,19 +194,26 @@ export function resolveRaftConfig(config: RaftConfig): ResolvedRaftConfig {
     commitWithPreVote: config.commitWithPreVote ?? false,
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
   };
-  require(Number.isSafeInteger(id) && id > 0, `id is ${id}: it must be a whole number above 0`);
-  require(heartbeatTick > 0, `heartbeatTick is ${heartbeatTick}: it must be above 0`);
-  require(electionTick >
-    heartbeatTick, `electionTick is ${electionTick}: it must exceed heartbeatTick (${heartbeatTick})`);
-  require(resolved.maxInflightMsgs > 0, `maxInflightMsgs is ${resolved.maxInflightMsgs}: it must be above 0`);
-  require(resolved.maxInflightBytes >= maxSizePerMsg ||
-    resolved.maxInflightBytes ===
-      NO_LIMIT, `maxInflightBytes is ${resolved.maxInflightBytes}: it must be at least maxSizePerMsg (${maxSizePerMsg})`);
-  require(Number.isSafeInteger(resolved.priority) &&
-    resolved.priority >=
-      NO_PRIORITY, `priority is ${resolved.priority}: it must be -1 (off), 0 (never elected) or a whole number above`);
-  require(resolved.readOnlyOption === "safe" ||
-    resolved.checkQuorum, "readOnlyOption is leaseBased: that needs checkQuorum, else an old leader never notices that it is one");
+  const { maxInflightMsgs, maxInflightBytes, priority } = resolved;
+  check(Number.isSafeInteger(id) && id > 0, `id is ${id}: it must be a whole number above 0`);
+  check(heartbeatTick > 0, `heartbeatTick is ${heartbeatTick}: it must be above 0`);
+  check(
+    electionTick > heartbeatTick,
+    `electionTick is ${electionTick}: it must exceed heartbeatTick (${heartbeatTick})`,
+  );
+  check(maxInflightMsgs > 0, `maxInflightMsgs is ${maxInflightMsgs}: it must be above 0`);
+  check(
+    maxInflightBytes >= maxSizePerMsg || maxInflightBytes === NO_LIMIT,
+    `maxInflightBytes is ${maxInflightBytes}: it must be at least maxSizePerMsg (${maxSizePerMsg})`,
+  );
+  check(
+    Number.isSafeInteger(priority) && priority >= NO_PRIORITY,
+    `priority is ${priority}: it must be -1 (off), 0 (never elected) or a whole number above`,
+  );
+  check(
+    resolved.readOnlyOption === "safe" || resolved.checkQuorum,
+    "readOnlyOption is leaseBased: it requires checkQuorum, or a deposed leader would never step down",
+  );
   return resolved;
 }
 
@@ -214,6 +221,6 @@ function orElse(value: number | undefined, fallback: number): number {
   return value === undefined || value === 0 ? fallback : value;
 }
 
-function require(condition: boolean, message: string): void {
+function check(condition: boolean, message: string): void {
   if (!condition) throw new RheaError("INVALID_CONFIG", `raft: ${message}`);
 }

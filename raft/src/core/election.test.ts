@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { makeMessage } from "./message.js";
 import { Group } from "./testing/group.js";
-import { TRANSFER_CONTEXT } from "./raft.js";
+import { TRANSFER_CONTEXT } from "./peer.js";
 import type { Message, PeerId } from "./types.js";
 
 /** Asks a peer for its vote and returns its answer. */

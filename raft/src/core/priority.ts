@@ -1,7 +1,7 @@
 import { RheaError } from "@rhea/common";
 import { NO_PRIORITY } from "./config.js";
 import { voterIds } from "./tracker.js";
-import type { Raft } from "./raft.js";
+import type { Peer } from "./peer.js";
 import type { PeerId } from "./types.js";
 
 const LEAST_PRIORITY = 1;
@@ -20,7 +20,7 @@ export function targetPriority(highest: number, timeouts: number): number {
 }
 
 /** Judges, at an election timeout, whether this peer's priority lets it campaign now. */
-export function allowsCampaign(r: Raft): boolean {
+export function allowsCampaign(r: Peer): boolean {
   const priority = priorityOf(r, r.id);
   if (priority === NO_PRIORITY) return true;
   r.timeoutsWithoutLeader++;
@@ -47,6 +47,6 @@ export function checkPriorities(priorities: ReadonlyMap<PeerId, number>): void {
   }
 }
 
-function priorityOf(r: Raft, id: PeerId): number {
+function priorityOf(r: Peer, id: PeerId): number {
   return r.priorities.get(id) ?? (id === r.id ? r.config.priority : NO_PRIORITY);
 }

@@ -1,10 +1,10 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { broadcastHeartbeat } from "./replication.js";
 import { NO_PEER, type Message } from "./types.js";
-import type { Raft } from "./raft.js";
+import type { Peer } from "./peer.js";
 
 /** Takes a read on the leader: at once where leadership is beyond doubt, else after a round of heartbeats (thesis 6.4). */
-export function handleRead(r: Raft, m: Message): void {
+export function handleRead(r: Peer, m: Message): void {
   // Only an entry of its own term tells a new leader which entries of its predecessors are committed.
   if (!r.hasCommittedInTerm()) {
     r.postponedReads.push(m);
@@ -21,7 +21,7 @@ export function handleRead(r: Raft, m: Message): void {
 }
 
 /** Serves the reads that waited for the first commit of the term. */
-export function releasePostponedReads(r: Raft): void {
+export function releasePostponedReads(r: Peer): void {
   if (r.postponedReads.length === 0 || !r.hasCommittedInTerm()) return;
   const waiting = r.postponedReads;
   r.postponedReads = [];
@@ -29,12 +29,12 @@ export function releasePostponedReads(r: Raft): void {
 }
 
 /** Answers the reads that a quorum has confirmed by now. */
-export function releaseConfirmedReads(r: Raft): void {
+export function releaseConfirmedReads(r: Peer): void {
   if (r.reads.isEmpty) return;
   for (const read of r.reads.takeConfirmed(r.tracker.conf)) answerRead(r, read.request, read.index);
 }
 
-function answerRead(r: Raft, request: Message, index: number): void {
+function answerRead(r: Peer, request: Message, index: number): void {
   if (request.from === NO_PEER || request.from === r.id) {
     r.readStates.push({ index, requestCtx: request.entries[0]?.data ?? EMPTY_BYTES });
   } else {

@@ -5,11 +5,11 @@ import { NO_ENTRIES } from "./message.js";
 import { encodeReadSequence } from "./read-only.js";
 import type { Lease } from "./lease.js";
 import type { Progress } from "./progress.js";
-import type { Raft } from "./raft.js";
+import type { Peer } from "./peer.js";
 import type { Entry, Snapshot } from "./types.js";
 
 /** Sends an append to a peer unless its flow is paused: entries it lacks, or none, to tell it the commit index. */
-export function sendAppend(r: Raft, pr: Progress): void {
+export function sendAppend(r: Peer, pr: Progress): void {
   maybeSendAppend(r, pr, true);
 }
 
@@ -25,7 +25,7 @@ interface Sent {
  * Sends what a peer lacks, as entries or as a snapshot; returns whether anything was sent. `sendIfEmpty` allows an append without entries.
  * `sent` lets peers share: only between calls in which the log does not change.
  */
-export function maybeSendAppend(r: Raft, pr: Progress, sendIfEmpty: boolean, sent?: Sent): boolean {
+export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sent?: Sent): boolean {
   if (pr.isPaused) return false;
   const previous = pr.next - 1;
   const previousTerm = r.log.term(previous);
@@ -57,13 +57,13 @@ export function maybeSendAppend(r: Raft, pr: Progress, sendIfEmpty: boolean, sen
 }
 
 /** Sends appends to all other peers. */
-export function broadcastAppend(r: Raft): void {
+export function broadcastAppend(r: Peer): void {
   const sent: Sent = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
   for (const pr of r.tracker.members) if (pr.id !== r.id) maybeSendAppend(r, pr, true, sent);
 }
 
 /** Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of them. */
-export function broadcastHeartbeat(r: Raft): void {
+export function broadcastHeartbeat(r: Peer): void {
   const sequence = r.lease === undefined ? r.reads.lastPending : beginLeaseRound(r, r.lease);
   const context = sequence === 0 ? undefined : encodeReadSequence(sequence);
   for (const pr of r.tracker.members) {
@@ -76,14 +76,14 @@ export function broadcastHeartbeat(r: Raft): void {
 }
 
 /** Gives every round a number of its own, because each that a quorum answers renews the lease, reads or none. */
-function beginLeaseRound(r: Raft, lease: Lease): number {
+function beginLeaseRound(r: Peer, lease: Lease): number {
   const round = r.reads.nextSequence();
   r.reads.ack(r.id, round);
   lease.begin(round, r.ticks);
   return round;
 }
 
-function maybeSendSnapshot(r: Raft, pr: Progress): boolean {
+function maybeSendSnapshot(r: Peer, pr: Progress): boolean {
   const to = pr.id;
   if (!pr.recentActive) {
     r.emit?.({ kind: "snapshotSkippedInactive", to });
@@ -110,7 +110,7 @@ function maybeSendSnapshot(r: Raft, pr: Progress): boolean {
   return true;
 }
 
-function currentSnapshot(r: Raft): Snapshot | undefined {
+function currentSnapshot(r: Peer): Snapshot | undefined {
   try {
     return r.log.snapshot();
   } catch (error) {

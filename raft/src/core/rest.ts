@@ -1,10 +1,10 @@
 /** What a host needs to leave a peer alone while nothing happens in its group, and to come back to it as if time had been passed tick by tick. */
 import { isJoint } from "./tracker.js";
-import type { Raft } from "./raft.js";
+import type { Peer } from "./peer.js";
 import type { PeerId } from "./types.js";
 
 /** Whether nothing is pending: all entries are stored, committed and applied, and no read, transfer or membership change is under way. */
-export function isSettled(r: Raft): boolean {
+export function isSettled(r: Peer): boolean {
   const { log, tracker } = r;
   const last = log.lastIndex();
   return (
@@ -25,13 +25,13 @@ export function isSettled(r: Raft): boolean {
 }
 
 /** On a leader, whether a follower is known to have the whole log, with nothing in flight to it. */
-export function isFollowerSettled(r: Raft, id: PeerId): boolean {
+export function isFollowerSettled(r: Peer, id: PeerId): boolean {
   const pr = r.tracker.get(id);
   return pr?.state === "replicate" && pr.match === r.log.lastIndex() && pr.inflights.count === 0;
 }
 
 /** Whether these peers are a majority of the voters; never in a joint configuration. */
-export function isMajority(r: Raft, ids: ReadonlySet<PeerId>): boolean {
+export function isMajority(r: Peer, ids: ReadonlySet<PeerId>): boolean {
   const { conf } = r.tracker;
   if (isJoint(conf)) return false;
   let count = 0;
@@ -40,7 +40,7 @@ export function isMajority(r: Raft, ids: ReadonlySet<PeerId>): boolean {
 }
 
 /** Whether the next tick lets this peer campaign. */
-export function isElectionDue(r: Raft): boolean {
+export function isElectionDue(r: Peer): boolean {
   return r.state !== "leader" && r.electionElapsed + 1 >= r.randomizedElectionTimeout && r.isPromotable();
 }
 
@@ -48,7 +48,7 @@ export function isElectionDue(r: Raft): boolean {
  * Goes on after a rest. A follower has not heard from its leader for `ticks`; a leader begins a new quorum check in which nobody was heard of
  * yet, `ticks` after its last heartbeat. Only for a peer that was settled and has not been touched since.
  */
-export function resume(r: Raft, ticks: number): void {
+export function resume(r: Peer, ticks: number): void {
   r.ticks += ticks;
   if (r.state !== "leader") {
     r.electionElapsed = ticks;

@@ -1,10 +1,10 @@
 import { broadcastAppend } from "./replication.js";
 import { handleAppend, handleHeartbeat, handleSnapshot } from "./step-follower.js";
 import { NO_PEER, type Message } from "./types.js";
-import type { Raft, RaftStepResult } from "./raft.js";
+import type { Peer, RaftStepResult } from "./peer.js";
 
 /** Takes a message in while this peer stands for election, or asks whether it should. */
-export function stepCandidate(r: Raft, m: Message): RaftStepResult {
+export function stepCandidate(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":
       r.emit?.({ kind: "proposalDroppedNoLeader", term: r.term });
@@ -35,7 +35,7 @@ export function stepCandidate(r: Raft, m: Message): RaftStepResult {
   }
 }
 
-function countVote(r: Raft, m: Message): void {
+function countVote(r: Peer, m: Message): void {
   r.emit?.({ kind: "voteReceived", type: m.type, from: m.from, term: r.term, granted: !m.reject });
   r.tracker.recordVote(m.from, !m.reject);
   const { granted, rejected, result } = r.tracker.tallyVotes();

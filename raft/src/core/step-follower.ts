@@ -1,9 +1,9 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { NO_PEER, type Message } from "./types.js";
-import type { Raft, RaftStepResult } from "./raft.js";
+import type { Peer, RaftStepResult } from "./peer.js";
 
 /** Takes a message in while this peer follows. */
-export function stepFollower(r: Raft, m: Message): RaftStepResult {
+export function stepFollower(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":
       return forwardProposal(r, m);
@@ -45,7 +45,7 @@ export function stepFollower(r: Raft, m: Message): RaftStepResult {
 }
 
 /** Appends what the leader sent, or tells it where the logs may match. */
-export function handleAppend(r: Raft, m: Message): void {
+export function handleAppend(r: Peer, m: Message): void {
   const { log } = r;
   if (m.index < log.committed) {
     r.send({ type: "appResp", to: m.from, index: log.committed });
@@ -68,13 +68,13 @@ export function handleAppend(r: Raft, m: Message): void {
 }
 
 /** Moves the commit index and echoes the leader's read sequence. */
-export function handleHeartbeat(r: Raft, m: Message): void {
+export function handleHeartbeat(r: Peer, m: Message): void {
   r.log.commitTo(m.commit);
   r.send({ type: "heartbeatResp", to: m.from, context: m.context });
 }
 
 /** Installs a snapshot if it brings anything, and acknowledges what this peer has then. */
-export function handleSnapshot(r: Raft, m: Message): void {
+export function handleSnapshot(r: Peer, m: Message): void {
   const metadata = m.snapshot?.metadata;
   const snapshot = { index: metadata?.index ?? 0, term: metadata?.term ?? 0 };
   const restored = m.snapshot !== undefined && r.restore(m.snapshot);
@@ -82,13 +82,13 @@ export function handleSnapshot(r: Raft, m: Message): void {
   r.send({ type: "appResp", to: m.from, index: restored ? r.log.lastIndex() : r.log.committed });
 }
 
-function hearFromLeader(r: Raft, m: Message): void {
+function hearFromLeader(r: Peer, m: Message): void {
   r.electionElapsed = 0;
   r.timeoutsWithoutLeader = 0;
   r.lead = m.from;
 }
 
-function forwardProposal(r: Raft, m: Message): RaftStepResult {
+function forwardProposal(r: Peer, m: Message): RaftStepResult {
   if (r.lead === NO_PEER) {
     r.emit?.({ kind: "proposalDroppedNoLeader", term: r.term });
     return "noLeader";
@@ -101,7 +101,7 @@ function forwardProposal(r: Raft, m: Message): RaftStepResult {
   return "ok";
 }
 
-function forgetLeader(r: Raft): void {
+function forgetLeader(r: Peer): void {
   // A lease holder counts on its followers to refuse votes while they know it.
   if (r.config.readOnlyOption === "leaseBased") {
     r.emit?.({ kind: "forgetLeaderRefused" });

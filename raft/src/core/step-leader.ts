@@ -6,10 +6,10 @@ import { broadcastAppend, broadcastHeartbeat, maybeSendAppend, sendAppend } from
 import { isJoint } from "./tracker.js";
 import { NO_PEER, type ConfChangeV2, type Entry, type Message } from "./types.js";
 import type { Progress } from "./progress.js";
-import type { Raft, RaftStepResult } from "./raft.js";
+import type { Peer, RaftStepResult } from "./peer.js";
 
 /** Takes a message in while this peer leads. */
-export function stepLeader(r: Raft, m: Message): RaftStepResult {
+export function stepLeader(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "beat":
       broadcastHeartbeat(r);
@@ -59,7 +59,7 @@ export function stepLeader(r: Raft, m: Message): RaftStepResult {
   return "ok";
 }
 
-function checkQuorum(r: Raft): void {
+function checkQuorum(r: Peer): void {
   if (!r.tracker.isQuorumActive()) {
     r.emit?.({ kind: "quorumLost" });
     r.becomeFollower(r.term, NO_PEER);
@@ -78,7 +78,7 @@ function giveUpInFlight(pr: Progress): void {
   pr.flowPaused = true;
 }
 
-function handleProposal(r: Raft, m: Message): RaftStepResult {
+function handleProposal(r: Peer, m: Message): RaftStepResult {
   if (m.entries.length === 0) throw new InvariantError(`peer ${r.id}: a proposal without entries`);
   if (r.tracker.get(r.id) === undefined) return "removed";
   if (r.leadTransferee !== NO_PEER) {
@@ -104,7 +104,7 @@ function handleProposal(r: Raft, m: Message): RaftStepResult {
 }
 
 /** Returns why a membership change may not enter the log now, judged by the membership in effect. */
-function whyRefuseConfChange(r: Raft, change: ConfChangeV2): string | undefined {
+function whyRefuseConfChange(r: Peer, change: ConfChangeV2): string | undefined {
   if (r.pendingConfIndex > r.log.applied) {
     return `possible unapplied conf change at index ${r.pendingConfIndex} (applied to ${r.log.applied})`;
   }
@@ -115,7 +115,7 @@ function whyRefuseConfChange(r: Raft, change: ConfChangeV2): string | undefined 
   return r.whyConfChangeDoesNotFit(change);
 }
 
-function handleRejection(r: Raft, pr: Progress, m: Message): void {
+function handleRejection(r: Peer, pr: Progress, m: Message): void {
   r.emit?.({ kind: "appendRejected", from: m.from, index: m.index, hint: { index: m.rejectHint, term: m.logTerm } });
   // The follower has term m.logTerm at the hint, and terms only grow along a log: where this log has a higher term at or before the
   // hint the two cannot match. Skipping those takes at most one probe per term instead of one per entry.
@@ -126,7 +126,7 @@ function handleRejection(r: Raft, pr: Progress, m: Message): void {
   sendAppend(r, pr);
 }
 
-function handleAcknowledgement(r: Raft, pr: Progress, m: Message): void {
+function handleAcknowledgement(r: Peer, pr: Progress, m: Message): void {
   // An acknowledgement of what is known still shows that a probed peer answers, so that streaming can resume.
   if (!pr.maybeUpdate(m.index) && !(pr.match === m.index && pr.state === "probe")) return;
   if (pr.state === "probe") {
@@ -156,7 +156,7 @@ function handleAcknowledgement(r: Raft, pr: Progress, m: Message): void {
   }
 }
 
-function handleHeartbeatResp(r: Raft, pr: Progress, m: Message): void {
+function handleHeartbeatResp(r: Peer, pr: Progress, m: Message): void {
   pr.recentActive = true;
   pr.flowPaused = false;
   // A full window gets an empty append, whose answer shows what arrived; a probed peer gets one to come back to streaming.
@@ -168,7 +168,7 @@ function handleHeartbeatResp(r: Raft, pr: Progress, m: Message): void {
   releaseConfirmedReads(r);
 }
 
-function handleSnapshotStatus(r: Raft, pr: Progress, failed: boolean): void {
+function handleSnapshotStatus(r: Peer, pr: Progress, failed: boolean): void {
   if (pr.state !== "snapshot") return;
   if (failed) pr.pendingSnapshot = 0;
   pr.becomeProbe();
@@ -177,7 +177,7 @@ function handleSnapshotStatus(r: Raft, pr: Progress, failed: boolean): void {
   pr.flowPaused = true;
 }
 
-function handleTransfer(r: Raft, pr: Progress): void {
+function handleTransfer(r: Peer, pr: Progress): void {
   const transferee = pr.id;
   if (pr.isLearner) {
     r.emit?.({ kind: "transferToLearnerIgnored" });
@@ -208,7 +208,7 @@ function handleTransfer(r: Raft, pr: Progress): void {
   }
 }
 
-function sendTimeoutNow(r: Raft, to: number): void {
+function sendTimeoutNow(r: Peer, to: number): void {
   r.leaseForfeited = true;
   r.send({ type: "timeoutNow", to });
 }

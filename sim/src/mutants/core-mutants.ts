@@ -133,8 +133,8 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "snapshotKeepsOldMembers",
-    file: `${CORE}/raft.ts`,
-    find: '    this.switchMembership(restoreMembership(confState, this.#newMemberOptions()));\n    this.emit?.({ kind: "logRestored"',
+    file: `${CORE}/peer.ts`,
+    find: '    this.adoptMembership(restoreMembership(confState, this.newMemberOptions()));\n    this.emit?.({ kind: "logRestored"',
     replace: '    this.emit?.({ kind: "logRestored"',
     breaks: "a snapshot brings no membership to the core",
     flavour: "members",

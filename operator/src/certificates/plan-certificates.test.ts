@@ -343,32 +343,10 @@ describe("the plan of certificates", function () {
     let nowMs = NOW_MS;
     let ca: SecretContent | undefined;
     const leaves = new Map<string, SecretContent>();
-    /** All versions of a Secret that some pod may still see, with the time from which on it does not. */
-    const visible = new Map<string, { content: SecretContent; untilMs: number }[]>();
+    const visible: Visible = new Map();
     const names = ["pd", "store-0", "client"];
     const input = { rotateCa: "0", rotateCertificates: "0", isGiven: false };
     const steps = new Map<string, number>();
-    const accepts = (one: SecretContent, other: SecretContent): boolean => {
-      const certificate = other.data["tls.crt"] ?? "";
-      const facts = describeCertificate(certificate);
-      if (facts.notBeforeMs > nowMs || facts.notAfterMs < nowMs) return false;
-      return splitPem(one.data["ca.crt"] ?? "").some((authority) => isSignedBy(certificate, authority));
-    };
-    const checkAll = (): void => {
-      const all = [...visible].flatMap(([name, versions]) => {
-        const seen = versions.filter(({ untilMs }) => untilMs > nowMs);
-        visible.set(name, seen);
-        return seen.map(({ content }) => ({ name, content }));
-      });
-      for (const one of all) {
-        for (const other of all) {
-          assert(
-            accepts(one.content, other.content),
-            `SEED=${seed}: ${one.name} refuses ${other.name} at ${new Date(nowMs).toISOString()}`,
-          );
-        }
-      }
-    };
     for (let round = 0; round < 200; round++) {
       const event = choice.int(60);
       if (event === 0) input.rotateCa = String(round);
@@ -403,12 +381,37 @@ describe("the plan of certificates", function () {
           if (last !== undefined) last.untilMs = nowMs + policy.propagationMs - 1;
           visible.set(action.name, [...versions, { content: secret, untilMs: Infinity }]);
         }
-        checkAll();
+        assertMutualTrust(visible, nowMs, seed);
       }
-      checkAll();
+      assertMutualTrust(visible, nowMs, seed);
     }
     for (const step of ["create", "distribute", "activate", "drop"]) {
       assert((steps.get(step) ?? 0) > 0, `SEED=${seed}: no ${step} happened`);
     }
   });
 });
+
+/** All versions of each Secret that some pod may still see, and until when. */
+type Visible = Map<string, { content: SecretContent; untilMs: number }[]>;
+
+function assertMutualTrust(visible: Visible, nowMs: number, seed: number): void {
+  const accepts = (one: SecretContent, other: SecretContent): boolean => {
+    const certificate = other.data["tls.crt"] ?? "";
+    const facts = describeCertificate(certificate);
+    if (facts.notBeforeMs > nowMs || facts.notAfterMs < nowMs) return false;
+    return splitPem(one.data["ca.crt"] ?? "").some((authority) => isSignedBy(certificate, authority));
+  };
+  const all = [...visible].flatMap(([name, versions]) => {
+    const seen = versions.filter(({ untilMs }) => untilMs > nowMs);
+    visible.set(name, seen);
+    return seen.map(({ content }) => ({ name, content }));
+  });
+  for (const one of all) {
+    for (const other of all) {
+      assert(
+        accepts(one.content, other.content),
+        `SEED=${seed}: ${one.name} refuses ${other.name} at ${new Date(nowMs).toISOString()}`,
+      );
+    }
+  }
+}

@@ -16,7 +16,7 @@ const MAX_EVENT_BYTES = 8 * 1024 * 1024;
 /** Bounds of one call. */
 export interface CallOptions {
   /** Ends the call with CANCELLED. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Milliseconds for the whole call with its repetitions. Default 30,000. */
   readonly timeoutMs?: number;
 }
@@ -24,8 +24,8 @@ export interface CallOptions {
 /** Which objects of a kind. */
 export interface Selection {
   /** Default all namespaces. */
-  readonly namespace?: string;
-  readonly labelSelector?: string;
+  readonly namespace?: string | undefined;
+  readonly labelSelector?: string | undefined;
   readonly fieldSelector?: string;
 }
 
@@ -69,8 +69,8 @@ export interface ApplyOptions extends WriteOptions {
 export interface DeleteOptions extends CallOptions {
   readonly propagationPolicy?: "Background" | "Foreground" | "Orphan";
   /** Delete only this very object, or this version of it; KUBE_CONFLICT otherwise. */
-  readonly preconditions?: { readonly uid?: string; readonly resourceVersion?: string };
-  readonly gracePeriodSeconds?: number;
+  readonly preconditions?: { readonly uid?: string | undefined; readonly resourceVersion?: string | undefined };
+  readonly gracePeriodSeconds?: number | undefined;
   readonly dryRun?: boolean;
 }
 

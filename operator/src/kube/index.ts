@@ -24,8 +24,8 @@ export type {
 export type { RequestReport } from "./call.js";
 export { loadKubeConfig } from "./endpoint.js";
 export type { KubeConnection, KubeEndpoint } from "./endpoint.js";
-export { createInformer } from "./informer.js";
-export type { Change, Informer, InformerCounters, InformerOptions, InformerView } from "./informer.js";
+export { Informer } from "./informer.js";
+export type { Change, InformerCounters, InformerOptions, InformerView } from "./informer.js";
 export { errorOfAnswer, isGone, isKubeConflict, isKubeNotFound } from "./kube-error.js";
 export { objectKey } from "./objects.js";
 export type {

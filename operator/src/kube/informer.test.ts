@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { RheaError, silentLogger } from "@rhea/common";
 import nock from "nock";
 import { createKubeClient } from "./client.js";
-import { createInformer, type Informer } from "./informer.js";
+import { Informer } from "./informer.js";
 import type { ConfigMap } from "./objects.js";
 import { RESOURCES } from "./resources.js";
 import { endpointAt, until, VirtualTime } from "./virtual-time.js";
@@ -31,7 +31,7 @@ describe("informer", () => {
   function start(server: string): void {
     const { clock, scheduler, rng } = time;
     const client = createKubeClient(endpointAt(server), { clock, scheduler, rng, fieldManager: "t" });
-    informer = createInformer({
+    informer = new Informer({
       client,
       resource: RESOURCES.configMaps,
       namespace: "ns",

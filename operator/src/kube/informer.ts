@@ -34,8 +34,6 @@ export interface InformerCounters {
   /** Lists and watches that failed. */
   readonly failures: number;
   readonly events: number;
-  /** Monotonic time of the last list, event or bookmark; -1 before the first. */
-  readonly lastSeenMs: number;
 }
 
 /** What reconciling reads. */
@@ -51,25 +49,11 @@ export interface InformerView<T extends KubeObject> {
   relist(): Promise<void>;
 }
 
-/** A running cache. */
-export interface Informer<T extends KubeObject> extends InformerView<T> {
-  /** Starts listing; the API server need not be there yet. */
-  start(): void;
-  /** Resolves after the first whole list. Rejects with SHUTTING_DOWN when the informer closes before. */
-  synced(): Promise<void>;
-  readonly counters: InformerCounters;
-  /** Why the last list or watch failed; undefined after one that went well. */
-  readonly lastError: RheaError | undefined;
-  /** Stops. The store stays readable. */
-  close(): Promise<void>;
-}
-
 interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: RheaError) => void;
 }
 
-/** What an informer is made with. */
 export interface InformerOptions<T extends KubeObject> extends Selection {
   readonly client: Pick<KubeClient, "list" | "watch">;
   readonly resource: Resource<T>;
@@ -78,220 +62,234 @@ export interface InformerOptions<T extends KubeObject> extends Selection {
   readonly rng: Rng;
   readonly logger: Logger;
   /** Called for each change, in order, on the loop of the informer: put a key into a queue and return. */
-  readonly onChange?: (change: Change<T>) => void;
+  readonly onChange?: ((change: Change<T>) => void) | undefined;
   /** Milliseconds of silence, bookmarks included, after which a watch is cut and begun again. Default 180,000. */
   readonly idleTimeoutMs?: number;
-  /** Seconds after which the API server is asked to end a watch. Default random in 300..600, so that watches do not end all at once. */
-  readonly watchTimeoutSeconds?: number;
 }
 
 /**
- * Makes an informer. It lists the newest state, then watches from there. A watch that ends is begun again from the last version seen,
+ * A running cache. It lists the newest state, then watches from there. A watch that ends is begun again from the last version seen,
  * without a list; a failing one after a back-off of 0.8..30 s with jitter. It lists again when the version is gone (410), and when three
  * watches in a row brought nothing. What vanished between two lists is told as deleted; what is gone and back under another uid, as
  * deleted and added.
  */
-export function createInformer<T extends KubeObject>(options: InformerOptions<T>): Informer<T> {
-  const { client, resource, clock, scheduler, rng, logger } = options;
-  const store = new Map<string, T>();
-  const counters = { lists: 0, watches: 0, failures: 0, events: 0, lastSeenMs: -1 };
-  const closing = new AbortController();
-  let running: Promise<void> | undefined;
-  let hasSynced = false;
-  let lastError: RheaError | undefined;
-  let resourceVersion = "";
-  let failuresInRow = 0;
+export class Informer<T extends KubeObject> implements InformerView<T> {
+  readonly resource: Resource<T>;
+  readonly #options: InformerOptions<T>;
+  readonly #store = new Map<string, T>();
+  readonly #counters = { lists: 0, watches: 0, failures: 0, events: 0 };
+  readonly #closing = new AbortController();
+  #running: Promise<void> | undefined;
+  #hasSynced = false;
+  #lastError: RheaError | undefined;
+  #resourceVersion = "";
+  #failuresInRow = 0;
   /** Cuts the watch or the wait under way, so that the loop looks again. */
-  let interrupt = new AbortController();
-  let wantsRelist = true;
-  let syncWaiters: Waiter[] = [];
-  let relistWaiters: Waiter[] = [];
-  const selection: Selection = {
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
-    ...(options.labelSelector === undefined ? {} : { labelSelector: options.labelSelector }),
-    ...(options.fieldSelector === undefined ? {} : { fieldSelector: options.fieldSelector }),
-  };
+  #interrupt = new AbortController();
+  #wantsRelist = true;
+  #syncWaiters: Waiter[] = [];
+  #relistWaiters: Waiter[] = [];
+  readonly #selection: Selection;
 
-  function tell(change: Change<T>): void {
+  constructor(options: InformerOptions<T>) {
+    this.resource = options.resource;
+    this.#options = options;
+    this.#selection = { namespace: options.namespace, labelSelector: options.labelSelector };
+  }
+
+  /** Starts listing; the API server need not be there yet. */
+  start(): void {
+    this.#running ??= this.#run();
+  }
+
+  /** Resolves after the first whole list. Rejects with SHUTTING_DOWN when the informer closes before. */
+  synced(): Promise<void> {
+    return this.#hasSynced ? Promise.resolve() : this.#waitIn(this.#syncWaiters);
+  }
+
+  get counters(): InformerCounters {
+    return { ...this.#counters };
+  }
+
+  /** Why the last list or watch failed; undefined after one that went well. */
+  get lastError(): RheaError | undefined {
+    return this.#lastError;
+  }
+
+  /** Stops. The store stays readable. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.#interrupt.abort();
+    for (const waiter of [...this.#syncWaiters, ...this.#relistWaiters]) waiter.reject(this.#closedError());
+    this.#syncWaiters = [];
+    this.#relistWaiters = [];
+    await this.#running;
+  }
+
+  get store(): ReadonlyMap<string, T> {
+    return this.#store;
+  }
+
+  get resourceVersion(): string {
+    return this.#resourceVersion;
+  }
+
+  get hasSynced(): boolean {
+    return this.#hasSynced;
+  }
+
+  relist(): Promise<void> {
+    const listed = this.#waitIn(this.#relistWaiters);
+    this.#wantsRelist = true;
+    this.#interrupt.abort();
+    return listed;
+  }
+
+  #tell(change: Change<T>): void {
     try {
-      options.onChange?.(change);
+      this.#options.onChange?.(change);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      logger.log("error", "informer: a listener failed", {
-        kind: resource.kind,
+      this.#options.logger.log("error", "informer: a listener failed", {
+        kind: this.resource.kind,
         key: change.key,
         error: error.message,
       });
     }
   }
 
-  function put(object: T): void {
+  #put(object: T): void {
     const key = objectKey(object);
-    const previous = store.get(key);
+    const previous = this.#store.get(key);
     if (previous !== undefined && previous.metadata?.uid !== object.metadata?.uid) {
-      remove(previous);
-      put(object);
+      this.#remove(previous);
+      this.#put(object);
       return;
     }
     if (previous?.metadata?.resourceVersion === object.metadata?.resourceVersion && previous !== undefined) return;
-    store.set(key, object);
-    tell(previous === undefined ? { kind: "added", key, object } : { kind: "updated", key, object, previous });
+    this.#store.set(key, object);
+    this.#tell(previous === undefined ? { kind: "added", key, object } : { kind: "updated", key, object, previous });
   }
 
-  function remove(object: T): void {
+  #remove(object: T): void {
     const key = objectKey(object);
-    const previous = store.get(key);
+    const previous = this.#store.get(key);
     if (previous === undefined) return;
-    store.delete(key);
-    tell({ kind: "deleted", key, object, previous });
+    this.#store.delete(key);
+    this.#tell({ kind: "deleted", key, object, previous });
   }
 
-  function replaceAll(page: KubePage<T>): void {
+  #replaceAll(page: KubePage<T>): void {
     const present = new Set(page.items.map(objectKey));
-    for (const [key, object] of [...store]) if (!present.has(key)) remove(object);
-    for (const object of page.items) put(object);
-    resourceVersion = page.resourceVersion;
-    hasSynced = true;
+    for (const [key, object] of [...this.#store]) if (!present.has(key)) this.#remove(object);
+    for (const object of page.items) this.#put(object);
+    this.#resourceVersion = page.resourceVersion;
+    this.#hasSynced = true;
   }
 
-  async function list(): Promise<void> {
+  async #list(): Promise<void> {
     // Wishes that come while the list is on its way are for the next one.
-    const served = relistWaiters;
-    relistWaiters = [];
-    wantsRelist = false;
-    counters.lists += 1;
+    const served = this.#relistWaiters;
+    this.#relistWaiters = [];
+    this.#wantsRelist = false;
+    this.#counters.lists += 1;
     try {
-      replaceAll(await client.list(resource, { ...selection, signal: closing.signal }));
+      this.#replaceAll(
+        await this.#options.client.list(this.resource, { ...this.#selection, signal: this.#closing.signal }),
+      );
     } catch (error) {
-      wantsRelist = true;
-      relistWaiters = [...served, ...relistWaiters];
+      this.#wantsRelist = true;
+      this.#relistWaiters = [...served, ...this.#relistWaiters];
       throw error;
     }
-    counters.lastSeenMs = clock.monotonicMs();
-    for (const waiter of [...served, ...syncWaiters]) waiter.resolve();
-    syncWaiters = [];
+    for (const waiter of [...served, ...this.#syncWaiters]) waiter.resolve();
+    this.#syncWaiters = [];
   }
 
-  function take(event: WatchEvent<T>): void {
-    counters.events += 1;
-    counters.lastSeenMs = clock.monotonicMs();
-    resourceVersion = event.object.metadata?.resourceVersion ?? resourceVersion;
-    if (event.type === "DELETED") remove(event.object);
-    else if (event.type !== "BOOKMARK") put(event.object);
+  #take(event: WatchEvent<T>): void {
+    this.#counters.events += 1;
+    this.#resourceVersion = event.object.metadata?.resourceVersion ?? this.#resourceVersion;
+    if (event.type === "DELETED") this.#remove(event.object);
+    else if (event.type !== "BOOKMARK") this.#put(event.object);
   }
 
-  async function watch(): Promise<void> {
+  async #watch(): Promise<void> {
+    const { clock, client, resource, rng } = this.#options;
     const startedAt = clock.monotonicMs();
     let events = 0;
-    counters.watches += 1;
+    this.#counters.watches += 1;
     const stream = client.watch(resource, {
-      ...selection,
-      resourceVersion,
-      timeoutSeconds: options.watchTimeoutSeconds ?? MIN_WATCH_SECONDS + rng.int(MIN_WATCH_SECONDS + 1),
-      idleTimeoutMs: options.idleTimeoutMs ?? IDLE_TIMEOUT_MS,
-      signal: interrupt.signal,
+      ...this.#selection,
+      resourceVersion: this.#resourceVersion,
+      // Random, so that watches do not end all at once.
+      timeoutSeconds: MIN_WATCH_SECONDS + rng.int(MIN_WATCH_SECONDS + 1),
+      idleTimeoutMs: this.#options.idleTimeoutMs ?? IDLE_TIMEOUT_MS,
+      signal: this.#interrupt.signal,
     });
     for await (const event of stream) {
-      take(event);
+      this.#take(event);
       events += 1;
-      failuresInRow = 0;
-      lastError = undefined;
+      this.#failuresInRow = 0;
+      this.#lastError = undefined;
     }
     if (clock.monotonicMs() - startedAt >= SHORT_WATCH_MS) return;
-    if (events > 0) await wait(FIRST_BACKOFF_MS);
-    else {
-      throw new RheaError("KUBE_API", `watch of ${resource.plural}: closed at once, without an event`);
-    }
+    if (events === 0) throw new RheaError("KUBE_API", `watch of ${resource.plural}: closed at once, without an event`);
+    await this.#wait(FIRST_BACKOFF_MS);
   }
 
-  async function turn(): Promise<void> {
+  async #turn(): Promise<void> {
     try {
-      if (wantsRelist) await list();
+      if (this.#wantsRelist) await this.#list();
       // Counted from the watch alone: a list that goes well does not show that watches do.
-      await watch();
-      failuresInRow = 0;
-      lastError = undefined;
+      await this.#watch();
+      this.#failuresInRow = 0;
+      this.#lastError = undefined;
     } catch (thrown) {
-      if (closing.signal.aborted || interrupt.signal.aborted) return;
+      if (this.#closing.signal.aborted || this.#interrupt.signal.aborted) return;
       const error = RheaError.from(thrown);
-      lastError = error;
-      counters.failures += 1;
-      failuresInRow += 1;
-      if (isGone(error) || failuresInRow % FAILURES_BEFORE_RELIST === 0) wantsRelist = true;
-      logger.log("warn", "informer: list or watch failed", {
-        kind: resource.kind,
+      this.#lastError = error;
+      this.#counters.failures += 1;
+      this.#failuresInRow += 1;
+      if (isGone(error) || this.#failuresInRow % FAILURES_BEFORE_RELIST === 0) this.#wantsRelist = true;
+      this.#options.logger.log("warn", "informer: list or watch failed", {
+        kind: this.resource.kind,
         code: error.code,
         error: error.message,
-        inRow: failuresInRow,
+        inRow: this.#failuresInRow,
       });
-      await backOff(error);
+      await this.#backOff(error);
     }
   }
 
-  async function backOff(error: RheaError): Promise<void> {
+  async #backOff(error: RheaError): Promise<void> {
     // An expired version is no sign of trouble the first time.
-    if (isGone(error) && failuresInRow === 1) return;
-    const ceiling = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** Math.min(failuresInRow - 1, 10));
-    const waitMs = Math.max(error.details.retryAfterMs ?? 0, ceiling / 2 + rng.int(ceiling / 2 + 1));
-    await wait(waitMs);
+    if (isGone(error) && this.#failuresInRow === 1) return;
+    const ceiling = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** Math.min(this.#failuresInRow - 1, 10));
+    const waitMs = Math.max(error.details.retryAfterMs ?? 0, ceiling / 2 + this.#options.rng.int(ceiling / 2 + 1));
+    await this.#wait(waitMs);
   }
 
-  async function wait(waitMs: number): Promise<void> {
+  async #wait(waitMs: number): Promise<void> {
     try {
-      await delay(scheduler, waitMs, interrupt.signal);
+      await delay(this.#options.scheduler, waitMs, this.#interrupt.signal);
     } catch {
       // closed, or a relist was asked for: the loop looks
     }
   }
 
-  async function run(): Promise<void> {
-    while (!closing.signal.aborted) {
-      if (interrupt.signal.aborted) interrupt = new AbortController();
-      await turn();
+  async #run(): Promise<void> {
+    while (!this.#closing.signal.aborted) {
+      if (this.#interrupt.signal.aborted) this.#interrupt = new AbortController();
+      await this.#turn();
     }
   }
 
-  function waitIn(queue: Waiter[]): Promise<void> {
-    if (closing.signal.aborted) return Promise.reject(closedError());
+  #waitIn(queue: Waiter[]): Promise<void> {
+    if (this.#closing.signal.aborted) return Promise.reject(this.#closedError());
     return new Promise((resolve, reject) => queue.push({ resolve, reject }));
   }
 
-  function closedError(): RheaError {
-    return new RheaError("SHUTTING_DOWN", `informer of ${resource.plural}: closed`);
+  #closedError(): RheaError {
+    return new RheaError("SHUTTING_DOWN", `informer of ${this.resource.plural}: closed`);
   }
-
-  return {
-    resource,
-    store,
-    get resourceVersion() {
-      return resourceVersion;
-    },
-    get hasSynced() {
-      return hasSynced;
-    },
-    get lastError() {
-      return lastError;
-    },
-    get counters() {
-      return { ...counters };
-    },
-    start() {
-      running ??= run();
-    },
-    synced: () => (hasSynced ? Promise.resolve() : waitIn(syncWaiters)),
-    relist() {
-      const listed = waitIn(relistWaiters);
-      wantsRelist = true;
-      interrupt.abort();
-      return listed;
-    },
-    async close() {
-      closing.abort();
-      interrupt.abort();
-      for (const waiter of [...syncWaiters, ...relistWaiters]) waiter.reject(closedError());
-      syncWaiters = [];
-      relistWaiters = [];
-      await running;
-    },
-  };
 }

@@ -19,7 +19,6 @@ export interface Controller {
   close(): Promise<void>;
 }
 
-/** What a controller is made with. */
 export interface ControllerOptions {
   /** For logs and metrics: `rheacluster`. */
   readonly name: string;
@@ -29,7 +28,7 @@ export interface ControllerOptions {
   readonly logger: Logger;
   /** Keys worked on at a time. Default 1. */
   readonly workers?: number;
-  readonly metrics?: { reconciled(controller: string, outcome: ReconcileOutcome, seconds: number): void };
+  readonly metrics?: { reconciled(controller: string, outcome: ReconcileOutcome, seconds: number): void } | undefined;
 }
 
 /**

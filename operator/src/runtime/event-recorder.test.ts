@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
 import type { KubeEvent, KubeObject } from "../kube/index.js";
 import { VirtualTime } from "../kube/virtual-time.js";
-import { createEventRecorder, type EventInput, type EventRecorder } from "./event-recorder.js";
+import { EventRecorder, type EventInput } from "./event-recorder.js";
 
 const CLUSTER: KubeObject = {
   apiVersion: "rheakv.io/v1alpha1",
@@ -28,7 +28,7 @@ describe("event recorder", () => {
     patched = [];
     failure = undefined;
     hasEnded = false;
-    recorder = createEventRecorder({
+    recorder = new EventRecorder({
       client: {
         create: async (_resource, object) => {
           if (failure !== undefined) throw failure;

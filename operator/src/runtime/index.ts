@@ -5,12 +5,11 @@
  * of Rhea's objects.
  */
 export { createController } from "./controller.js";
-export { createEventRecorder } from "./event-recorder.js";
-export type { EventRecorder } from "./event-recorder.js";
+export { EventRecorder } from "./event-recorder.js";
 export { createExpectations } from "./expectations.js";
 export type { Expectations } from "./expectations.js";
 export { startHealthServer } from "./health-server.js";
-export { createLeaderElection } from "./leader-election.js";
+export { LeaderElection } from "./leader-election.js";
 export { createRuntimeMetrics } from "./metrics.js";
 export type { RuntimeMetrics } from "./metrics.js";
-export { createWorkQueue } from "./work-queue.js";
+export { WorkQueue } from "./work-queue.js";

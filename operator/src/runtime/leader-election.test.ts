@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { RheaError, silentLogger } from "@rhea/common";
+import { silentLogger } from "@rhea/common";
 import { VirtualTime } from "../kube/virtual-time.js";
 import { FakeLeases } from "./fake-leases.js";
-import { createLeaderElection, type LeaderElection, type LeaderElectionOptions } from "./leader-election.js";
+import { LeaderElection, type LeaderElectionOptions } from "./leader-election.js";
 
 type Fault = "none" | "down" | "hang" | "lost";
 
@@ -21,7 +21,7 @@ describe("leader election", () => {
   function candidate(identity: string, more: Partial<LeaderElectionOptions> = {}): Candidate {
     const log: string[] = [];
     const made: Candidate = {
-      election: createLeaderElection({
+      election: new LeaderElection({
         client: leases.client(() => made.fault),
         clock: time.clock,
         scheduler: time.scheduler,
@@ -122,7 +122,7 @@ describe("leader election", () => {
   }).timeout(30_000);
 
   it("goes on leading when the answer of a renewal is lost", async () => {
-    const a = candidate("a", { renewDeadlineMs: 10_000 });
+    const a = candidate("a");
     a.election.start();
     await time.advance(1_000);
     const written = leases.lease;
@@ -161,12 +161,5 @@ describe("leader election", () => {
     assert.equal(a.election.isLeader(), true);
     assert.equal(a.log.length, 3);
     assert.equal(leases.lease?.spec?.leaseTransitions, 0, "it held the lease all along");
-  });
-
-  it("refuses times that cannot be safe", () => {
-    assert.throws(
-      () => createLeaderElection({ ...({} as LeaderElectionOptions), leaseDurationMs: 10_000 }),
-      (error) => error instanceof RheaError && error.code === "INVALID_ARGUMENT",
-    );
   });
 });

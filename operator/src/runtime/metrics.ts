@@ -32,43 +32,13 @@ export interface RuntimeMetrics {
 const SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 const QUEUE_SECONDS = [1e-4, 1e-3, 1e-2, 0.1, 1, 10, 60, 600];
 
-/** Makes the metrics in `registry` (default a new one), which must not have them yet. */
-export function createRuntimeMetrics(registry = new Registry()): RuntimeMetrics {
-  const registers = [registry];
-  const counter = <L extends string>(name: string, help: string, labelNames: readonly L[]): Counter<L> =>
-    new Counter({ name, help, labelNames, registers });
-  const gauge = <L extends string>(name: string, help: string, labelNames: readonly L[]): Gauge<L> =>
-    new Gauge({ name, help, labelNames, registers });
-  const histogram = <L extends string>(
-    name: string,
-    help: string,
-    labelNames: readonly L[],
-    buckets: number[],
-  ): Histogram<L> => new Histogram({ name, help, labelNames, buckets, registers });
-
-  const depth = gauge("workqueue_depth", "Keys that wait in a work queue", ["name"]);
-  const adds = counter("workqueue_adds_total", "Keys added to a work queue", ["name"]);
-  const retries = counter("workqueue_retries_total", "Keys added again after a failure", ["name"]);
-  const queued = histogram(
-    "workqueue_queue_duration_seconds",
-    "Seconds a key waits before work on it starts",
-    ["name"],
-    QUEUE_SECONDS,
-  );
-  const worked = histogram(
-    "workqueue_work_duration_seconds",
-    "Seconds that work on a key takes",
-    ["name"],
-    QUEUE_SECONDS,
-  );
+export function createRuntimeMetrics(): RuntimeMetrics {
+  const registry = new Registry();
+  const { counter, gauge, histogram } = instruments(registry);
+  const queue = queueMetrics(registry);
   const reconciles = counter("controller_runtime_reconcile_total", "Reconciles by outcome", ["controller", "result"]);
   const errors = counter("controller_runtime_reconcile_errors_total", "Reconciles that failed", ["controller"]);
-  const seconds = histogram(
-    "controller_runtime_reconcile_time_seconds",
-    "Seconds that a reconcile takes",
-    ["controller"],
-    SECONDS,
-  );
+  const seconds = histogram("controller_runtime_reconcile_time_seconds", "Reconcile time", ["controller"], SECONDS);
   const requests = counter("rest_client_requests_total", "Requests to the Kubernetes API by status, method and host", [
     "code",
     "method",
@@ -76,36 +46,15 @@ export function createRuntimeMetrics(registry = new Registry()): RuntimeMetrics 
   ]);
   const requestSeconds = histogram(
     "rest_client_request_duration_seconds",
-    "Seconds until the head of the Kubernetes API's answer",
+    "Kubernetes API latency, to the response headers",
     ["verb", "host"],
     SECONDS,
   );
   const master = gauge("leader_election_master_status", "1 while this process leads", ["name"]);
 
-  const informers: Pick<Informer<KubeObject>, "resource" | "counters">[] = [];
-  new Gauge({
-    name: "rhea_informer_operations",
-    help: "Lists, watches, events and failures of each informer since the start",
-    labelNames: ["resource", "operation"],
-    registers,
-    collect() {
-      for (const { resource, counters } of informers) {
-        for (const operation of ["lists", "watches", "events", "failures"] as const) {
-          this.set({ resource: resource.plural, operation }, counters[operation]);
-        }
-      }
-    },
-  });
-
   return {
     registry,
-    queue: (name) => ({
-      depth: (keys) => depth.set({ name }, keys),
-      added: () => adds.inc({ name }),
-      retried: () => retries.inc({ name }),
-      taken: (waited) => queued.observe({ name }, waited),
-      finished: (took) => worked.observe({ name }, took),
-    }),
+    queue,
     reconciled(controller, outcome, took) {
       reconciles.inc({ controller, result: outcome });
       if (outcome === "error") errors.inc({ controller });
@@ -116,6 +65,52 @@ export function createRuntimeMetrics(registry = new Registry()): RuntimeMetrics 
       requestSeconds.observe({ verb, host }, took);
     },
     leads: (name, isLeader) => master.set({ name }, isLeader ? 1 : 0),
-    informer: (informer) => void informers.push(informer),
+    informer: informerMetrics(registry),
+  };
+}
+
+function queueMetrics(registry: Registry): RuntimeMetrics["queue"] {
+  const { counter, gauge, histogram } = instruments(registry);
+  const depth = gauge("workqueue_depth", "Current depth of the work queue", ["name"]);
+  const adds = counter("workqueue_adds_total", "Keys added to a work queue", ["name"]);
+  const retries = counter("workqueue_retries_total", "Keys added again after a failure", ["name"]);
+  const queued = histogram("workqueue_queue_duration_seconds", "Time a key spends queued", ["name"], QUEUE_SECONDS);
+  const worked = histogram("workqueue_work_duration_seconds", "Time to process a key", ["name"], QUEUE_SECONDS);
+  return (name) => ({
+    depth: (keys) => depth.set({ name }, keys),
+    added: () => adds.inc({ name }),
+    retried: () => retries.inc({ name }),
+    taken: (waited) => queued.observe({ name }, waited),
+    finished: (took) => worked.observe({ name }, took),
+  });
+}
+
+function informerMetrics(registry: Registry): RuntimeMetrics["informer"] {
+  const informers: Pick<Informer<KubeObject>, "resource" | "counters">[] = [];
+  new Gauge({
+    name: "rhea_informer_operations",
+    help: "Lists, watches, events and failures of each informer since the start",
+    labelNames: ["resource", "operation"],
+    registers: [registry],
+    collect() {
+      for (const { resource, counters } of informers) {
+        for (const operation of ["lists", "watches", "events", "failures"] as const) {
+          this.set({ resource: resource.plural, operation }, counters[operation]);
+        }
+      }
+    },
+  });
+  return (informer) => void informers.push(informer);
+}
+
+function instruments(registry: Registry) {
+  const registers = [registry];
+  return {
+    counter: <L extends string>(name: string, help: string, labelNames: readonly L[]) =>
+      new Counter({ name, help, labelNames, registers }),
+    gauge: <L extends string>(name: string, help: string, labelNames: readonly L[]) =>
+      new Gauge({ name, help, labelNames, registers }),
+    histogram: <L extends string>(name: string, help: string, labelNames: readonly L[], buckets: number[]) =>
+      new Histogram({ name, help, labelNames, buckets, registers }),
   };
 }

@@ -3,7 +3,7 @@ import { InvariantError, RheaError, silentLogger } from "@rhea/common";
 import { turn, VirtualTime } from "../kube/virtual-time.js";
 import { createController } from "./controller.js";
 import { createRuntimeMetrics } from "./metrics.js";
-import { createWorkQueue, type WorkQueue } from "./work-queue.js";
+import { WorkQueue } from "./work-queue.js";
 
 describe("work queue", () => {
   let time: VirtualTime;
@@ -11,7 +11,7 @@ describe("work queue", () => {
 
   beforeEach(() => {
     time = new VirtualTime();
-    queue = createWorkQueue({ clock: time.clock, scheduler: time.scheduler });
+    queue = new WorkQueue({ clock: time.clock, scheduler: time.scheduler });
   });
 
   it("holds a key once and hands keys out in order", async () => {
@@ -88,7 +88,7 @@ describe("controller", () => {
   it("repeats what fails with the queue's back-off or the error's wait, and shows it in the metrics", async () => {
     const time = new VirtualTime();
     const metrics = createRuntimeMetrics();
-    const queue = createWorkQueue({
+    const queue = new WorkQueue({
       clock: time.clock,
       scheduler: time.scheduler,
       metrics: metrics.queue("rheacluster"),
@@ -135,7 +135,7 @@ describe("controller", () => {
 
   it("works on several keys at a time but never twice on one, and waits for them when it closes", async () => {
     const time = new VirtualTime();
-    const queue = createWorkQueue({ clock: time.clock, scheduler: time.scheduler });
+    const queue = new WorkQueue({ clock: time.clock, scheduler: time.scheduler });
     const now = new Map<string, number>();
     let most = 0;
     let ended = 0;

@@ -5,137 +5,129 @@ import type { QueueMetrics } from "./metrics.js";
 const BASE_DELAY_MS = 100;
 const MAX_DELAY_MS = 60_000;
 
+export interface WorkQueueOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly metrics?: QueueMetrics | undefined;
+}
+
 /**
  * Keys that wait for work. A key waits at most once; a key that is added while it is worked on waits again when that work is done.
  * Invariant: a key is worked on by one taker at a time.
  */
-export interface WorkQueue {
-  /** Adds a key now. A delay that was set for it stays set. */
-  add(key: string): void;
-  /** Adds a key after `delayMs`; of several delays for one key the earliest counts. */
-  addAfter(key: string, delayMs: number): void;
-  /** Adds a key after a delay that doubles with each call since {@link WorkQueue.forget}. */
-  addRateLimited(key: string): void;
-  /** Ends the back-off of a key: its work went well. */
-  forget(key: string): void;
-  /** Returns how often a key was added rate-limited since it was forgotten. */
-  retries(key: string): number;
-  /** Takes the next key, waiting for one; undefined once the queue is closed. {@link WorkQueue.done} must follow. */
-  take(): Promise<string | undefined>;
-  /** Ends work on a key that was taken. */
-  done(key: string): void;
-  /** Keys that wait now; delayed keys and those worked on do not count. */
-  readonly depth: number;
-  /** Keys whose delay runs. */
-  readonly delayed: number;
-  /** Drops all keys and delays and wakes the takers. */
-  close(): void;
-}
-
-/** What a queue is made with. */
-export interface WorkQueueOptions {
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly metrics?: QueueMetrics;
-  /** First delay of the back-off, in milliseconds. Default 100. */
-  readonly baseDelayMs?: number;
-  /** Longest delay of the back-off, in milliseconds. Default 60,000. */
-  readonly maxDelayMs?: number;
-}
-
-export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
-  const { clock, scheduler, metrics } = options;
-  const baseDelayMs = options.baseDelayMs ?? BASE_DELAY_MS;
-  const maxDelayMs = options.maxDelayMs ?? MAX_DELAY_MS;
+export class WorkQueue {
+  readonly #options: WorkQueueOptions;
   /** Invariant: every waiting key is dirty; a dirty key that does not wait is being worked on. */
-  const waiting: string[] = [];
+  readonly #waiting: string[] = [];
   /** Dirty key -> when it was added. */
-  const dirty = new Map<string, number>();
+  readonly #dirty = new Map<string, number>();
   /** Key worked on -> when it was taken. */
-  const working = new Map<string, number>();
-  const delays = new Map<string, { readonly dueMs: number; readonly timer: TimerHandle }>();
-  const failures = new Map<string, number>();
-  const takers: ((key: string | undefined) => void)[] = [];
-  let isClosed = false;
+  readonly #working = new Map<string, number>();
+  readonly #delays = new Map<string, { readonly dueMs: number; readonly timer: TimerHandle }>();
+  readonly #failures = new Map<string, number>();
+  readonly #takers: ((key: string | undefined) => void)[] = [];
+  #isClosed = false;
 
-  function add(key: string): void {
-    if (isClosed || dirty.has(key)) return;
-    metrics?.added();
-    dirty.set(key, clock.monotonicMs());
-    if (!working.has(key)) enqueue(key);
+  constructor(options: WorkQueueOptions) {
+    this.#options = options;
   }
 
-  function enqueue(key: string): void {
-    waiting.push(key);
-    metrics?.depth(waiting.length);
-    takers.shift()?.(next());
+  /** Adds a key now. A delay that was set for it stays set. */
+  add(key: string): void {
+    if (this.#isClosed || this.#dirty.has(key)) return;
+    this.#options.metrics?.added();
+    this.#dirty.set(key, this.#options.clock.monotonicMs());
+    if (!this.#working.has(key)) this.#enqueue(key);
   }
 
-  function next(): string | undefined {
-    const key = waiting.shift();
-    if (key === undefined) return undefined;
-    const now = clock.monotonicMs();
-    metrics?.depth(waiting.length);
-    metrics?.taken((now - (dirty.get(key) ?? now)) / 1000);
-    dirty.delete(key);
-    working.set(key, now);
-    return key;
-  }
-
-  function addAfter(key: string, delayMs: number): void {
-    if (isClosed) return;
+  /** Adds a key after `delayMs`; of several delays for one key the earliest counts. */
+  addAfter(key: string, delayMs: number): void {
+    if (this.#isClosed) return;
     if (delayMs <= 0) {
-      add(key);
+      this.add(key);
       return;
     }
-    const dueMs = clock.monotonicMs() + delayMs;
-    const present = delays.get(key);
+    const dueMs = this.#options.clock.monotonicMs() + delayMs;
+    const present = this.#delays.get(key);
     if (present !== undefined && present.dueMs <= dueMs) return;
     present?.timer.cancel();
-    const timer = scheduler.setTimer(delayMs, () => {
-      delays.delete(key);
-      add(key);
+    const timer = this.#options.scheduler.setTimer(delayMs, () => {
+      this.#delays.delete(key);
+      this.add(key);
     });
-    delays.set(key, { dueMs, timer });
+    this.#delays.set(key, { dueMs, timer });
   }
 
-  return {
-    add,
-    addAfter,
-    addRateLimited(key) {
-      const count = failures.get(key) ?? 0;
-      failures.set(key, count + 1);
-      metrics?.retried();
-      addAfter(key, Math.min(maxDelayMs, baseDelayMs * 2 ** Math.min(count, 30)));
-    },
-    forget: (key) => void failures.delete(key),
-    retries: (key) => failures.get(key) ?? 0,
-    take() {
-      if (isClosed) return Promise.resolve(undefined);
-      const key = next();
-      return key === undefined ? new Promise((resolve) => takers.push(resolve)) : Promise.resolve(key);
-    },
-    done(key) {
-      const takenAt = working.get(key);
-      if (takenAt === undefined) throw new InvariantError(`work queue: done("${key}") without take`);
-      working.delete(key);
-      metrics?.finished((clock.monotonicMs() - takenAt) / 1000);
-      if (dirty.has(key)) enqueue(key);
-    },
-    get depth() {
-      return waiting.length;
-    },
-    get delayed() {
-      return delays.size;
-    },
-    close() {
-      isClosed = true;
-      for (const { timer } of delays.values()) timer.cancel();
-      delays.clear();
-      waiting.length = 0;
-      dirty.clear();
-      metrics?.depth(0);
-      for (const taker of takers.splice(0)) taker(undefined);
-    },
-  };
+  /** Adds a key after a delay that doubles, from 0.1 to 60 s, with each call since {@link WorkQueue.forget}. */
+  addRateLimited(key: string): void {
+    const count = this.#failures.get(key) ?? 0;
+    this.#failures.set(key, count + 1);
+    this.#options.metrics?.retried();
+    this.addAfter(key, Math.min(MAX_DELAY_MS, BASE_DELAY_MS * 2 ** Math.min(count, 30)));
+  }
+
+  /** Ends the back-off of a key: its work went well. */
+  forget(key: string): void {
+    this.#failures.delete(key);
+  }
+
+  /** Returns how often a key was added rate-limited since it was forgotten. */
+  retries(key: string): number {
+    return this.#failures.get(key) ?? 0;
+  }
+
+  /** Takes the next key, waiting for one; undefined once the queue is closed. {@link WorkQueue.done} must follow. */
+  take(): Promise<string | undefined> {
+    if (this.#isClosed) return Promise.resolve(undefined);
+    const key = this.#next();
+    return key === undefined ? new Promise((resolve) => this.#takers.push(resolve)) : Promise.resolve(key);
+  }
+
+  /** Ends work on a key that was taken. */
+  done(key: string): void {
+    const takenAt = this.#working.get(key);
+    if (takenAt === undefined) throw new InvariantError(`work queue: done("${key}") without take`);
+    this.#working.delete(key);
+    this.#options.metrics?.finished((this.#options.clock.monotonicMs() - takenAt) / 1000);
+    if (this.#dirty.has(key)) this.#enqueue(key);
+  }
+
+  /** Keys that wait now; delayed keys and those worked on do not count. */
+  get depth(): number {
+    return this.#waiting.length;
+  }
+
+  /** Keys whose delay runs. */
+  get delayed(): number {
+    return this.#delays.size;
+  }
+
+  /** Drops all keys and delays and wakes the takers. */
+  close(): void {
+    this.#isClosed = true;
+    for (const { timer } of this.#delays.values()) timer.cancel();
+    this.#delays.clear();
+    this.#waiting.length = 0;
+    this.#dirty.clear();
+    this.#options.metrics?.depth(0);
+    for (const taker of this.#takers.splice(0)) taker(undefined);
+  }
+
+  #enqueue(key: string): void {
+    this.#waiting.push(key);
+    this.#options.metrics?.depth(this.#waiting.length);
+    this.#takers.shift()?.(this.#next());
+  }
+
+  #next(): string | undefined {
+    const { clock, metrics } = this.#options;
+    const key = this.#waiting.shift();
+    if (key === undefined) return undefined;
+    const now = clock.monotonicMs();
+    metrics?.depth(this.#waiting.length);
+    metrics?.taken((now - (this.#dirty.get(key) ?? now)) / 1000);
+    this.#dirty.delete(key);
+    this.#working.set(key, now);
+    return key;
+  }
 }

@@ -2,9 +2,8 @@
 import type { Clock, Logger, Rng, Scheduler } from "@rhea/common";
 import {
   RESOURCES,
-  createInformer,
+  Informer,
   type Change,
-  type Informer,
   type KubeClient,
   type KubeObject,
   type Node,
@@ -13,7 +12,7 @@ import {
 import {
   createController,
   createExpectations,
-  createWorkQueue,
+  WorkQueue,
   type EventRecorder,
   type RuntimeMetrics,
 } from "../../runtime/index.js";
@@ -33,24 +32,23 @@ import { forgetCluster, reconcileCluster } from "./reconcile.js";
 const WORKERS = 4;
 const MANAGED = `${MANAGED_BY}=${MANAGER}`;
 
-/** What the clusters of a namespace, or of all, are looked after with. */
 export interface ClusterControllerOptions {
   readonly kube: KubeClient;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
   readonly logger: Logger;
-  /** Asked right before each write. Default yes: for those who run one operator only. */
-  readonly isLeader?: () => boolean;
+  /** Asked right before each write. */
+  readonly isLeader: () => boolean;
   readonly connectPd: (target: PdTarget) => PdCalls;
   readonly certificates: CertificateMaker;
   readonly events: Pick<EventRecorder, "record">;
   readonly settings: OperatorSettings;
   /** Default all namespaces. */
-  readonly namespace?: string;
+  readonly namespace: string | undefined;
   /** Clusters that are worked on at the same time. Default 4. */
-  readonly workers?: number;
-  readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics };
+  readonly workers?: number | undefined;
+  readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics } | undefined;
 }
 
 /** Looks after clusters. */
@@ -64,69 +62,21 @@ export interface ClusterController {
 
 /** Makes the controller. It writes nothing unless `isLeader` says so right then. */
 export function createClusterController(options: ClusterControllerOptions): ClusterController {
-  const { kube, clock, scheduler, rng, logger, metrics, settings } = options;
-  const queueMetrics = metrics?.runtime.queue("rheacluster");
-  const queue = createWorkQueue({
-    clock,
-    scheduler,
-    ...(queueMetrics === undefined ? {} : { metrics: queueMetrics }),
-  });
-
-  const addCluster = (namespace: string | undefined, name: string | undefined) => {
-    if (namespace !== undefined && name !== undefined && name !== "") queue.add(`${namespace}/${name}`);
-  };
-  const addByLabel = ({ object: { metadata } }: Change<KubeObject>) =>
-    addCluster(metadata?.namespace, metadata?.labels?.[CLUSTER_LABEL]);
-  const addAll = () => {
-    for (const key of caches.rheaclusters.store.keys()) queue.add(key);
-  };
-
-  const informers: Informer<KubeObject>[] = [];
-  const informer = <T extends KubeObject>(
-    resource: Resource<T>,
-    onChange: ((change: Change<T>) => void) | undefined,
-    labelSelector?: string,
-  ): Informer<T> => {
-    const made = createInformer<T>({
-      client: kube,
-      resource,
-      clock,
-      scheduler,
-      rng,
-      logger,
-      ...(resource.namespaced && options.namespace !== undefined ? { namespace: options.namespace } : {}),
-      ...(labelSelector === undefined ? {} : { labelSelector }),
-      ...(onChange === undefined ? {} : { onChange }),
-    });
-    informers.push(made);
-    metrics?.runtime.informer(made);
-    return made;
-  };
-  const caches = {
-    rheaclusters: informer(CLUSTERS, ({ key }) => queue.add(key)),
-    rheastores: informer(STORES, ({ object }) => addCluster(object.metadata?.namespace, object.spec.clusterName)),
-    pods: informer(RESOURCES.pods, addByLabel, MANAGED),
-    persistentvolumeclaims: informer(RESOURCES.persistentVolumeClaims, addByLabel, MANAGED),
-    persistentvolumes: informer(RESOURCES.persistentVolumes, undefined), // their claims tell
-    nodes: informer(RESOURCES.nodes, (change) => {
-      if (matters(change)) addAll();
-    }),
-    storageclasses: informer(RESOURCES.storageClasses, addAll),
-    services: informer(RESOURCES.services, addByLabel, MANAGED),
-    secrets: informer(RESOURCES.secrets, addByLabel, MANAGED),
-    poddisruptionbudgets: informer(RESOURCES.podDisruptionBudgets, addByLabel, MANAGED),
-    networkpolicies: informer(RESOURCES.networkPolicies, addByLabel, MANAGED),
-  };
+  const { kube, clock, scheduler, logger, metrics, settings, isLeader, connectPd, certificates, events } = options;
+  const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.runtime.queue("rheacluster") });
+  const caches = createCaches(options, queue);
+  const informers = Object.values(caches);
+  for (const informer of informers) metrics?.runtime.informer(informer);
   const deps: PlatformDeps = {
     kube,
     caches,
     clock,
     logger,
     settings,
-    isLeader: options.isLeader ?? (() => true),
-    connectPd: options.connectPd,
-    certificates: options.certificates,
-    events: options.events,
+    isLeader,
+    connectPd,
+    certificates,
+    events,
     expectations: createExpectations({ clock, logger }),
     metrics: metrics?.platform,
     memory: new Map(),
@@ -138,7 +88,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     reconcile: (key, signal) => reconcileCluster(deps, key, signal),
     clock,
     logger,
-    ...(metrics === undefined ? {} : { metrics: metrics.runtime }),
+    metrics: metrics?.runtime,
   });
 
   let isClosed = false;
@@ -162,6 +112,43 @@ export function createClusterController(options: ClusterControllerOptions): Clus
       await Promise.all(informers.map((each) => each.close()));
       for (const key of [...deps.memory.keys()]) forgetCluster(deps, key);
     },
+  };
+}
+
+/** An informer for each kind that a pass reads. A change queues the clusters that it concerns. */
+function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
+  const { kube: client, clock, scheduler, rng, logger } = options;
+  const addCluster = (namespace: string | undefined, name: string | undefined) => {
+    if (namespace !== undefined && name !== undefined && name !== "") queue.add(`${namespace}/${name}`);
+  };
+  const addByLabel = ({ object: { metadata } }: Change<KubeObject>) =>
+    addCluster(metadata?.namespace, metadata?.labels?.[CLUSTER_LABEL]);
+  const addAll = () => {
+    for (const key of rheaclusters.store.keys()) queue.add(key);
+  };
+  const informer = <T extends KubeObject>(
+    resource: Resource<T>,
+    onChange?: (change: Change<T>) => void,
+    labelSelector?: string,
+  ) => {
+    const namespace = resource.namespaced ? options.namespace : undefined;
+    return new Informer({ client, resource, clock, scheduler, rng, logger, namespace, labelSelector, onChange });
+  };
+  const rheaclusters = informer(CLUSTERS, ({ key }) => queue.add(key));
+  return {
+    rheaclusters,
+    rheastores: informer(STORES, ({ object }) => addCluster(object.metadata?.namespace, object.spec.clusterName)),
+    pods: informer(RESOURCES.pods, addByLabel, MANAGED),
+    persistentvolumeclaims: informer(RESOURCES.persistentVolumeClaims, addByLabel, MANAGED),
+    persistentvolumes: informer(RESOURCES.persistentVolumes), // their claims tell
+    nodes: informer(RESOURCES.nodes, (change) => {
+      if (matters(change)) addAll();
+    }),
+    storageclasses: informer(RESOURCES.storageClasses, addAll),
+    services: informer(RESOURCES.services, addByLabel, MANAGED),
+    secrets: informer(RESOURCES.secrets, addByLabel, MANAGED),
+    poddisruptionbudgets: informer(RESOURCES.podDisruptionBudgets, addByLabel, MANAGED),
+    networkpolicies: informer(RESOURCES.networkPolicies, addByLabel, MANAGED),
   };
 }
 

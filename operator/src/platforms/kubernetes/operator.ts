@@ -1,36 +1,18 @@
 /** A whole operator in one process: election, events, and a controller per watched namespace while it leads. */
-import { RheaError, type Clock, type Logger, type Rng, type Scheduler } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
-import { createEventRecorder, createLeaderElection, type RuntimeMetrics } from "../../runtime/index.js";
-import { createClusterController, type ClusterController } from "./controller.js";
-import type { CertificateMaker, OperatorSettings, PdCalls, PdTarget } from "./deps.js";
-import type { PlatformMetrics } from "./metrics.js";
+import { EventRecorder, LeaderElection } from "../../runtime/index.js";
+import { createClusterController, type ClusterController, type ClusterControllerOptions } from "./controller.js";
 
 /** Everything that an operator takes from outside. */
-export interface OperatorOptions {
+export interface OperatorOptions extends Omit<ClusterControllerOptions, "kube" | "isLeader" | "events" | "namespace"> {
   readonly client: KubeClient;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  readonly logger: Logger;
-  readonly connectPd: (target: PdTarget) => PdCalls;
-  readonly certificates: CertificateMaker;
-  readonly settings: OperatorSettings;
   /** Empty or absent: all namespaces. */
   readonly namespaces?: readonly string[];
-  /** Clusters that are worked on at the same time, per watched namespace. Default 4. */
-  readonly workers?: number;
   /** Never the same for two processes. */
   readonly identity: string;
-  readonly leaderElection: {
-    readonly namespace: string;
-    /** Name of the Lease. */
-    readonly name: string;
-    readonly leaseDurationMs?: number;
-    readonly renewDeadlineMs?: number;
-    readonly retryPeriodMs?: number;
-  };
-  readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics };
+  /** The Lease. */
+  readonly leaderElection: { readonly namespace: string; readonly name: string };
 }
 
 export interface Operator {
@@ -44,7 +26,7 @@ export interface Operator {
 /** Starts an operator. It stands for election at once and looks after clusters while it leads. */
 export function startOperator(options: OperatorOptions): Operator {
   const { client, clock, scheduler, rng, logger, identity, metrics } = options;
-  const events = createEventRecorder({
+  const events = new EventRecorder({
     client,
     clock,
     scheduler,
@@ -55,23 +37,10 @@ export function startOperator(options: OperatorOptions): Operator {
   let controllers: readonly ClusterController[] = [];
 
   const begin = () => {
+    logger.log("info", "leads", { identity });
     const namespaces = options.namespaces ?? [];
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
-      createClusterController({
-        kube: client,
-        clock,
-        scheduler,
-        rng,
-        logger,
-        events,
-        isLeader: () => election.isLeader(),
-        connectPd: options.connectPd,
-        certificates: options.certificates,
-        settings: options.settings,
-        ...(namespace === undefined ? {} : { namespace }),
-        ...(options.workers === undefined ? {} : { workers: options.workers }),
-        ...(metrics === undefined ? {} : { metrics }),
-      }),
+      createClusterController({ ...options, kube: client, events, namespace, isLeader: () => election.isLeader() }),
     );
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {
@@ -79,13 +48,8 @@ export function startOperator(options: OperatorOptions): Operator {
       });
     }
   };
-  const end = async () => {
-    const running = controllers;
-    controllers = [];
-    await Promise.all(running.map((controller) => controller.close()));
-  };
 
-  const election = createLeaderElection({
+  const election = new LeaderElection({
     client,
     clock,
     scheduler,
@@ -93,15 +57,14 @@ export function startOperator(options: OperatorOptions): Operator {
     logger,
     identity,
     ...options.leaderElection,
-    onStartedLeading: () => {
-      logger.log("info", "leads", { identity });
-      begin();
-    },
+    onStartedLeading: begin,
     onStoppedLeading: async () => {
-      await end();
+      const running = controllers;
+      controllers = [];
+      await Promise.all(running.map((controller) => controller.close()));
       logger.log("info", "does not lead any more", { identity });
     },
-    ...(metrics === undefined ? {} : { metrics: metrics.runtime }),
+    metrics: metrics?.runtime,
   });
   election.start();
 

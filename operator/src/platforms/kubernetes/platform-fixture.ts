@@ -13,7 +13,7 @@ import {
 import { createExpectations } from "../../runtime/index.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type RheaClusterObject } from "./deps.js";
-import { createWriter, type Writer } from "./writer.js";
+import { Writer } from "./writer.js";
 
 /** What the tests drive. */
 export interface Fixture {
@@ -33,6 +33,47 @@ const KEY = `${NAMESPACE}/demo`;
 
 /** Makes a cluster `ns/demo` of nothing but its RheaCluster. */
 export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
+  const { storeOf, put, find, writes, kube } = makeApiServer();
+  const view = <T extends KubeObject>(resource: Resource<T>): InformerView<T> => ({
+    resource,
+    store: storeOf(resource) as ReadonlyMap<string, KubeObject> as ReadonlyMap<string, T>,
+    hasSynced: true,
+    resourceVersion: "1000000",
+    relist: () => Promise.resolve(),
+  });
+  const caches: Caches = {
+    rheaclusters: view(CLUSTERS),
+    rheastores: view(STORES),
+    pods: view(RESOURCES.pods),
+    persistentvolumeclaims: view(RESOURCES.persistentVolumeClaims),
+    persistentvolumes: view(RESOURCES.persistentVolumes),
+    nodes: view(RESOURCES.nodes),
+    storageclasses: view(RESOURCES.storageClasses),
+    services: view(RESOURCES.services),
+    secrets: view(RESOURCES.secrets),
+    poddisruptionbudgets: view(RESOURCES.podDisruptionBudgets),
+    networkpolicies: view(RESOURCES.networkPolicies),
+  };
+  const cluster: RheaClusterObject = {
+    metadata: { name: "demo", namespace: NAMESPACE, uid: "cluster-1", generation: 1 },
+    spec: { stores: { replicas: 3 }, ...spec },
+  };
+  put(CLUSTERS, cluster);
+  const expectations = createExpectations({ clock: { monotonicMs: () => 0, wallMs: () => 0 }, logger: silentLogger });
+  return {
+    caches,
+    writes,
+    kube,
+    put: (resource, object) => void put(resource, object),
+    get: <T extends KubeObject>(resource: Resource<T>, name: string) =>
+      find(resource, resource.namespaced ? { namespace: NAMESPACE, name } : { name }) as T | undefined,
+    objects: () =>
+      gatherObjects(KEY, caches.rheaclusters.store.get(KEY) ?? cluster, caches, { defaultImage: "rhea:1" }),
+    writer: new Writer({ kube, expectations, isLeader: () => true }, KEY, undefined),
+  };
+}
+
+function makeApiServer() {
   const stores = new Map<string, Map<string, KubeObject>>();
   const storeOf = (resource: Resource<KubeObject>) => {
     const store = stores.get(resource.plural) ?? new Map<string, KubeObject>();
@@ -79,44 +120,7 @@ export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
       return Promise.resolve("gone");
     },
   };
-  const kube = client as unknown as KubeClient;
-  const view = <T extends KubeObject>(resource: Resource<T>): InformerView<T> => ({
-    resource,
-    store: storeOf(resource) as ReadonlyMap<string, KubeObject> as ReadonlyMap<string, T>,
-    hasSynced: true,
-    resourceVersion: "1000000",
-    relist: () => Promise.resolve(),
-  });
-  const caches: Caches = {
-    rheaclusters: view(CLUSTERS),
-    rheastores: view(STORES),
-    pods: view(RESOURCES.pods),
-    persistentvolumeclaims: view(RESOURCES.persistentVolumeClaims),
-    persistentvolumes: view(RESOURCES.persistentVolumes),
-    nodes: view(RESOURCES.nodes),
-    storageclasses: view(RESOURCES.storageClasses),
-    services: view(RESOURCES.services),
-    secrets: view(RESOURCES.secrets),
-    poddisruptionbudgets: view(RESOURCES.podDisruptionBudgets),
-    networkpolicies: view(RESOURCES.networkPolicies),
-  };
-  const cluster: RheaClusterObject = {
-    metadata: { name: "demo", namespace: NAMESPACE, uid: "cluster-1", generation: 1 },
-    spec: { stores: { replicas: 3 }, ...spec },
-  };
-  put(CLUSTERS, cluster);
-  const expectations = createExpectations({ clock: { monotonicMs: () => 0, wallMs: () => 0 }, logger: silentLogger });
-  return {
-    caches,
-    writes,
-    kube,
-    put: (resource, object) => void put(resource, object),
-    get: <T extends KubeObject>(resource: Resource<T>, name: string) =>
-      find(resource, resource.namespaced ? { namespace: NAMESPACE, name } : { name }) as T | undefined,
-    objects: () =>
-      gatherObjects(KEY, caches.rheaclusters.store.get(KEY) ?? cluster, caches, { defaultImage: "rhea:1" }),
-    writer: createWriter({ kube, expectations, isLeader: () => true }, KEY, undefined),
-  };
+  return { storeOf, put, find, writes, kube: client as unknown as KubeClient };
 }
 
 /** JSON merge patch. */

@@ -26,7 +26,7 @@ import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
 import { takeTime, type Times } from "./times.js";
-import { createWriter, endsPass, isNamespaceEnding, type Writer } from "./writer.js";
+import { Writer, endsPass, isNamespaceEnding } from "./writer.js";
 
 /** Time to the next look at PD, which tells nobody when something changes. Kubernetes does. */
 const BUSY_MS = 1_000;
@@ -62,7 +62,7 @@ export async function reconcileCluster(
   if (state.kind === "waiting") return { requeueAfterMs: Math.min(state.retryAfterMs, BUSY_MS) };
 
   const before = gatherObjects(key, seen, caches, deps.settings);
-  const writer = createWriter(deps, key, signal);
+  const writer = new Writer(deps, key, signal);
   const retained = await retainVolumes(before, forUpkeep(writer, clock));
   if (retained.isChanged) return { requeueAfterMs: 0 };
   const memory = memoryOf(deps.memory, key, before.identity.uid);

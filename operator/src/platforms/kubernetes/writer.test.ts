@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeClient, type Secret } from "../../kube/index.js";
 import { buildSecret, buildVolumeClaim, labelsOf, ownedBy } from "../../specs/index.js";
 import { makeFixture } from "./platform-fixture.js";
-import { createWriter } from "./writer.js";
+import { Writer } from "./writer.js";
 
 describe("deleting an object", () => {
   const pod = {
@@ -24,10 +24,10 @@ describe("deleting an object", () => {
         return answer();
       },
     } as unknown as KubeClient;
-    const expectations = { observeWrite: () => undefined } as unknown as Parameters<
-      typeof createWriter
+    const expectations = { observeWrite: () => undefined } as unknown as ConstructorParameters<
+      typeof Writer
     >[0]["expectations"];
-    const writer = createWriter({ kube, expectations, isLeader: () => true }, "ns/demo", undefined);
+    const writer = new Writer({ kube, expectations, isLeader: () => true }, "ns/demo", undefined);
     return { removal: await writer.remove(RESOURCES.pods, pod), asked };
   };
 

@@ -1,12 +1,4 @@
-import {
-  InvariantError,
-  RheaError,
-  drawClusterId,
-  silentLogger,
-  writeError,
-  type Clock,
-  type Logger,
-} from "@rhea/common";
+import { InvariantError, RheaError, drawClusterId, writeError, type Logger } from "@rhea/common";
 import { nodeClock, nodeRng } from "@rhea/common/env-node";
 import { fieldsWithoutLocalEffect, resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
@@ -21,7 +13,7 @@ import { lockDataDir, type DataDirLock } from "./lock.js";
 import { countProcesses } from "./maintenance.js";
 import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
 import { settlePlace, type PlaceAnswer } from "./place.js";
-import { createPlatform, type Platform } from "./platform.js";
+import { Platform } from "./platform.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 import { refuseTwin } from "./twin.js";
 
@@ -109,7 +101,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
       options.onEvent?.(
         `${layout.stateFile} is an older copy: takes in ${found.names.join(", ")} by their directories`,
       );
-    return await run(options, layout, lock, reader, found.state);
+    return await new Operator(options, layout, lock, reader, found.state).start();
   } catch (error) {
     lock.release();
     throw error;
@@ -131,129 +123,91 @@ function firstReading(reader: SourceReader, layout: Layout): RheaCluster {
   if (reading.kind === "refused") throw new RheaError("INVALID_CONFIG", reading.message);
   if (reading.kind === "unchanged")
     throw new RheaError("INTERNAL", "the first reading of a cluster cannot be unchanged");
-  refuseOtherName(reading.cluster, before);
+  const refusal = refusalOfName(reading.cluster, before);
+  if (refusal !== undefined) throw new RheaError("INVALID_CONFIG", refusal);
   return reading.cluster;
 }
 
-function refuseOtherName(cluster: RheaCluster, before: OperatorState | undefined): void {
-  if (before === undefined || nameOf(cluster) === before.name) return;
-  throw new RheaError(
-    "INVALID_CONFIG",
-    `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: give the name back, or choose another --data-dir`,
-  );
+function refusalOfName(cluster: RheaCluster, before: OperatorState | undefined): string | undefined {
+  if (before === undefined || nameOf(cluster) === before.name) return undefined;
+  return `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: give the name back, or choose another --data-dir`;
 }
 
 const idFor = (cluster: RheaCluster) => namedClusterId(cluster) ?? drawClusterId(nodeRng);
 const nameOf = (cluster: RheaCluster) => cluster.metadata?.name ?? "";
 const isSame = (a: RheaCluster, b: RheaCluster) => JSON.stringify(a) === JSON.stringify(b);
 
-async function run(
-  options: LocalClusterOptions,
-  layout: Layout,
-  lock: DataDirLock,
-  reader: SourceReader,
-  state: OperatorState,
-): Promise<LocalCluster> {
-  const logger = options.logger ?? silentLogger;
-  const { decide = plan } = options;
-  const clock: Clock = nodeClock;
-  const times = createConditionTimes(clock);
-  const alarm = createAlarm();
-  const tell = (line: string) => {
-    logger.log("info", line);
-    options.onEvent?.(line);
-  };
-  const platform = createPlatform({
-    layout,
-    state,
-    ports: options.ports ?? "default",
-    programs: options.programs ?? BUILT_PROGRAMS,
-    clock,
-    onEvent: tell,
-    onEnd: () => alarm.ring(),
-  });
-  platform.adopt();
-  tellOfOtherFields(state.accepted, tell);
-  const listeners = new Set<(status: LocalStatus, look: number) => void>();
-  const memory: LoopMemory = { failures: new Map() };
-  let desired = resolveCluster(state.accepted, state.generation);
-  let current: LocalStatus | undefined;
-  let isClosing = false;
+/** Looks at the cluster, decides and acts, over and over. */
+class Operator implements LocalCluster {
+  readonly dataDir: string;
+  readonly #options: LocalClusterOptions;
+  readonly #layout: Layout;
+  readonly #lock: DataDirLock;
+  readonly #reader: SourceReader;
+  readonly #platform: Platform;
+  readonly #times = createConditionTimes(nodeClock);
+  readonly #alarm = createAlarm();
+  readonly #listeners = new Set<(status: LocalStatus, look: number) => void>();
+  /** Actions that failed when they were tried last, by description. */
+  #failures = new Map<string, string>();
+  #desired: DesiredCluster;
+  #status: LocalStatus | undefined;
   /** Counts the looks that were begun. */
-  let looks = 0;
+  #looks = 0;
+  #looping = Promise.resolve();
+  #isClosing = false;
+  #ending: Promise<void> | undefined;
 
-  const publish = (decided: Plan, look: number) => {
-    current = describeCluster(platform, layout, decided, times, [...memory.failures.values()]);
-    options.onStatus?.(current);
-    for (const listener of [...listeners]) listener(current, look);
-  };
+  constructor(
+    options: LocalClusterOptions,
+    layout: Layout,
+    lock: DataDirLock,
+    reader: SourceReader,
+    state: OperatorState,
+  ) {
+    this.dataDir = layout.root;
+    this.#options = options;
+    this.#layout = layout;
+    this.#lock = lock;
+    this.#reader = reader;
+    this.#desired = resolveCluster(state.accepted, state.generation);
+    this.#platform = new Platform({
+      layout,
+      state,
+      ports: options.ports ?? "default",
+      programs: options.programs ?? BUILT_PROGRAMS,
+      clock: nodeClock,
+      onEvent: (line) => this.#tell(line),
+      onEnd: () => this.#alarm.ring(),
+    });
+  }
 
-  const reconcile = async () => {
-    const look = ++looks;
-    desired = await takeOverFile(reader, platform, desired, tell);
-    const observed = await platform.observe(desired);
-    lock.requireHeld();
-    const decided = decide(observed, desired, clock.monotonicMs());
-    platform.remember(decided.autoscale);
-    publish(decided, look);
-    if (decided.mode === "Reconcile" && decided.actions.length > 0) {
-      await executeAll(decided, platform, desired, memory, tell, () => isClosing);
-      publish(decided, look); // with the processes and ports that are there now
-    }
-    return decided;
-  };
+  /** Resolves after the first look. */
+  async start(): Promise<this> {
+    this.#platform.adopt();
+    this.#tellOfOtherFields(this.#platform.state.accepted);
+    await this.#reconcile();
+    this.#looping = this.#loop();
+    this.#looping.catch((error: unknown) => this.#tell(`the operator has stopped: ${RheaError.from(error).message}`));
+    return this;
+  }
 
-  const loop = async () => {
-    let failure: string | undefined;
-    while (!isClosing) {
-      let isBusy = true;
-      try {
-        const { actions } = await reconcile();
-        isBusy = actions.length > 0 || current?.isReady !== true;
-        failure = undefined;
-      } catch (error) {
-        // A full disk, say: what cannot be written down now may be later. Only a bug, or a data directory that is gone, ends the care.
-        const { code, message } = RheaError.from(error);
-        if (error instanceof InvariantError || code === "DISK_LOST") throw error;
-        if (message !== failure) tell(`cannot look after the cluster, tries again: ${message}`);
-        failure = message;
-      }
-      await alarm.wait(isBusy ? BUSY_INTERVAL_MS : SETTLED_INTERVAL_MS);
-    }
-  };
-  await reconcile();
-  const looping = loop();
-  const failure = new Promise<never>((_, reject) => {
-    looping.catch(reject);
-  });
-  failure.catch((error: unknown) => tell(`the operator has stopped: ${RheaError.from(error).message}`));
+  get failure(): Promise<never> {
+    return new Promise((_, reject) => void this.#looping.catch(reject));
+  }
 
-  let ending: Promise<void> | undefined;
-  const end = (stopProcesses: boolean) => {
-    ending ??= (async () => {
-      isClosing = true;
-      alarm.ring();
-      try {
-        await looping;
-      } finally {
-        if (stopProcesses) await platform.stopAll();
-        platform.close();
-        lock.release();
-      }
-    })();
-    return ending;
-  };
-  const status = () => {
-    if (current === undefined) throw new RheaError("INTERNAL", "the cluster has no status yet");
-    return current;
-  };
-  const until: LocalCluster["until"] = (what, timeoutMs, holds) =>
-    new Promise((resolve, reject) => {
+  status(): LocalStatus {
+    if (this.#status === undefined) throw new RheaError("INTERNAL", "the cluster has no status yet");
+    return this.#status;
+  }
+
+  until(what: string, timeoutMs: number, holds: (status: LocalStatus) => boolean): Promise<LocalStatus> {
+    return new Promise((resolve, reject) => {
       const finish = () => {
         clearTimeout(timer);
-        listeners.delete(listener);
+        this.#listeners.delete(listener);
       };
-      const begun = looks;
+      const begun = this.#looks;
       const listener = (next: LocalStatus, look: number) => {
         if (look <= begun || !holds(next)) return;
         finish();
@@ -261,95 +215,133 @@ async function run(
       };
       const timer = setTimeout(() => {
         finish();
-        reject(
-          new RheaError("DEADLINE_EXCEEDED", `${what}: not within ${timeoutMs / 1000} s: ${describeState(status())}`),
-        );
+        const state = describeState(this.status());
+        reject(new RheaError("DEADLINE_EXCEEDED", `${what}: not within ${timeoutMs / 1000} s: ${state}`));
       }, timeoutMs);
-      looping.catch((error: unknown) => {
+      this.#looping.catch((error: unknown) => {
         finish();
         reject(RheaError.from(error));
       });
-      listeners.add(listener);
-      alarm.ring();
+      this.#listeners.add(listener);
+      this.#alarm.ring();
     });
-  return {
-    dataDir: layout.root,
-    failure,
-    status,
-    until,
-    ready: (timeoutMs) => until("the cluster is Ready", timeoutMs, ({ isReady }) => isReady),
-    kill: (name, signal) => platform.supervisor.kill(name, signal),
-    stop: () => end(true),
-    detach: () => end(false),
-  };
-}
-
-interface LoopMemory {
-  /** Actions that failed when they were tried last, by description. */
-  failures: Map<string, string>;
-}
-
-/** Takes over a changed cluster file; a wrong one leaves the old cluster wanted. */
-async function takeOverFile(
-  reader: SourceReader,
-  platform: Platform,
-  desired: DesiredCluster,
-  tell: (line: string) => void,
-): Promise<DesiredCluster> {
-  const { accepted, generation } = platform.state;
-  const reading = reader.read(accepted);
-  if (reading.kind === "unchanged") return desired;
-  const refusal = reading.kind === "refused" ? reading.message : refusalOfName(reading.cluster, platform.state);
-  if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
-  if (refusal !== undefined || reading.kind === "refused") {
-    tell(`the cluster file is not taken over: ${refusal ?? ""}`);
-    return desired;
   }
-  if (isSame(accepted, reading.cluster)) return desired;
-  await platform.update({ accepted: reading.cluster, generation: generation + 1 });
-  tell(`the cluster file has changed: generation ${generation + 1}`);
-  tellOfOtherFields(reading.cluster, tell);
-  return resolveCluster(reading.cluster, generation + 1);
-}
 
-/** One file serves here and on Kubernetes; what it says to Kubernetes alone is not passed over in silence. */
-function tellOfOtherFields(cluster: RheaCluster, tell: (line: string) => void): void {
-  const fields = fieldsWithoutLocalEffect(cluster);
-  if (fields.length > 0) tell(`fields that act on Kubernetes only: ${fields.join(", ")}`);
-}
-
-function refusalOfName(cluster: RheaCluster, state: OperatorState): string | undefined {
-  try {
-    refuseOtherName(cluster, state);
-    return undefined;
-  } catch (error) {
-    return RheaError.from(error).message;
+  ready(timeoutMs: number): Promise<LocalStatus> {
+    return this.until("the cluster is Ready", timeoutMs, ({ isReady }) => isReady);
   }
-}
 
-async function executeAll(
-  decided: Plan,
-  platform: Platform,
-  desired: DesiredCluster,
-  memory: LoopMemory,
-  tell: (line: string) => void,
-  isClosing: () => boolean,
-): Promise<void> {
-  const failures = new Map<string, string>();
-  for (const action of decided.actions) {
-    if (isClosing()) return;
-    const what = describeStep(action);
+  kill(name: string, signal: NodeJS.Signals): void {
+    this.#platform.supervisor.kill(name, signal);
+  }
+
+  stop(): Promise<void> {
+    return (this.#ending ??= this.#end(true));
+  }
+
+  detach(): Promise<void> {
+    return (this.#ending ??= this.#end(false));
+  }
+
+  async #end(stopProcesses: boolean): Promise<void> {
+    this.#isClosing = true;
+    this.#alarm.ring();
     try {
-      await platform.execute(action, desired);
-      tell(`${what}: ${action.reason} (${action.proof})`);
-    } catch (error) {
-      const { code, message } = writeError("writing", error);
-      const line = `${what}: ${code}: ${message}`;
-      if (memory.failures.get(what) !== line) tell(line);
-      failures.set(what, line);
+      await this.#looping;
+    } finally {
+      if (stopProcesses) await this.#platform.stopAll();
+      this.#platform.close();
+      this.#lock.release();
     }
   }
-  memory.failures = failures;
+
+  async #loop(): Promise<void> {
+    let failure: string | undefined;
+    while (!this.#isClosing) {
+      let isBusy = true;
+      try {
+        const { actions } = await this.#reconcile();
+        isBusy = actions.length > 0 || this.#status?.isReady !== true;
+        failure = undefined;
+      } catch (error) {
+        // A full disk, say: what cannot be written down now may be later. Only a bug, or a data directory that is gone, ends the loop.
+        const { code, message } = RheaError.from(error);
+        if (error instanceof InvariantError || code === "DISK_LOST") throw error;
+        if (message !== failure) this.#tell(`cannot look after the cluster, tries again: ${message}`);
+        failure = message;
+      }
+      await this.#alarm.wait(isBusy ? BUSY_INTERVAL_MS : SETTLED_INTERVAL_MS);
+    }
+  }
+
+  async #reconcile(): Promise<Plan> {
+    const look = ++this.#looks;
+    await this.#takeOverFile();
+    const observed = await this.#platform.observe(this.#desired);
+    this.#lock.requireHeld();
+    const decided = (this.#options.decide ?? plan)(observed, this.#desired, nodeClock.monotonicMs());
+    this.#platform.remember(decided.autoscale);
+    this.#publish(decided, look);
+    if (decided.mode === "Reconcile" && decided.actions.length > 0) {
+      await this.#executeAll(decided);
+      this.#publish(decided, look); // with the processes and ports that are there now
+    }
+    return decided;
+  }
+
+  /** Takes over a changed cluster file; a wrong one leaves the old cluster wanted. */
+  async #takeOverFile(): Promise<void> {
+    const platform = this.#platform;
+    const { accepted, generation } = platform.state;
+    const reading = this.#reader.read(accepted);
+    if (reading.kind === "unchanged") return;
+    const refusal = reading.kind === "refused" ? reading.message : refusalOfName(reading.cluster, platform.state);
+    if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
+    if (refusal !== undefined || reading.kind === "refused") {
+      this.#tell(`the cluster file is not taken over: ${refusal ?? ""}`);
+    } else if (!isSame(accepted, reading.cluster)) {
+      await platform.update({ accepted: reading.cluster, generation: generation + 1 });
+      this.#tell(`the cluster file has changed: generation ${generation + 1}`);
+      this.#tellOfOtherFields(reading.cluster);
+      this.#desired = resolveCluster(reading.cluster, generation + 1);
+    }
+  }
+
+  async #executeAll({ actions }: Plan): Promise<void> {
+    const failures = new Map<string, string>();
+    for (const action of actions) {
+      if (this.#isClosing) return;
+      const what = describeStep(action);
+      try {
+        await this.#platform.execute(action, this.#desired);
+        this.#tell(`${what}: ${action.reason} (${action.proof})`);
+      } catch (error) {
+        const { code, message } = writeError("writing", error);
+        const line = `${what}: ${code}: ${message}`;
+        if (this.#failures.get(what) !== line) this.#tell(line);
+        failures.set(what, line);
+      }
+    }
+    this.#failures = failures;
+  }
+
+  #publish(decided: Plan, look: number): void {
+    const status = describeCluster(this.#platform, this.#layout, decided, this.#times, [...this.#failures.values()]);
+    this.#status = status;
+    this.#options.onStatus?.(status);
+    for (const listener of [...this.#listeners]) listener(status, look);
+  }
+
+  /** One file serves here and on Kubernetes; what it says to Kubernetes alone is not passed over in silence. */
+  #tellOfOtherFields(cluster: RheaCluster): void {
+    const fields = fieldsWithoutLocalEffect(cluster);
+    if (fields.length > 0) this.#tell(`fields that act on Kubernetes only: ${fields.join(", ")}`);
+  }
+
+  #tell(line: string): void {
+    this.#options.logger?.log("info", line);
+    this.#options.onEvent?.(line);
+  }
 }
 
 function describeState({ cluster, problems }: LocalStatus): string {

@@ -7,7 +7,7 @@ import { layoutOf, type Layout } from "./layout.js";
 import { createConditionTimes, describeCluster, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
-import { createPlatform } from "./platform.js";
+import { Platform } from "./platform.js";
 import { isRunning } from "./process-identity.js";
 import { readState, type OperatorState } from "./state-file.js";
 
@@ -36,7 +36,7 @@ export async function inspectLocalCluster(dataDir: string): Promise<Inspection |
   const state = readState(layout);
   if (state === undefined) return undefined;
   const clock = nodeClock;
-  const platform = createPlatform({ ...lookOnly, layout, state });
+  const platform = new Platform({ ...lookOnly, layout, state });
   try {
     platform.adopt();
     const desired = resolveCluster(state.accepted, state.generation);
@@ -51,7 +51,7 @@ export async function inspectLocalCluster(dataDir: string): Promise<Inspection |
 
 /** Counts the processes that run on a data directory. */
 export function countProcesses(layout: Layout, state: OperatorState): number {
-  const platform = createPlatform({ ...lookOnly, layout, state });
+  const platform = new Platform({ ...lookOnly, layout, state });
   try {
     return platform.adopt();
   } finally {
@@ -92,7 +92,7 @@ export async function stopLocalCluster(dataDir: string, onEvent: (line: string) 
     }
   }
   const lock = lockUnlessFull(layout);
-  const platform = createPlatform({ ...lookOnly, isReadOnly: false, layout, state: readState(layout) ?? state });
+  const platform = new Platform({ ...lookOnly, isReadOnly: false, layout, state: readState(layout) ?? state });
   try {
     platform.adopt();
     await platform.stopAll();

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { Clock } from "@rhea/common";
 import type { ProcessState } from "../../plan/index.js";
 import { findProcess, isRunning, startTokenOf } from "./process-identity.js";
-import { createSupervisor, type Command, type Supervisor } from "./supervisor.js";
+import { Supervisor, type Command } from "./supervisor.js";
 
 /** Stand-ins for a store. */
 const SCRIPTS = {
@@ -31,7 +31,7 @@ describe("supervisor", () => {
     nowMs = 1_000;
     ends = [];
     onEnd = () => undefined;
-    supervisor = createSupervisor(clock, (_name, state) => {
+    supervisor = new Supervisor(clock, (_name, state) => {
       ends.push(state);
       onEnd();
     });
@@ -129,7 +129,7 @@ describe("supervisor", () => {
     const identity = await supervisor.start("child", command("stays"));
     supervisor.close();
     const ended = new Promise<ProcessState>((resolve) => {
-      supervisor = createSupervisor(clock, (_name, state) => resolve(state));
+      supervisor = new Supervisor(clock, (_name, state) => resolve(state));
     });
     assert.equal(supervisor.adopt("child", identity, 300), true);
     assert.deepEqual(supervisor.state("child"), { kind: "running", sinceMs: 700 });

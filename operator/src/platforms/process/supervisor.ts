@@ -21,30 +21,6 @@ export interface Command {
   readonly logFile: string;
 }
 
-/** Starts, watches and stops processes, each under a name. Decides nothing: what runs is the plan's business. */
-export interface Supervisor {
-  /** The state of a process; one that it has never heard of is stopped. */
-  state(name: string): ProcessState;
-  /** The running process of a name. */
-  identity(name: string): ProcessIdentity | undefined;
-  /**
-   * Starts a process that outlives this one. Does nothing if it runs.
-   *
-   * @throws {RheaError} UNAVAILABLE if it cannot even be started
-   */
-  start(name: string, command: Command): Promise<ProcessIdentity>;
-  /** Takes over a process that an earlier operator started `ageMs` ago. Returns false if it is gone. */
-  adopt(name: string, identity: ProcessIdentity, ageMs: number): boolean;
-  /** Asks a process to stop and kills it after `graceMs`; resolves when it is gone. */
-  stop(name: string, graceMs: number): Promise<void>;
-  /** Sends a signal as a stranger would: the end counts as a failure. */
-  kill(name: string, signal: NodeJS.Signals): void;
-  /** Forgets everything about a name that does not run. */
-  forget(name: string): void;
-  /** Stops watching; processes run on. */
-  close(): void;
-}
-
 interface Entry {
   state: ProcessState;
   identity: ProcessIdentity | undefined;
@@ -55,37 +31,106 @@ interface Entry {
   readonly waiters: (() => void)[];
 }
 
-/**
- * Makes a supervisor.
- *
- * @param onEnd called after every end that nobody asked for
- */
-export function createSupervisor(clock: Clock, onEnd: (name: string, state: ProcessState) => void): Supervisor {
-  const entries = new Map<string, Entry>();
-  const entryOf = (name: string): Entry => {
-    let entry = entries.get(name);
-    if (entry === undefined) {
-      entry = {
-        state: { kind: "stopped" },
-        identity: undefined,
-        isChild: false,
-        failures: 0,
-        failingSinceMs: undefined,
-        waiters: [],
-      };
-      entries.set(name, entry);
-    }
-    return entry;
-  };
+const STOPPED = { state: { kind: "stopped" }, failures: 0, failingSinceMs: undefined } as const;
 
-  const ended = (name: string, entry: Entry, code: number | null, signal: string | null) => {
-    const now = clock.monotonicMs();
+/** Starts, watches and stops processes, each under a name. Decides nothing: what runs is the plan's business. `onEnd` is called after every exit that nobody asked for. */
+export class Supervisor {
+  readonly #clock: Clock;
+  readonly #onEnd: (name: string, state: ProcessState) => void;
+  readonly #entries = new Map<string, Entry>();
+  readonly #poll: NodeJS.Timeout;
+
+  constructor(clock: Clock, onEnd: (name: string, state: ProcessState) => void) {
+    this.#clock = clock;
+    this.#onEnd = onEnd;
+    this.#poll = setInterval(() => {
+      for (const [name, entry] of this.#entries) {
+        if (entry.identity !== undefined && !entry.isChild && !isRunning(entry.identity))
+          this.#ended(name, entry, null, null);
+      }
+    }, POLL_MS);
+  }
+
+  /** The state of a process; one that it has never heard of is stopped. */
+  state(name: string): ProcessState {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) return { kind: "stopped" };
+    const { state, failingSinceMs } = entry;
+    if (state.kind !== "running" || failingSinceMs === undefined) return state;
+    return this.#clock.monotonicMs() - state.sinceMs >= LASTING_RUN_MS ? state : { ...state, failingSinceMs };
+  }
+
+  /** The running process of a name. */
+  identity(name: string): ProcessIdentity | undefined {
+    return this.#entries.get(name)?.identity;
+  }
+
+  /**
+   * Starts a process that outlives this one. Does nothing if it runs.
+   *
+   * @throws {RheaError} UNAVAILABLE if it cannot even be started
+   */
+  async start(name: string, command: Command): Promise<ProcessIdentity> {
+    const entry = this.#entryOf(name);
+    if (entry.identity !== undefined) return entry.identity;
+    const identity = await spawnDetached(name, command, (code, signal) => this.#ended(name, entry, code, signal));
+    this.#running(entry, identity, true, this.#clock.monotonicMs());
+    return identity;
+  }
+
+  /** Takes over a process that an earlier operator started `ageMs` ago. Returns false if it is gone. */
+  adopt(name: string, identity: ProcessIdentity, ageMs: number): boolean {
+    if (!isRunning(identity)) return false;
+    this.#running(this.#entryOf(name), identity, false, this.#clock.monotonicMs() - Math.max(0, ageMs));
+    return true;
+  }
+
+  /** Asks a process to stop and kills it after `graceMs`; resolves when it is gone. */
+  async stop(name: string, graceMs: number): Promise<void> {
+    const entry = this.#entryOf(name);
+    if (entry.identity === undefined) {
+      Object.assign(entry, STOPPED);
+      return;
+    }
+    const { identity } = entry;
+    const gone = new Promise<void>((resolve) => entry.waiters.push(resolve));
+    if (entry.state.kind !== "stopping") {
+      entry.state = { kind: "stopping", sinceMs: this.#clock.monotonicMs() };
+      signalIfRunning(identity, "SIGTERM");
+    }
+    const timer = setTimeout(() => signalIfRunning(identity, "SIGKILL"), graceMs);
+    await gone;
+    clearTimeout(timer);
+  }
+
+  /** Sends a signal as a stranger would: the end counts as a failure. */
+  kill(name: string, signal: NodeJS.Signals): void {
+    const identity = this.#entries.get(name)?.identity;
+    if (identity !== undefined) signalIfRunning(identity, signal);
+  }
+
+  /** Forgets everything about a name that does not run. */
+  forget(name: string): void {
+    if (this.#entries.get(name)?.identity === undefined) this.#entries.delete(name);
+  }
+
+  /** Stops watching; processes run on. */
+  close(): void {
+    clearInterval(this.#poll);
+  }
+
+  #entryOf(name: string): Entry {
+    const entry = this.#entries.get(name) ?? { ...STOPPED, identity: undefined, isChild: false, waiters: [] };
+    this.#entries.set(name, entry);
+    return entry;
+  }
+
+  #ended(name: string, entry: Entry, code: number | null, signal: string | null): void {
+    const now = this.#clock.monotonicMs();
     const before = entry.state;
     entry.identity = undefined;
     if (before.kind === "stopping") {
-      entry.state = { kind: "stopped" };
-      entry.failures = 0;
-      entry.failingSinceMs = undefined;
+      Object.assign(entry, STOPPED);
     } else {
       const lasted = before.kind === "running" && now - before.sinceMs >= LASTING_RUN_MS;
       entry.failures = lasted ? 1 : entry.failures + 1;
@@ -94,69 +139,14 @@ export function createSupervisor(clock: Clock, onEnd: (name: string, state: Proc
       entry.state = { kind: "exited", code, signal, atMs: now, failures, failingSinceMs };
     }
     for (const waiter of entry.waiters.splice(0)) waiter();
-    if (entry.state.kind === "exited") onEnd(name, entry.state);
-  };
+    if (entry.state.kind === "exited") this.#onEnd(name, entry.state);
+  }
 
-  const poll = setInterval(() => {
-    for (const [name, entry] of entries) {
-      if (entry.identity !== undefined && !entry.isChild && !isRunning(entry.identity)) ended(name, entry, null, null);
-    }
-  }, POLL_MS);
-
-  const running = (entry: Entry, identity: ProcessIdentity, isChild: boolean, sinceMs: number) => {
+  #running(entry: Entry, identity: ProcessIdentity, isChild: boolean, sinceMs: number): void {
     entry.identity = identity;
     entry.isChild = isChild;
     entry.state = { kind: "running", sinceMs };
-  };
-
-  return {
-    state(name) {
-      const entry = entries.get(name);
-      if (entry === undefined) return { kind: "stopped" };
-      const { state, failingSinceMs } = entry;
-      if (state.kind !== "running" || failingSinceMs === undefined) return state;
-      return clock.monotonicMs() - state.sinceMs >= LASTING_RUN_MS ? state : { ...state, failingSinceMs };
-    },
-    identity: (name) => entries.get(name)?.identity,
-    async start(name, command) {
-      const entry = entryOf(name);
-      if (entry.identity !== undefined) return entry.identity;
-      const identity = await spawnDetached(name, command, (code, signal) => ended(name, entry, code, signal));
-      running(entry, identity, true, clock.monotonicMs());
-      return identity;
-    },
-    adopt(name, identity, ageMs) {
-      if (!isRunning(identity)) return false;
-      running(entryOf(name), identity, false, clock.monotonicMs() - Math.max(0, ageMs));
-      return true;
-    },
-    async stop(name, graceMs) {
-      const entry = entryOf(name);
-      if (entry.identity === undefined) {
-        entry.state = { kind: "stopped" };
-        entry.failures = 0;
-        entry.failingSinceMs = undefined;
-        return;
-      }
-      const { identity } = entry;
-      const gone = new Promise<void>((resolve) => entry.waiters.push(resolve));
-      if (entry.state.kind !== "stopping") {
-        entry.state = { kind: "stopping", sinceMs: clock.monotonicMs() };
-        signalIfRunning(identity, "SIGTERM");
-      }
-      const timer = setTimeout(() => signalIfRunning(identity, "SIGKILL"), graceMs);
-      await gone;
-      clearTimeout(timer);
-    },
-    kill(name, signal) {
-      const identity = entries.get(name)?.identity;
-      if (identity !== undefined) signalIfRunning(identity, signal);
-    },
-    forget(name) {
-      if (entries.get(name)?.identity === undefined) entries.delete(name);
-    },
-    close: () => clearInterval(poll),
-  };
+  }
 }
 
 function signalIfRunning(identity: ProcessIdentity, signal: NodeJS.Signals): void {

@@ -1,0 +1,52 @@
+import type { Admin } from "@rhea/client";
+import { connectAdmin } from "@rhea/client/env-node";
+import type { Clock } from "@rhea/common";
+import type { Observed, PdView } from "../../plan/index.js";
+import { readPdView } from "../pd-view.js";
+import { pdAddresses } from "./process-config.js";
+import type { OperatorState } from "./state-file.js";
+
+const VIEW_TIMEOUT_MS = 800;
+const ACTION_TIMEOUT_MS = 5_000;
+
+/** The connection to a local cluster's PD, which follows its addresses, and what PD said last. */
+export class PdConnection {
+  readonly #clock: Clock;
+  #open: { readonly addresses: string; readonly admin: Admin } | undefined;
+  #last: { readonly view: PdView; readonly atMs: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get view(): Observed["view"] {
+    return this.#last && { ...this.#last.view, ageMs: this.#clock.monotonicMs() - this.#last.atMs };
+  }
+
+  admin(state: OperatorState): Admin {
+    const pd = pdAddresses(state);
+    const addresses = pd.join(",");
+    if (this.#open?.addresses !== addresses) {
+      this.close();
+      this.#open = { addresses, admin: connectAdmin({ pd, clusterId: state.clusterId, timeoutMs: ACTION_TIMEOUT_MS }) };
+    }
+    return this.#open.admin;
+  }
+
+  /** Returns a new view, or undefined if PD does not answer: the old one then ages. */
+  async refresh(state: OperatorState): Promise<PdView | undefined> {
+    const atMs = this.#clock.monotonicMs();
+    try {
+      this.#last = { view: await readPdView(this.admin(state), VIEW_TIMEOUT_MS), atMs };
+      return this.#last.view;
+    } catch {
+      this.close(); // a fresh connection does not wait out the back-off of a broken one
+      return undefined;
+    }
+  }
+
+  close(): void {
+    this.#open?.admin.close();
+    this.#open = undefined;
+  }
+}

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
 import { KUBERNETES_FIELDS, fieldsWithoutLocalEffect } from "./local-fields.js";
+import { valueAt } from "./rules.js";
 
 describe("fields without local effect", () => {
   it("are named as far as the file sets them", () => {
@@ -11,12 +12,8 @@ describe("fields without local effect", () => {
 
   it("are fields of the CRD", () => {
     for (const path of KUBERNETES_FIELDS) {
-      let node: unknown = RHEA_CLUSTER_SCHEMA;
-      for (const key of ["spec", ...path.split(".")]) {
-        const { properties } = node as { readonly properties?: Readonly<Record<string, unknown>> };
-        node = properties?.[key];
-        assert.notEqual(node, undefined, path);
-      }
+      const place = `properties.spec.properties.${path.replaceAll(".", ".properties.")}`;
+      assert.notEqual(valueAt(RHEA_CLUSTER_SCHEMA, place), undefined, path);
     }
   });
 });

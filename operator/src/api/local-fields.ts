@@ -1,4 +1,5 @@
 import type { RheaCluster } from "./gen/rhea-cluster.js";
+import { valueAt } from "./rules.js";
 
 /** Fields that only Kubernetes gives a meaning to, as paths below `spec`. */
 export const KUBERNETES_FIELDS: readonly string[] = [
@@ -28,14 +29,5 @@ export const KUBERNETES_FIELDS: readonly string[] = [
  * told. Empty if there are none.
  */
 export function fieldsWithoutLocalEffect(cluster: RheaCluster): readonly string[] {
-  return KUBERNETES_FIELDS.filter((path) => isSet(cluster.spec, path));
-}
-
-function isSet(spec: unknown, path: string): boolean {
-  let value = spec;
-  for (const key of path.split(".")) {
-    if (typeof value !== "object" || value === null) return false;
-    value = (value as Readonly<Record<string, unknown>>)[key];
-  }
-  return value !== undefined;
+  return KUBERNETES_FIELDS.filter((path) => valueAt(cluster.spec, path) !== undefined);
 }

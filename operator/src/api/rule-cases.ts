@@ -2,7 +2,7 @@ import { API_VERSION, KIND, type RheaCluster, type RheaClusterSpec } from "./gen
 import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "./gen/rhea-store.js";
 
 /**
- * An object, or a change of one, with what the API must say to it. The unit tests try each against the local form of the rules, the
+ * An object, or a change of one, with what the API must say to it. The unit tests try each with the CEL library, the
  * end-to-end tests against a real API server.
  */
 export interface RuleCase {

@@ -1,17 +1,15 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { CEL_RULES, type CelRule, type RheaCluster } from "./gen/rhea-cluster.js";
-import { STORE_CEL_RULES, STORE_KIND, type RheaStore } from "./gen/rhea-store.js";
+import { CEL_RULES, type CelRule } from "./gen/rhea-cluster.js";
+import { STORE_CEL_RULES, STORE_KIND } from "./gen/rhea-store.js";
 import { RULE_CASES, type RuleCase } from "./rule-cases.js";
-import { LOCAL_RULES, LOCAL_STORE_RULES, brokenRules, brokenStoreRules } from "./rules.js";
+import { brokenRules } from "./rules.js";
 import { schemaIssues, storeSchemaIssues } from "./schema-check.js";
 
 const named = ({ path, rule }: { path: string; rule: string }) => `${path || "."}: ${rule}`;
 
 function broken({ object, old }: RuleCase): readonly CelRule[] {
-  return object.kind === STORE_KIND
-    ? brokenStoreRules(STORE_CEL_RULES, object as RheaStore, old as RheaStore | undefined)
-    : brokenRules(CEL_RULES, object as RheaCluster, old as RheaCluster | undefined);
+  return brokenRules(object.kind === STORE_KIND ? STORE_CEL_RULES : CEL_RULES, object, old);
 }
 
 /** The mistakes of form, without those of the name, which a CEL rule speaks of. */
@@ -21,18 +19,7 @@ const issuesOf = ({ object }: RuleCase) =>
   );
 
 describe("CEL rules", () => {
-  it("have the same list in the CRDs and here", () => {
-    assert.deepEqual(LOCAL_RULES.map(named), CEL_RULES.map(named));
-    assert.deepEqual(LOCAL_STORE_RULES.map(named), STORE_CEL_RULES.map(named));
-  });
-
-  it("read oldSelf exactly where they are transitions", () => {
-    for (const { rule, isTransition } of [...LOCAL_RULES, ...LOCAL_STORE_RULES]) {
-      assert.equal(rule.includes("oldSelf"), isTransition, rule);
-    }
-  });
-
-  it("are never taken as kept when they are unknown", () => {
+  it("are never taken as kept when they cannot be evaluated", () => {
     const unknown = { path: "spec", rule: "self.suspend", message: "new" };
     assert.deepEqual(brokenRules([unknown], { spec: { stores: { replicas: 3 } } }, undefined), [unknown]);
   });

@@ -1,4 +1,4 @@
-import { Ajv, type ErrorObject } from "ajv";
+import { Ajv, type ErrorObject, type ValidateFunction } from "ajv";
 import { API_VERSION, KIND, RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
 import { RHEA_STORE_SCHEMA, STORE_KIND } from "./gen/rhea-store.js";
 
@@ -16,6 +16,8 @@ const SHOWN_CHARS = 60;
 
 /** A whole date, time and offset, which is more than every runtime's Date.parse asks for. */
 const DATE_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
+const isDateTime = (text: string) => DATE_TIME.test(text) && !Number.isNaN(Date.parse(text));
+const FORMATS = { "date-time": isDateTime, int32: true, int64: true } as const;
 
 const metadata = (maxLength: number): Schema => ({
   type: "object",
@@ -63,28 +65,18 @@ function close(node: Schema): Schema {
   return result;
 }
 
-const ajv = new Ajv({
-  strict: false,
-  allErrors: true,
-  verbose: true,
-  formats: {
-    "date-time": (text: string) => DATE_TIME.test(text) && !Number.isNaN(Date.parse(text)),
-    int32: true,
-    int64: true,
-  },
-});
-const checkCluster = ajv.compile(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, 40));
-const checkStore = ajv.compile(strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, 63));
+/** Makes the check of one kind. Its schema is compiled on first use: most programs check no file. */
+function checkOf(schema: Schema): (object: unknown) => readonly SpecIssue[] {
+  let check: ValidateFunction | undefined;
+  return (object) => {
+    check ??= new Ajv({ strict: false, allErrors: true, verbose: true, formats: FORMATS }).compile(schema);
+    return check(object) ? [] : (check.errors ?? []).map(toIssue);
+  };
+}
 
 /** Returns everything that the schema finds wrong in a parsed RheaCluster; empty if it is well formed. */
-export function schemaIssues(cluster: unknown): readonly SpecIssue[] {
-  return checkCluster(cluster) ? [] : (checkCluster.errors ?? []).map(toIssue);
-}
-
-/** Returns everything that the schema finds wrong in a RheaStore, as {@link schemaIssues} does in a RheaCluster. */
-export function storeSchemaIssues(store: unknown): readonly SpecIssue[] {
-  return checkStore(store) ? [] : (checkStore.errors ?? []).map(toIssue);
-}
+export const schemaIssues = checkOf(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, 40));
+export const storeSchemaIssues = checkOf(strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, 63));
 
 function toIssue(error: ErrorObject): SpecIssue {
   const path = pathOf(error.instancePath);

@@ -34,6 +34,7 @@ export type {
 export { MEMBER_ENVIRONMENT } from "./member-environment.js";
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
 export type { MemberPorts, MemberServices, PortsConfig } from "./member-ports.js";
+export { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 export { tlsFiles } from "./tls-files.js";
 export { silentLogger } from "./logger.js";
 export { seldomLogger } from "./seldom-logger.js";

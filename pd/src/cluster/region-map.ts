@@ -1,5 +1,5 @@
 /** All regions, ordered by start key. Invariants: ranges never overlap; a region's confVer and version never fall. */
-import { createOrderedMap, type OrderedMap } from "./ordered-map.js";
+import { createOrderedMap, type OrderedMap } from "@rhea/common";
 import { isJoint, peerById, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
 
 /** A region counts at least this much (bytes) when stores are compared by size. */

@@ -2,10 +2,9 @@
  * The `memory` engine: everything in one ordered map, durable through a journal of checksummed batches that is rewritten as a base
  * (the whole map) once it is mostly dead. A batch counts only when its frame is fsynced, so the guarantees are those of the interface.
  */
-import { RheaError, type Disk, type DiskFile } from "@rhea/common";
+import { createOrderedMap, RheaError, type Disk, type DiskFile, type OrderedMap } from "@rhea/common";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange, KvSnapshot } from "./engine.js";
 import { decodeFrame, encodeFrame, hasFrameAfter, type JournalOperation } from "./journal.js";
-import { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 
 type Tree = OrderedMap<Buffer>;
 

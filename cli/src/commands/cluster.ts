@@ -1,6 +1,7 @@
 /** Commands that show the cluster: cluster, stores, regions, operations. */
 import { RheaError } from "@rhea/common";
 import {
+  CLUSTER_SETTINGS,
   peerRoleName,
   plain,
   stepKindName,
@@ -15,30 +16,18 @@ import {
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, wholeNumber, type CommandContext } from "./context.js";
 
-/** Configuration keys that `cluster --set` takes, and how their values are read. */
-const SETTINGS: Readonly<Record<string, "number" | "boolean" | "string">> = {
-  replicas: "number",
-  repair: "string",
-  regionMaxBytes: "number",
-  regionMaxKeys: "number",
-  maxDownTimeMs: "number",
-  disconnectedAfterMs: "number",
-  operationLimit: "number",
-  schedulingPaused: "boolean",
-  leaderBalanceLimit: "number",
-  regionBalanceLimit: "number",
-};
+const SETTINGS: Readonly<Record<string, { readonly type: string }>> = CLUSTER_SETTINGS;
 
 function parseSetting(text: string): ClusterConfigInit {
   const [name = "", value = ""] = text.split(/=(.*)/s, 2);
-  const kind = SETTINGS[name];
+  const kind = SETTINGS[name]?.type;
   if (kind === undefined) {
     throw new RheaError(
       "INVALID_ARGUMENT",
       `--set ${text}: no such key, there are ${Object.keys(SETTINGS).join(", ")}`,
     );
   }
-  if (kind === "number") return { [name]: wholeNumber(value, `--set ${name}`, 0) };
+  if (kind === "integer") return { [name]: wholeNumber(value, `--set ${name}`, 0) };
   if (kind === "string") return { [name]: value };
   if (value === "true" || value === "false") return { [name]: value === "true" };
   throw new RheaError("INVALID_ARGUMENT", `--set ${name}: ${JSON.stringify(value)} given, true or false is needed`);

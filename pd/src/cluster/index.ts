@@ -20,9 +20,11 @@ export type { RegionDescriptor, RegionPeer, RegionView } from "./region.js";
 export {
   DEFAULT_SETTINGS,
   MIN_DISCONNECTED_MS,
+  SETTING_KEYS,
   mergeSettings,
   mergeUpdates,
   raiseTimes,
+  settingsFrom,
   settingsToProto,
 } from "./settings.js";
 export type { ClusterSettings } from "./settings.js";

@@ -1,5 +1,6 @@
 /** The settings of `rhea-pd`. */
 import { MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
+import { DEFAULT_SETTINGS, SETTING_KEYS } from "../cluster/index.js";
 
 /** Every key of `rhea-pd`, for `loadConfig`. */
 export const PD_CONFIG = {
@@ -52,43 +53,10 @@ export const PD_CONFIG = {
     doc: "least level that is logged",
   },
   ...MEMBER_CONFIG,
-  repair: {
-    type: "string",
-    default: "pd",
-    values: ["pd", "operator"],
-    doc: "who replaces peers on down stores: PD, or an operator through AddOperation",
-  },
-  replicas: { type: "integer", default: 3, min: 1, max: 7, doc: "voters per region: 1, 3, 5 or 7" },
-  "region.maxBytes": { type: "integer", default: 96 * 1024 * 1024, min: 4096, doc: "a larger region is split; bytes" },
-  "region.maxKeys": { type: "integer", default: 960_000, min: 2, doc: "a region with more keys is split" },
-  "schedule.maxDownTimeMs": {
-    type: "integer",
-    default: 1_800_000,
-    min: 1000,
-    doc: "silence after which a store's peers count as lost; ms, below 6000 is taken as 6000",
-  },
-  "schedule.disconnectedAfterMs": {
-    type: "integer",
-    default: 20_000,
-    min: 1000,
-    doc: "silence after which a store gets nothing new; ms, below 6000 is taken as 6000",
-  },
-  "schedule.operationLimit": {
-    type: "integer",
-    default: 8,
-    min: 1,
-    doc: "concurrent operations of one kind that PD makes itself",
-  },
-  "schedule.leaderBalanceLimit": { type: "integer", default: 4, doc: "concurrent balance-leader operations; 0 = off" },
-  "schedule.regionBalanceLimit": { type: "integer", default: 4, doc: "concurrent balance-region operations; 0 = off" },
-  "schedule.isPaused": {
-    type: "boolean",
-    default: false,
-    doc: "true: PD proposes nothing; requested operations still run",
-  },
+  ...SETTING_KEYS,
   "schedule.locationLabels": {
     type: "strings",
-    default: ["zone", "rack", "host"],
+    default: DEFAULT_SETTINGS.locationLabels,
     doc: "labels of failure domains, widest first",
   },
 } as const satisfies ConfigSchema;

@@ -1,13 +1,14 @@
 /** Puts a PD member together from Node's environment. */
 import { type ConfigOf, type Logger, RheaError } from "@rhea/common";
 import { memberNet, nodeClock, nodeDisk, nodeRng, nodeScheduler, startStatusServer } from "@rhea/common/env-node";
-import { ClusterConfig, FEATURE_LEVEL } from "@rhea/proto";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import {
   DEFAULT_SETTINGS,
   mergeSettings,
   MIN_DISCONNECTED_MS,
   raiseTimes,
+  settingsFrom,
   type ClusterSettings,
 } from "../cluster/index.js";
 import { startMember, type MemberConfig, type RunningPd } from "../process/index.js";
@@ -55,25 +56,14 @@ export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
 /** Turns configuration into settings; what cannot be is INVALID_CONFIG. Times that an earlier version took are raised: PD must start after an upgrade. */
 function settingsOf(config: PdConfig, logger: Logger): ClusterSettings {
   const base = { ...DEFAULT_SETTINGS, locationLabels: config["schedule.locationLabels"] };
-  const update = ClusterConfig.encode({
-    replicas: config.replicas,
-    repair: config.repair,
-    regionMaxBytes: config["region.maxBytes"],
-    regionMaxKeys: config["region.maxKeys"],
-    maxDownTimeMs: config["schedule.maxDownTimeMs"],
-    disconnectedAfterMs: config["schedule.disconnectedAfterMs"],
-    operationLimit: config["schedule.operationLimit"],
-    schedulingPaused: config["schedule.isPaused"],
-    leaderBalanceLimit: config["schedule.leaderBalanceLimit"],
-    regionBalanceLimit: config["schedule.regionBalanceLimit"],
-  }).finish();
-  const { "schedule.maxDownTimeMs": maxDownTimeMs, "schedule.disconnectedAfterMs": disconnectedAfterMs } = config;
+  const given = settingsFrom(({ key }) => config[key]);
+  const { maxDownTimeMs, disconnectedAfterMs } = given;
   if (Math.min(maxDownTimeMs, disconnectedAfterMs) < MIN_DISCONNECTED_MS) {
     const fields = { leastMs: MIN_DISCONNECTED_MS, maxDownTimeMs, disconnectedAfterMs };
     logger.log("warn", "healthy stores are silent for longer than a time set in schedule: it is raised", fields);
   }
   try {
-    return mergeSettings(base, raiseTimes(ClusterConfig.decode(update)));
+    return mergeSettings(base, raiseTimes(given));
   } catch (cause) {
     throw new RheaError("INVALID_CONFIG", RheaError.from(cause).message, { cause });
   }

@@ -86,7 +86,7 @@ function holdsNothing(store: StoreView | undefined): boolean {
 
 /** What keeps a store with regions from losing them. */
 function obstacleOf(store: StoreView, view: ClusterView, nowMs: number): string {
-  if (view.settings.isSchedulingPaused) return "scheduling is paused";
+  if (view.settings.schedulingPaused) return "scheduling is paused";
   const live = (other: StoreView) => isLiveStore(other, nowMs, view.settings);
   const stores = view.stores.all().filter((other) => other.lifecycle === "up" && other !== store && live(other)).length;
   const { replicas } = view.settings;

@@ -104,7 +104,7 @@ export class Planner {
   }
 
   #isPaused(): boolean {
-    return this.#options.cluster.settings.isSchedulingPaused || this.#options.isHeld();
+    return this.#options.cluster.settings.schedulingPaused || this.#options.isHeld();
   }
 
   #isWarm(nowMs: number): boolean {

@@ -344,17 +344,4 @@ describe("virtual cluster", () => {
   });
 });
 
-const emptyConfig = {
-  replicas: null,
-  repair: null,
-  regionMaxBytes: null,
-  regionMaxKeys: null,
-  maxDownTimeMs: null,
-  disconnectedAfterMs: null,
-  logLevel: null,
-  users: null,
-  operationLimit: null,
-  schedulingPaused: null,
-  leaderBalanceLimit: null,
-  regionBalanceLimit: null,
-};
+const emptyConfig = ClusterConfig.decode(new Uint8Array());

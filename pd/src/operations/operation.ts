@@ -23,10 +23,10 @@ export type OperationKind =
   | "drain-region"
   | "remove-extra-peer"
   | "better-place"
-  // schedulers
-  | "evict-leader"
-  | "balance-leader"
-  | "balance-region";
+  | SchedulerKind;
+
+/** Each scheduler names its own kind, such as `balance-leader`. */
+export type SchedulerKind = `${"balance" | "evict"}-${string}`;
 
 /**
  * Where an operation is. `running`: steps are sent. `succeeded`: all steps show in the region. `cancelled`: someone asked, or the region changed

@@ -1,6 +1,6 @@
 /** What checkers and schedulers see: a cluster that stands still while they look, the time, and what is already under way. */
-import type { ClusterView } from "../cluster/index.js";
-import type { Influence, OperationKind, Proposal } from "../operations/index.js";
+import type { ClusterSettings, ClusterView, RegionView } from "../cluster/index.js";
+import type { Influence, OperationKind, OperationTable, Proposal, SchedulerKind } from "../operations/index.js";
 
 /** The input of every decision. Nothing here may be changed by who reads it. */
 export interface ScheduleContext {
@@ -17,19 +17,33 @@ export interface ScheduleContext {
   misfits(regionId: number, storeId: number): number;
 }
 
-/** Looks at one region and proposes at most one operation. */
-export interface Checker {
-  readonly name: string;
-  check(region: RegionOf, context: ScheduleContext): Proposal | undefined;
+export function contextOf(view: ClusterView, operations: OperationTable, nowMs: number): ScheduleContext {
+  return {
+    view,
+    nowMs,
+    influence: (storeId) => operations.influence(storeId),
+    isBusy: (regionId) => operations.of(regionId) !== undefined,
+    isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
+    misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),
+  };
 }
 
-/** Looks at the whole cluster and proposes up to `room` operations. */
+/** Looks at one region and proposes at most one operation. */
+export type Checker = (
+  region: RegionView,
+  context: ScheduleContext,
+) => Omit<Proposal, "regionId" | "origin"> | undefined;
+
+/** What a scheduler wants done to one region. */
+export type Move = Omit<Proposal, "kind" | "origin">;
+
+/** Looks at the whole cluster. */
 export interface ClusterScheduler {
-  readonly name: string;
-  readonly kind: OperationKind;
+  readonly kind: SchedulerKind;
   /** It makes things only more even: while it finds nothing to do it is asked less and less often. */
   readonly canWait: boolean;
-  propose(context: ScheduleContext, room: number): readonly Proposal[];
+  /** How many of its operations may run at once; 0 switches it off. `operationLimit` caps it. */
+  limit(settings: ClusterSettings): number;
+  /** Yields moves, best first, for as long as there is room. A region that it has yielded is busy from then on. */
+  propose(context: ScheduleContext): Iterable<Move>;
 }
-
-type RegionOf = NonNullable<ReturnType<ClusterView["regions"]["get"]>>;

@@ -3,7 +3,7 @@
  * through the API. All are pure: a view of the cluster and the time in, proposals with reasons out. Called by the service.
  */
 export { Admission, limitOf } from "./admission.js";
-export type { ClusterScheduler, ScheduleContext } from "./context.js";
+export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";
 export { drainStatus, emptinessDoubt, voteDoubt } from "./drain-status.js";
 export { isSameRequest, planRequest } from "./requests.js";
 export type { OperationRequest } from "./requests.js";

@@ -2,20 +2,18 @@
 import { isLiveStore, type RegionView } from "../cluster/index.js";
 import type { Proposal } from "../operations/index.js";
 import { CHECKERS } from "./checkers/index.js";
-import type { Checker, ClusterScheduler, ScheduleContext } from "./context.js";
+import type { ClusterScheduler, ScheduleContext } from "./context.js";
 
 /** Asks the checkers in order what the region needs. A region without a live leader cannot be changed, so nothing is asked. */
-export function checkRegion(
-  region: RegionView,
-  context: ScheduleContext,
-  checkers: readonly Checker[] = CHECKERS,
-): Proposal | undefined {
+export function checkRegion(region: RegionView, context: ScheduleContext): Proposal | undefined {
   const { view, nowMs } = context;
-  if (region.leaderPeerId === 0 || context.isBusy(region.regionId)) return undefined;
+  const { regionId } = region;
+  if (region.leaderPeerId === 0 || context.isBusy(regionId)) return undefined;
   if (!isLiveStore(view.stores.get(region.leaderStoreId), nowMs, view.settings)) return undefined;
-  for (const checker of checkers) {
-    const proposal = checker.check(region, context);
-    if (proposal !== undefined && !context.isHeldBack(region.regionId, proposal.kind)) return proposal;
+  for (const check of CHECKERS) {
+    const found = check(region, context);
+    if (found !== undefined && !context.isHeldBack(regionId, found.kind))
+      return { ...found, regionId, origin: "checker" };
   }
   return undefined;
 }
@@ -27,5 +25,11 @@ export function proposeBalance(
   room: number,
 ): readonly Proposal[] {
   if (room <= 0) return [];
-  return scheduler.propose(context, room).filter(({ regionId }) => !context.isBusy(regionId));
+  const proposals = new Map<number, Proposal>();
+  const isBusy = (regionId: number) => proposals.has(regionId) || context.isBusy(regionId);
+  for (const move of scheduler.propose({ ...context, isBusy })) {
+    if (!isBusy(move.regionId)) proposals.set(move.regionId, { ...move, kind: scheduler.kind, origin: "scheduler" });
+    if (proposals.size === room) break;
+  }
+  return [...proposals.values()];
 }

@@ -5,6 +5,7 @@ import type { OperationTable, OperationView, Proposal } from "../operations/inde
 import {
   Admission,
   checkRegion,
+  contextOf,
   limitOf,
   proposeBalance,
   SCHEDULERS,
@@ -50,15 +51,7 @@ export class Planner {
 
   /** The view that decisions see. */
   context(nowMs: number): ScheduleContext {
-    const { cluster, operations } = this.#options;
-    return {
-      view: cluster,
-      nowMs,
-      influence: (storeId) => operations.influence(storeId),
-      isBusy: (regionId) => operations.of(regionId) !== undefined,
-      isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
-      misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),
-    };
+    return contextOf(this.#options.cluster, this.#options.operations, nowMs);
   }
 
   /** Asks the checkers about one region and starts what they propose. Its first step is the caller's to send. */

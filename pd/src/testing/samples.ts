@@ -8,7 +8,7 @@ import {
   type RegionDescriptor,
 } from "../cluster/index.js";
 import { OperationTable } from "../operations/index.js";
-import type { ScheduleContext } from "../schedule/index.js";
+import { contextOf, type ScheduleContext } from "../schedule/index.js";
 
 /** The moment at which samples are judged, ms. */
 export const NOW = 1_000_000;
@@ -84,12 +84,5 @@ export function sampleTable(cluster: Cluster): OperationTable {
 
 /** A context in which nothing runs unless `operations` says so. */
 export function sampleContext(cluster: Cluster, operations = sampleTable(cluster), nowMs = NOW): ScheduleContext {
-  return {
-    view: cluster,
-    nowMs,
-    influence: (storeId) => operations.influence(storeId),
-    isBusy: (regionId) => operations.of(regionId) !== undefined,
-    isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
-    misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),
-  };
+  return contextOf(cluster, operations, nowMs);
 }

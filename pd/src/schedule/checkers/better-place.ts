@@ -8,27 +8,22 @@ import type { Checker, ScheduleContext } from "../context.js";
 import { addVoterSteps, removePeerStep } from "../move-steps.js";
 import { chooseStore, sharedDomains } from "../placement.js";
 
-export const betterPlaceChecker: Checker = {
-  name: "better-place",
-  check(region, context) {
-    if (context.view.settings.regionBalanceLimit === 0 || !isWell(region, context)) return undefined;
-    for (const { peer, shared } of byShared(region, context)) {
-      if (shared === 0) return undefined;
-      const placement = chooseStore(region, [peer.peerId], context);
-      if (placement.kind === "none" || placement.shared >= shared) continue;
-      if (isEvictingLeaders(placement.store, context.nowMs)) continue;
-      const now = `peer ${peer.peerId} on store ${peer.storeId} shares failure domains worth ${shared}`;
-      return {
-        regionId: region.regionId,
-        kind: "better-place",
-        steps: [...addVoterSteps(placement.store.storeId), removePeerStep(peer)],
-        origin: "checker",
-        priority: PRIORITY.balance,
-        reason: `${describeRegion(region)}: ${now}, it would share ${placement.shared} on ${placement.fact}`,
-      };
-    }
-    return undefined;
-  },
+export const betterPlaceChecker: Checker = (region, context) => {
+  if (context.view.settings.regionBalanceLimit === 0 || !isWell(region, context)) return undefined;
+  for (const { peer, shared } of byShared(region, context)) {
+    if (shared === 0) return undefined;
+    const placement = chooseStore(region, [peer.peerId], context);
+    if (placement.kind === "none" || placement.shared >= shared) continue;
+    if (isEvictingLeaders(placement.store, context.nowMs)) continue;
+    const now = `peer ${peer.peerId} on store ${peer.storeId} shares failure domains worth ${shared}`;
+    return {
+      kind: "better-place",
+      steps: [...addVoterSteps(placement.store.storeId), removePeerStep(peer)],
+      priority: PRIORITY.balance,
+      reason: `${describeRegion(region)}: ${now}, it would share ${placement.shared} on ${placement.fact}`,
+    };
+  }
+  return undefined;
 };
 
 /** Only a region in full health moves: as many voters as wanted, all of them live and on stores that stay. */

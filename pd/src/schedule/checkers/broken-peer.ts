@@ -8,32 +8,24 @@ import type { Checker } from "../context.js";
 import { addVoterSteps, planReplacement, removePeerStep } from "../move-steps.js";
 import { placementRefusal } from "../placement.js";
 
-export const brokenPeerChecker: Checker = {
-  name: "broken-peer",
-  check(region, context) {
-    const { view, nowMs } = context;
-    for (const peer of region.peers) {
-      const store = view.stores.get(peer.storeId);
-      const fault = store?.faults.get(region.regionId);
-      if (store === undefined || fault?.peerId !== peer.peerId || peer.peerId === region.leaderPeerId) continue;
-      if (!isLiveStore(store, nowMs, view.settings)) continue;
-      const head = {
-        regionId: region.regionId,
-        kind: "rebuild-peer",
-        origin: "checker",
-        priority: PRIORITY.urgent,
-      } as const;
-      const broken = `${describeRegion(region)} has peer ${peer.peerId} broken on live store ${peer.storeId} (${fault.code}: ${fault.message})`;
-      const proof = proveRemoval(region, peer.peerId, view, nowMs);
-      const canStay = proof.holds && placementRefusal(store, context) === undefined;
-      if (!canStay || context.misfits(region.regionId, store.storeId) > 0) {
-        const plan = planReplacement(region, peer, context);
-        if (plan.kind === "steps") return { ...head, steps: plan.steps, reason: `${broken}: ${plan.fact}` };
-      }
-      if (!canStay) continue;
-      const steps = [removePeerStep(peer), ...addVoterSteps(peer.storeId)];
-      return { ...head, steps, reason: `${broken}: removed and added again, ${proof.fact}` };
+export const brokenPeerChecker: Checker = (region, context) => {
+  const { view, nowMs } = context;
+  for (const peer of region.peers) {
+    const store = view.stores.get(peer.storeId);
+    const fault = store?.faults.get(region.regionId);
+    if (store === undefined || fault?.peerId !== peer.peerId || peer.peerId === region.leaderPeerId) continue;
+    if (!isLiveStore(store, nowMs, view.settings)) continue;
+    const head = { kind: "rebuild-peer", priority: PRIORITY.urgent } as const;
+    const broken = `${describeRegion(region)} has peer ${peer.peerId} broken on live store ${peer.storeId} (${fault.code}: ${fault.message})`;
+    const proof = proveRemoval(region, peer.peerId, view, nowMs);
+    const canStay = proof.holds && placementRefusal(store, context) === undefined;
+    if (!canStay || context.misfits(region.regionId, store.storeId) > 0) {
+      const plan = planReplacement(region, peer, context);
+      if (plan.kind === "steps") return { ...head, steps: plan.steps, reason: `${broken}: ${plan.fact}` };
     }
-    return undefined;
-  },
+    if (!canStay) continue;
+    const steps = [removePeerStep(peer), ...addVoterSteps(peer.storeId)];
+    return { ...head, steps, reason: `${broken}: removed and added again, ${proof.fact}` };
+  }
+  return undefined;
 };

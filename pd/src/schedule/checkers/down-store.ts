@@ -4,25 +4,20 @@ import { PRIORITY } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
 import { planReplacement } from "../move-steps.js";
 
-export const downStoreChecker: Checker = {
-  name: "down-store",
-  check(region, context) {
-    for (const peer of region.peers) {
-      const why = lossOf(peer, context);
-      if (why === undefined) continue;
-      const plan = planReplacement(region, peer, context);
-      if (plan.kind === "none") continue;
-      return {
-        regionId: region.regionId,
-        kind: "replace-down-peer",
-        steps: plan.steps,
-        origin: "checker",
-        priority: PRIORITY.urgent,
-        reason: `${describeRegion(region)} has peer ${peer.peerId} on store ${peer.storeId}, ${why}: ${plan.fact}`,
-      };
-    }
-    return undefined;
-  },
+export const downStoreChecker: Checker = (region, context) => {
+  for (const peer of region.peers) {
+    const why = lossOf(peer, context);
+    if (why === undefined) continue;
+    const plan = planReplacement(region, peer, context);
+    if (plan.kind === "none") continue;
+    return {
+      kind: "replace-down-peer",
+      steps: plan.steps,
+      priority: PRIORITY.urgent,
+      reason: `${describeRegion(region)} has peer ${peer.peerId} on store ${peer.storeId}, ${why}: ${plan.fact}`,
+    };
+  }
+  return undefined;
 };
 
 /** Why a peer counts as lost with its store, or undefined. */

@@ -15,31 +15,24 @@ import { sharedDomains, storeScore } from "../placement.js";
 /** Up to this usefulness a voter is lost, broken or about to leave. */
 const LEAVING = -1e7;
 
-export const extraPeerChecker: Checker = {
-  name: "extra-peer",
-  check(region, context) {
-    const wanted = context.view.settings.replicas;
-    const voters = votersOf(region);
-    if (voters.length < wanted) return undefined;
-    const isOneShort = voters.some((peer) => usefulness(region, peer, voters, context) <= LEAVING);
-    const learner = region.peers.find(
-      (peer) => !isVoter(peer) && !(isOneShort && mayComeToVote(region, peer, context)),
-    );
-    const isChoice = voters.length > wanted && !voters.some((peer) => isUnheard(peer, context));
-    const surplus = learner ?? (isChoice ? chooseSurplus(region, voters, context) : undefined);
-    if (surplus === undefined) return undefined;
-    const proof = proveRemoval(region, surplus.peerId, context.view, context.nowMs);
-    if (!proof.holds) return undefined;
-    const counted = `${describeRegion(region)} has ${voters.length} voters and ${region.peers.length - voters.length} learners, ${wanted} voters wanted`;
-    return {
-      regionId: region.regionId,
-      kind: "remove-extra-peer",
-      steps: [removePeerStep(surplus)],
-      origin: "checker",
-      priority: PRIORITY.normal,
-      reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} goes, ${proof.fact}`,
-    };
-  },
+export const extraPeerChecker: Checker = (region, context) => {
+  const wanted = context.view.settings.replicas;
+  const voters = votersOf(region);
+  if (voters.length < wanted) return undefined;
+  const isOneShort = voters.some((peer) => usefulness(region, peer, voters, context) <= LEAVING);
+  const learner = region.peers.find((peer) => !isVoter(peer) && !(isOneShort && mayComeToVote(region, peer, context)));
+  const isChoice = voters.length > wanted && !voters.some((peer) => isUnheard(peer, context));
+  const surplus = learner ?? (isChoice ? chooseSurplus(region, voters, context) : undefined);
+  if (surplus === undefined) return undefined;
+  const proof = proveRemoval(region, surplus.peerId, context.view, context.nowMs);
+  if (!proof.holds) return undefined;
+  const counted = `${describeRegion(region)} has ${voters.length} voters and ${region.peers.length - voters.length} learners, ${wanted} voters wanted`;
+  return {
+    kind: "remove-extra-peer",
+    steps: [removePeerStep(surplus)],
+    priority: PRIORITY.normal,
+    reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} goes, ${proof.fact}`,
+  };
 };
 
 /** Whether the peer's store may come (back) any moment, as after a change of PD's leader: until then nobody knows which peer is the least useful. */

@@ -5,31 +5,28 @@ import type { Checker } from "../context.js";
 import { addVoterSteps, isHopeless, removePeerStep, usableLearner } from "../move-steps.js";
 import { chooseStore } from "../placement.js";
 
-export const makeUpChecker: Checker = {
-  name: "make-up",
-  check(region, context) {
-    const wanted = context.view.settings.replicas;
-    const voters = votersOf(region).length;
-    if (voters >= wanted) return undefined;
-    const head = { regionId: region.regionId, kind: "make-up", origin: "checker", priority: PRIORITY.urgent } as const;
-    const missing = `${describeRegion(region)} has ${voters} of ${wanted} voters`;
-    const learner = usableLearner(region, context);
-    if (learner !== undefined) {
-      const reason = `${missing}: learner ${learner.peerId} on store ${learner.storeId} becomes one`;
-      return { ...head, steps: addVoterSteps(learner.storeId, learner.peerId), reason };
-    }
-    const hopeless = region.peers.find((peer) => isHopeless(region, peer, context));
-    if (hopeless !== undefined) {
-      const reason = `${missing}: learner ${hopeless.peerId} on store ${hopeless.storeId} goes, it did not become one again and again`;
-      return { ...head, steps: [removePeerStep(hopeless)], reason };
-    }
-    if (region.peers.length >= wanted) return undefined;
-    const placement = chooseStore(region, [], context);
-    if (placement.kind === "none") return undefined;
-    return {
-      ...head,
-      steps: addVoterSteps(placement.store.storeId),
-      reason: `${missing}: adds one on ${placement.fact}`,
-    };
-  },
+export const makeUpChecker: Checker = (region, context) => {
+  const wanted = context.view.settings.replicas;
+  const voters = votersOf(region).length;
+  if (voters >= wanted) return undefined;
+  const head = { kind: "make-up", priority: PRIORITY.urgent } as const;
+  const missing = `${describeRegion(region)} has ${voters} of ${wanted} voters`;
+  const learner = usableLearner(region, context);
+  if (learner !== undefined) {
+    const reason = `${missing}: learner ${learner.peerId} on store ${learner.storeId} becomes one`;
+    return { ...head, steps: addVoterSteps(learner.storeId, learner.peerId), reason };
+  }
+  const hopeless = region.peers.find((peer) => isHopeless(region, peer, context));
+  if (hopeless !== undefined) {
+    const reason = `${missing}: learner ${hopeless.peerId} on store ${hopeless.storeId} goes, it did not become one again and again`;
+    return { ...head, steps: [removePeerStep(hopeless)], reason };
+  }
+  if (region.peers.length >= wanted) return undefined;
+  const placement = chooseStore(region, [], context);
+  if (placement.kind === "none") return undefined;
+  return {
+    ...head,
+    steps: addVoterSteps(placement.store.storeId),
+    reason: `${missing}: adds one on ${placement.fact}`,
+  };
 };

@@ -8,8 +8,8 @@ import {
   type RegionView,
   type StoreView,
 } from "../../cluster/index.js";
-import { isLivePeer, PRIORITY, type Proposal } from "../../operations/index.js";
-import type { ClusterScheduler, ScheduleContext } from "../context.js";
+import { isLivePeer, PRIORITY } from "../../operations/index.js";
+import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import { addVoterSteps, removePeerStep } from "../move-steps.js";
 import { mebibytes, placementRefusal, sharedDomains, storeScore } from "../placement.js";
 
@@ -19,26 +19,19 @@ const TOLERANCE_RATIO = 0.05;
 const LOOK_AT = 64;
 
 export const balanceRegionsScheduler: ClusterScheduler = {
-  name: "balance-regions",
   kind: "balance-region",
   canWait: true,
-  propose(context, room) {
-    const proposals: Proposal[] = [];
+  limit: (settings) => settings.regionBalanceLimit,
+  *propose(context) {
     const scores = new Map<number, number>();
     for (const store of context.view.stores.all()) {
       if (store.lifecycle === "up") scores.set(store.storeId, storeScore(store.storeId, context));
     }
-    const taken = new Set<number>();
-    while (proposals.length < room) {
-      const proposal = proposeOne(scores, taken, context);
-      if (proposal === undefined) break;
-      proposals.push(proposal);
-    }
-    return proposals;
+    for (let move; (move = proposeOne(scores, context)) !== undefined;) yield move;
   },
 };
 
-function proposeOne(scores: Map<number, number>, taken: Set<number>, context: ScheduleContext): Proposal | undefined {
+function proposeOne(scores: Map<number, number>, context: ScheduleContext): Move | undefined {
   const byScore = [...scores].sort((a, b) => b[1] - a[1]);
   const targets = byScore
     .toReversed()
@@ -48,18 +41,15 @@ function proposeOne(scores: Map<number, number>, taken: Set<number>, context: Sc
     for (const target of targets) {
       const difference = sourceScore - (scores.get(target.storeId) ?? 0);
       if (difference <= sourceScore * TOLERANCE_RATIO) break;
-      const found = findMove(sourceId, target, difference, taken, context);
+      const found = findMove(sourceId, target, difference, context);
       if (found === undefined) continue;
       const { region, peer } = found;
       const targetScore = scores.get(target.storeId) ?? 0;
-      taken.add(region.regionId);
       scores.set(sourceId, sourceScore - regionScore(region));
       scores.set(target.storeId, targetScore + regionScore(region));
       return {
         regionId: region.regionId,
-        kind: "balance-region",
         steps: [...addVoterSteps(target.storeId), removePeerStep(peer)],
-        origin: "scheduler",
         priority: PRIORITY.balance,
         reason: `store ${sourceId} has ${mebibytes(sourceScore)}, store ${target.storeId} ${mebibytes(targetScore)}: ${describeRegion(region)} of ${mebibytes(regionScore(region))} moves`,
       };
@@ -73,7 +63,6 @@ function findMove(
   sourceId: number,
   target: StoreView,
   difference: number,
-  taken: ReadonlySet<number>,
   context: ScheduleContext,
 ): { region: RegionView; peer: RegionPeer } | undefined {
   let best: { region: RegionView; peer: RegionPeer; rank: number } | undefined;
@@ -81,7 +70,7 @@ function findMove(
   for (const regionId of context.view.regions.usage(sourceId).regionIds) {
     if (looked >= LOOK_AT && best !== undefined) break;
     const region = context.view.regions.get(regionId);
-    if (region === undefined || taken.has(regionId) || context.isBusy(regionId)) continue;
+    if (region === undefined || context.isBusy(regionId)) continue;
     looked++;
     const peer = region.peers.find((candidate) => candidate.storeId === sourceId);
     if (peer === undefined || regionScore(region) * 2 > difference) continue;

@@ -5,6 +5,16 @@
  */
 export { parseClusterFile } from "./cluster-file.js";
 export { fieldsWithoutLocalEffect } from "./local-fields.js";
+export {
+  asFlags,
+  asTexts,
+  asYaml,
+  clusterSettings,
+  pdSettings,
+  restartSettings,
+  storeSettings,
+} from "./process-settings.js";
+export type { ProcessSettings } from "./process-settings.js";
 export { resolveCluster } from "./resolve.js";
 export type { DesiredCluster, PodDemand } from "./resolve.js";
 export { API_VERSION, KIND } from "./gen/rhea-cluster.js";

@@ -1,18 +1,12 @@
+import { clusterSettings } from "../api/index.js";
 import { NOTHING, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
 import type { PdUser } from "./observed.js";
 
-/** Gives PD the settings that the spec asks for, and `repair: operator`: dead peers are replaced by this plan alone. */
+/** Gives PD the settings that the spec asks for. */
 export function planClusterConfig({ view, desired }: Context): PlanPart {
   if (view === undefined) return NOTHING;
-  const wanted = {
-    replicas: desired.regionReplicas,
-    repair: "operator",
-    regionMaxBytes: desired.regionMaxBytes,
-    regionMaxKeys: desired.regionMaxKeys,
-    operationLimit: desired.operationLimit,
-    logLevel: desired.logLevel,
-  };
+  const wanted = { ...clusterSettings(desired), logLevel: desired.logLevel };
   const keys = Object.keys(wanted) as (keyof typeof wanted)[];
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // untold, every process logs at info
   const changes = [

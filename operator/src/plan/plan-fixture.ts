@@ -1,5 +1,5 @@
 /** A settled cluster of three stores for the tests of the plan, with every part replaceable. Used by tests alone. */
-import type { DesiredCluster, PodDemand } from "../api/resolve.js";
+import { resolveCluster, type DesiredCluster } from "../api/resolve.js";
 import { describeStep } from "./action.js";
 import type { Observed, PdMember, PdRecord, PdRegion, PdStore, PdView, ProcessState, StoreRecord } from "./observed.js";
 import { plan } from "./plan.js";
@@ -33,44 +33,17 @@ export const FAILING: ProcessState = {
   failingSinceMs: NOW - 400_000,
 };
 
-const POD: PodDemand = {
-  resources: { requests: {}, limits: {} },
-  topologyKeys: ["zone", "host"],
-  nodeSelector: {},
-  tolerations: [],
-};
+const topologyKeys = ["zone", "host"];
+const SPEC = {
+  pd: { replicas: 1, topologyKeys },
+  stores: { replicas: 3, topologyKeys },
+  regions: { maxBytes: 1000, maxKeys: 100 },
+  config: { schedule: { operationLimit: 4 } },
+} as const;
 
 /** A desired cluster of three stores. */
 export function wanted(change: Partial<DesiredCluster> = {}): DesiredCluster {
-  return {
-    name: "demo",
-    generation: 1,
-    storeReplicas: 3,
-    engine: "leveldb",
-    storageBytes: undefined,
-    imagePullPolicy: "IfNotPresent",
-    imagePullSecrets: [],
-    pdReplicas: 1,
-    pdStorage: { size: "1Gi", sizeBytes: 2 ** 30 },
-    pdPod: POD,
-    storePod: POD,
-    maxParallelScaleOut: 1,
-    deletionPolicy: "Retain",
-    tls: { isEnabled: true, leafValidMs: 90 * 86_400_000 },
-    networkPolicy: { isEnabled: true },
-    regionReplicas: 3,
-    regionMaxBytes: 1000,
-    regionMaxKeys: 100,
-    deadAfterMs: 300_000,
-    maxReplacements: 3,
-    logLevel: "info",
-    users: [],
-    raft: { tickMs: 100, electionTicks: 8, heartbeatTicks: 2 },
-    operationLimit: 4,
-    mode: "Reconcile",
-    suspend: false,
-    ...change,
-  };
+  return { ...resolveCluster({ metadata: { name: "demo" }, spec: SPEC }, 1), ...change };
 }
 
 /** The record of `demo-store-ORDINAL`, serving. */

@@ -96,11 +96,6 @@ export function claimAnnotations({ namespace, name, clusterId, copyOf = [] }: Cl
   };
 }
 
-/** Returns the flags that tell a process whose data it has. */
-export function clusterArgs({ clusterId, copyOf = [] }: ClusterIdentity): readonly string[] {
-  return [`--cluster-id=${clusterId}`, ...(copyOf.length === 0 ? [] : [`--copy-of=${copyOf.join(",")}`])];
-}
-
 /** Returns the ordinal in a member's name; undefined if the name is none of this cluster and component. */
 export function ordinalOf(
   cluster: Pick<ClusterIdentity, "name">,

@@ -1,5 +1,5 @@
 /** What of a pod follows the user's wishes: the only ground on which a running process is restarted. */
-import type { RheaCluster, RheaClusterSpec } from "../api/index.js";
+import { asTexts, restartSettings, type RheaCluster, type RheaClusterSpec } from "../api/index.js";
 import { RESTARTED_AT_ANNOTATION, type Component } from "./identity.js";
 
 /**
@@ -16,20 +16,13 @@ export type Intent = Readonly<Record<string, string>>;
 export function intentOf({ spec, metadata }: RheaCluster, component: Component, image: string | undefined): Intent {
   const demand: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
     (component === "pd" ? spec.pd : spec.stores) ?? {};
-  const raft = spec.config?.raft ?? {};
   return {
     ...(image === undefined ? {} : { image }),
     resources: textOf(demand.resources),
     nodeSelector: textOf(demand.nodeSelector),
     tolerations: textOf(demand.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
-    ...(component === "pd"
-      ? {}
-      : {
-          "raft.tickMs": textOf(raft.tickMs),
-          "raft.electionTicks": textOf(raft.electionTicks),
-          "raft.heartbeatTicks": textOf(raft.heartbeatTicks),
-        }),
+    ...(component === "pd" ? {} : asTexts(restartSettings(spec.config?.raft ?? {}))),
   };
 }
 

@@ -1,10 +1,12 @@
 /** What the pods of stores and of PD members have in common: restricted profile, probes, volumes, spreading. */
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
-import type { DesiredCluster, PodDemand } from "../api/index.js";
+import { asFlags, type DesiredCluster, type PodDemand, type ProcessSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import {
   INTENT_ANNOTATION,
+  PORTS,
   claimName,
+  memberAddress,
   metadataOf,
   selectorOf,
   serviceName,
@@ -28,29 +30,30 @@ const PATHS = {
   tls: "/etc/rhea/tls",
 } as const;
 
-/** Flags that name a pod's certificate. */
-export const TLS_ARGS: readonly string[] = [
-  `--tls.ca-file=${PATHS.tls}/ca.crt`,
-  `--tls.cert-file=${PATHS.tls}/tls.crt`,
-  `--tls.key-file=${PATHS.tls}/tls.key`,
-];
+/** Settings that name a pod's certificate. */
+const TLS_FILES = {
+  "tls.caFile": `${PATHS.tls}/ca.crt`,
+  "tls.certFile": `${PATHS.tls}/tls.crt`,
+  "tls.keyFile": `${PATHS.tls}/tls.key`,
+};
 
-/** Directories of a process. They lie below the volumes' roots: a new file system is not an empty directory. */
-export const DIRECTORIES = { data: `${PATHS.data}/data`, log: `${PATHS.log}/log` } as const;
+/** The log's directory. Like the data's it lies below the volume's root: a new file system is not an empty directory. */
+export const LOG_DIRECTORY = `${PATHS.log}/log`;
 
-/** What tells one pod from another. */
-export interface PodRecipe {
+/** What the pod of a store or of a PD member is made from. */
+export interface PodInput {
   readonly cluster: ClusterIdentity;
   readonly desired: DesiredCluster;
-  readonly component: Component;
   readonly name: string;
   /** Full reference. */
   readonly image: string;
   readonly intent: Intent;
-  /** Program of the image with its flags. */
-  readonly command: string;
-  readonly args: readonly string[];
-  readonly ports: { readonly grpc: number; readonly raft: number; readonly status: number };
+}
+
+interface PodRecipe extends PodInput {
+  readonly component: Component;
+  /** Those that only this component has. */
+  readonly settings: ProcessSettings;
   readonly hasLogVolume: boolean;
 }
 
@@ -92,15 +95,30 @@ export function buildPod(recipe: PodRecipe): Pod {
   };
 }
 
+/** All settings are flags: they are part of the pod and cannot drift away from it. */
+function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): readonly string[] {
+  return asFlags({
+    clusterId: cluster.clusterId,
+    copyOf: cluster.copyOf,
+    name,
+    address: `0.0.0.0:${PORTS[component]}`,
+    advertiseAddress: memberAddress(cluster, component, name),
+    statusAddress: `0.0.0.0:${PORTS[`${component}Status`]}`,
+    dataDir: `${PATHS.data}/data`,
+    ...settings,
+    ...(desired.tls.isEnabled ? TLS_FILES : {}),
+  });
+}
+
 function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
-  const { desired, component, image, command, args, ports, hasLogVolume } = recipe;
+  const { desired, component, image, hasLogVolume } = recipe;
   const hasLimits = Object.keys(resources.limits).length > 0;
   return {
     name: component,
     image,
     imagePullPolicy: desired.imagePullPolicy,
-    command: [command],
-    args: [...args],
+    command: [`rhea-${component}`],
+    args: [...flagsOf(recipe)],
     env: [
       { name: "NODE_NAME", valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "spec.nodeName" } } },
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
@@ -108,9 +126,9 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),
     ],
     ports: [
-      { name: "grpc", containerPort: ports.grpc, protocol: "TCP" },
-      { name: "raft", containerPort: ports.raft, protocol: "TCP" },
-      { name: "status", containerPort: ports.status, protocol: "TCP" },
+      { name: "grpc", containerPort: PORTS[component], protocol: "TCP" },
+      { name: "raft", containerPort: PORTS[`${component}Raft`], protocol: "TCP" },
+      { name: "status", containerPort: PORTS[`${component}Status`], protocol: "TCP" },
     ],
     resources: { requests: { ...resources.requests }, ...(hasLimits ? { limits: { ...resources.limits } } : {}) },
     startupProbe: probe("/livez", { periodSeconds: 2, timeoutSeconds: 5, failureThreshold: STARTUP_SECONDS / 2 }),

@@ -10,7 +10,7 @@ import { startLocalCluster } from "./local-cluster.js";
 import { lockDataDir, lockHolder } from "./lock.js";
 import { resetLocalCluster, stopLocalCluster } from "./maintenance.js";
 import { HOST, pickPort } from "./ports.js";
-import { describeDifference, storeSettings } from "./process-config.js";
+import { describeDifference, startedWith } from "./process-config.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 
 const CLUSTER =
@@ -228,22 +228,22 @@ describe("settings of a process", () => {
   const desired = {
     logLevel: "info",
     raft: { tickMs: 100, electionTicks: 8, heartbeatTicks: 2 },
-  } as Parameters<typeof storeSettings>[1];
+  } as Parameters<typeof startedWith>[1];
 
   it("differ where a user changed them or PD has moved", () => {
-    const started = storeSettings(state, desired);
-    assert.equal(describeDifference(started, storeSettings(state, desired)), undefined);
+    const started = startedWith(state, desired);
+    assert.equal(describeDifference(started, startedWith(state, desired)), undefined);
     const changed = { ...desired, raft: { ...desired.raft, tickMs: 50 } };
     assert.equal(
-      describeDifference(started, storeSettings(withPds(7402), changed)),
+      describeDifference(started, startedWith(withPds(7402), changed)),
       "raft.tickMs 100 -> 50, pd 127.0.0.1:7400 -> 127.0.0.1:7402",
     );
-    const grown = storeSettings(withPds(7400, 7402), desired);
+    const grown = startedWith(withPds(7400, 7402), desired);
     assert.equal(describeDifference(started, grown), undefined, "a store learns of other members from PD");
   });
 
   it("do not differ by a key that the running process was not told", () => {
-    assert.equal(describeDifference({ logLevel: "warn" }, storeSettings(state, desired)), undefined);
-    assert.equal(describeDifference(undefined, storeSettings(state, desired)), undefined);
+    assert.equal(describeDifference({ logLevel: "warn" }, startedWith(state, desired)), undefined);
+    assert.equal(describeDifference(undefined, startedWith(state, desired)), undefined);
   });
 });

@@ -8,7 +8,7 @@ import { createLauncher, type Launcher } from "./launcher.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
-import { describeDifference, pdConfig, storeConfig, storeSettings } from "./process-config.js";
+import { describeDifference, pdConfig, storeConfig, startedWith } from "./process-config.js";
 import { findProcess } from "./process-identity.js";
 import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type StoreEntry } from "./state-file.js";
 import { Supervisor } from "./supervisor.js";
@@ -83,7 +83,7 @@ export class Platform {
         wantsDrain: false,
         removeFirst: false,
         isMadeEmpty: true, // directories that were found are entered as initialised
-        process: this.#processOf(entry, storeSettings(this.#state, desired)),
+        process: this.#processOf(entry, startedWith(this.#state, desired)),
         directory: directoryState(layout.storeDir(entry.name)),
       })),
       nextOrdinal: this.#state.nextOrdinal,
@@ -243,7 +243,7 @@ export class Platform {
       programs.store,
       storeConfig(layout, this.#state, this.#storeEntryOf(name), desired),
     );
-    await this.#updateStore(name, { process, settings: storeSettings(this.#state, desired) });
+    await this.#updateStore(name, { process, settings: startedWith(this.#state, desired) });
     writeClusterFile(layout, this.#state);
   }
 

@@ -1,5 +1,4 @@
-import { stringify } from "yaml";
-import type { DesiredCluster } from "../../api/index.js";
+import { asTexts, asYaml, pdSettings, restartSettings, storeSettings, type DesiredCluster } from "../../api/index.js";
 import type { Layout } from "./layout.js";
 import { HOST } from "./ports.js";
 import type { OperatorState, PdEntry, ProcessEntry } from "./state-file.js";
@@ -11,9 +10,14 @@ export function pdAddresses({ pds }: Pick<OperatorState, "pds">): readonly strin
   return pds.filter(({ port }) => port !== 0).map(({ port }) => `${HOST}:${port}`);
 }
 
-/** Which cluster a process belongs to. Ids are text in a list of settings. */
-function clusterOf({ clusterId, copyOf = [] }: OperatorState) {
-  return { clusterId, ...(copyOf.length === 0 ? {} : { copyOf: copyOf.map(String) }) };
+/** What every process is told. Ids are text in a list of settings. */
+function settingsOf(
+  layout: Layout,
+  { clusterId, copyOf }: OperatorState,
+  { name, port, statusPort }: ProcessEntry | PdEntry,
+) {
+  const addresses = { address: `${HOST}:${port}`, statusAddress: `${HOST}:${statusPort}` };
+  return { clusterId, copyOf: copyOf?.map(String), name, ...addresses, clusterKeyFile: layout.keyFile };
 }
 
 /**
@@ -28,23 +32,15 @@ export function pdConfig(
   desired: DesiredCluster,
   isFirst: boolean,
 ): string {
-  const { name, port, statusPort, initialised } = entry;
+  const { name, initialised } = entry;
   const others = pdAddresses({ pds: state.pds.filter((other) => other.name !== name) });
   const hasServed = [...state.pds, ...state.stores].some((other) => other.initialised);
-  return stringify({
-    ...clusterOf(state),
-    name,
-    address: `${HOST}:${port}`,
-    statusAddress: `${HOST}:${statusPort}`,
-    clusterKeyFile: layout.keyFile,
+  return asYaml({
+    ...settingsOf(layout, state, entry),
     dataDir: layout.pdDir(name),
     ...(initialised ? { initialState: "existing" } : isFirst ? { initialState: hasServed ? "lost" : "new" } : {}),
-    ...(isFirst || others.length === 0 ? {} : { join: others }),
-    logLevel: desired.logLevel,
-    repair: "operator",
-    replicas: desired.regionReplicas,
-    region: { maxBytes: desired.regionMaxBytes, maxKeys: desired.regionMaxKeys },
-    schedule: { operationLimit: desired.operationLimit },
+    join: isFirst ? undefined : others,
+    ...pdSettings(desired),
   });
 }
 
@@ -55,29 +51,18 @@ export function storeConfig(
   entry: ProcessEntry,
   desired: DesiredCluster,
 ): string {
-  return stringify({
-    ...clusterOf(state),
+  return asYaml({
+    ...settingsOf(layout, state, entry),
     clusterName: state.name,
-    name: entry.name,
-    address: `${HOST}:${entry.port}`,
-    statusAddress: `${HOST}:${entry.statusPort}`,
-    pd: [...pdAddresses(state)],
-    clusterKeyFile: layout.keyFile,
+    pd: pdAddresses(state),
     dataDir: layout.storeDir(entry.name),
-    engine: desired.engine,
-    logLevel: desired.logLevel,
-    raft: desired.raft,
+    ...storeSettings(desired),
   });
 }
 
 /** The settings of a store whose change takes a restart: what a user can change, and where PD is. */
-export function storeSettings(state: OperatorState, desired: DesiredCluster): Readonly<Record<string, string>> {
-  return {
-    "raft.tickMs": String(desired.raft.tickMs),
-    "raft.electionTicks": String(desired.raft.electionTicks),
-    "raft.heartbeatTicks": String(desired.raft.heartbeatTicks),
-    [PD_KEY]: pdAddresses(state).join(","),
-  };
+export function startedWith(state: OperatorState, desired: DesiredCluster): Readonly<Record<string, string>> {
+  return asTexts({ ...restartSettings(desired.raft), [PD_KEY]: pdAddresses(state) });
 }
 
 /**

@@ -1,0 +1,59 @@
+/** What the operator tells its processes, on every platform. Pods get it as flags, local processes as YAML. */
+import { Document } from "yaml";
+import { flagName } from "@rhea/common";
+import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
+import type { RaftSpec } from "./gen/rhea-cluster.js";
+import type { DesiredCluster } from "./resolve.js";
+
+/** Values by their dotted keys in a program's configuration. What is undefined or an empty list is left out. */
+export type ProcessSettings = Readonly<Record<string, string | number | readonly (string | number)[] | undefined>>;
+
+/** The settings of PD that follow the spec. A member starts with them, and the plan changes them while it runs. */
+export function clusterSettings(desired: DesiredCluster) {
+  return {
+    replicas: desired.regionReplicas,
+    repair: "operator", // only the plan replaces dead peers
+    regionMaxBytes: desired.regionMaxBytes,
+    regionMaxKeys: desired.regionMaxKeys,
+    operationLimit: desired.operationLimit,
+  } satisfies Partial<Record<ClusterSettingName, unknown>>;
+}
+
+export function pdSettings(desired: DesiredCluster): ProcessSettings {
+  const keyed = Object.entries(clusterSettings(desired)).map(
+    ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
+  );
+  return { logLevel: desired.logLevel, ...Object.fromEntries(keyed) };
+}
+
+export function storeSettings(desired: DesiredCluster): ProcessSettings {
+  return { engine: desired.engine, logLevel: desired.logLevel, ...restartSettings(desired.raft) };
+}
+
+/** The settings of a store whose change takes a restart. */
+export function restartSettings(raft: RaftSpec) {
+  return {
+    "raft.tickMs": raft.tickMs,
+    "raft.electionTicks": raft.electionTicks,
+    "raft.heartbeatTicks": raft.heartbeatTicks,
+  };
+}
+
+/** The settings as text by key; empty where there is no value. */
+export function asTexts(settings: ProcessSettings): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, String(value ?? "")]));
+}
+
+export function asFlags(settings: ProcessSettings): readonly string[] {
+  return given(settings).map(([key, value]) => `${flagName(key)}=${String(value)}`);
+}
+
+export function asYaml(settings: ProcessSettings): string {
+  const document = new Document({});
+  for (const [key, value] of given(settings)) document.setIn(key.split("."), value);
+  return document.toString();
+}
+
+function given(settings: ProcessSettings) {
+  return Object.entries(settings).filter(([, value]) => String(value ?? "") !== "");
+}

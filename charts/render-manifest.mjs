@@ -1,7 +1,9 @@
 // Makes charts/rhea-operator.yaml, the operator as one file for `kubectl apply -f`, from the chart with its default values. Needs helm:
-// `node charts/render-manifest.mjs` writes the file, with `--check` it fails if the file is not what the chart makes today.
+// `node charts/render-manifest.mjs` writes the file, with `--check` it fails if the file is not what the chart makes today. `--checksum`
+// needs no helm: it fails if the chart, this script or the file has changed since the file was written.
 import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -23,19 +25,32 @@ metadata:
 const OF_HELM = /^ +(?:helm\.sh\/chart|app\.kubernetes\.io\/managed-by): .*\n/gm;
 const KEEP = /^ +annotations:\n +helm\.sh\/resource-policy: keep\n/gm;
 
-const helm = spawnSync(
-  "helm",
-  ["template", "rhea", join(here, "rhea"), "--namespace", NAMESPACE, "--no-hooks", "--kube-version", "1.34.0"],
-  { encoding: "utf8", maxBuffer: 2 ** 26 },
-);
-if (helm.error) throw helm.error;
-if (helm.status !== 0) throw new Error(helm.stderr);
+function render() {
+  const helm = spawnSync(
+    "helm",
+    ["template", "rhea", join(here, "rhea"), "--namespace", NAMESPACE, "--no-hooks", "--kube-version", "1.34.0"],
+    { encoding: "utf8", maxBuffer: 2 ** 26 },
+  );
+  if (helm.status !== 0) throw new Error(`helm is needed, and failed: ${helm.error?.message ?? helm.stderr}`);
+  return HEAD + helm.stdout.replace(OF_HELM, "").replace(KEEP, "");
+}
 
-const text = HEAD + helm.stdout.replace(OF_HELM, "").replace(KEEP, "");
-if (!process.argv.includes("--check")) writeFileSync(target, text);
-else if (readFileSync(target, "utf8") !== text) {
+/** Appends a checksum of the text and of all that it is made from. */
+function sealed(/** @type {string} */ text) {
+  const chart = readdirSync(join(here, "rhea"), { recursive: true }).map((name) => join(here, "rhea", String(name)));
+  const sources = chart.filter((path) => /\.(yaml|tpl)$/.test(path)).sort();
+  const hash = createHash("sha256").update(text);
+  for (const path of [fileURLToPath(import.meta.url), ...sources]) hash.update(readFileSync(path));
+  return `${text}# checksum: ${hash.digest("hex")}\n`;
+}
+
+const [mode] = process.argv.slice(2);
+const present = () => readFileSync(target, "utf8");
+const text = sealed(mode === "--checksum" ? present().replace(/# checksum: .*\n$/, "") : render());
+if (mode === undefined) writeFileSync(target, text);
+else if (present() !== text) {
   console.log(
-    "charts/rhea-operator.yaml is not what the chart makes\nnext step: node charts/render-manifest.mjs, then commit the result",
+    "charts/rhea-operator.yaml is not what the chart makes\nnext step: npm run generate (needs helm), then commit the result",
   );
   process.exitCode = 1;
 }

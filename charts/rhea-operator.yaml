@@ -1721,3 +1721,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
+# checksum: 76d13ec826fd9a3fa20e9481366c9ae3308b93832260ce2ba2aa0d40abc178c7

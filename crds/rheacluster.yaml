@@ -1,5 +1,5 @@
 # RheaCluster: the desired and observed state of a cluster. This file is the single source for the operator's types and for the
-# validation that `npm start` runs before making changes. After editing it, run `node operator/generate-api.mjs`.
+# validation that `npm start` runs before making changes. After editing it, run `npm run generate`.
 # Defaults are applied on read and never written back, so spec fields state them in their description instead of using `default`.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -166,14 +166,14 @@ spec:
                     resources:
                       description: ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits.
                       type: object
-                      x-kubernetes-validations:
+                      x-kubernetes-validations: &resource-rules
                         - rule: "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0"
                           message: "resources.requests.cpu must not be above resources.limits.cpu"
                           fieldPath: .requests.cpu
                         - rule: "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0"
                           message: "resources.requests.memory must not be above resources.limits.memory"
                           fieldPath: .requests.memory
-                      properties:
+                      properties: &resources
                         requests:
                           description: ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.
                           type: object
@@ -223,7 +223,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 5
-                      items:
+                      items: &topology-key
                         description: Node label key.
                         type: string
                         maxLength: 317
@@ -241,7 +241,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 20
-                      items:
+                      items: &toleration
                         description: Toleration matches taints by key, value and effect, as in a pod spec.
                         type: object
                         properties:
@@ -334,68 +334,14 @@ spec:
                     resources:
                       description: ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 256Mi memory, with no limits.
                       type: object
-                      x-kubernetes-validations:
-                        - rule: "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0"
-                          message: "resources.requests.cpu must not be above resources.limits.cpu"
-                          fieldPath: .requests.cpu
-                        - rule: "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0"
-                          message: "resources.requests.memory must not be above resources.limits.memory"
-                          fieldPath: .requests.memory
-                      properties:
-                        requests:
-                          description: ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.
-                          type: object
-                          properties:
-                            cpu:
-                              description: CPU request in cores, such as 500m or 2. See resources for the default.
-                              x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
-                              pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
-                              maxLength: 20
-                            memory:
-                              description: Memory request in bytes, such as 512Mi. See resources for the default.
-                              x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
-                              pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
-                              maxLength: 20
-                            ephemeral-storage:
-                              description: Storage request for logs and temporary files, in bytes, such as 1Gi.
-                              x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
-                              pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
-                              maxLength: 20
-                        limits:
-                          description: ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed.
-                          type: object
-                          properties:
-                            cpu:
-                              description: CPU limit in cores, such as 500m or 2. Unlimited by default.
-                              x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
-                              pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
-                              maxLength: 20
-                            memory:
-                              description: Memory limit in bytes, such as 512Mi. Unlimited by default.
-                              x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
-                              pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
-                              maxLength: 20
-                            ephemeral-storage:
-                              description: Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.
-                              x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
-                              pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
-                              maxLength: 20
+                      x-kubernetes-validations: *resource-rules
+                      properties: *resources
                     topologyKeys:
                       description: Node labels to spread stores across, most important first. Spreading is best effort, so all stores can share one node. Defaults to [topology.kubernetes.io/zone, kubernetes.io/hostname].
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 5
-                      items:
-                        description: Node label key.
-                        type: string
-                        maxLength: 317
-                        pattern: "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$"
+                      items: *topology-key
                     nodeSelector:
                       description: Labels a node must have to run stores.
                       type: object
@@ -409,31 +355,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 20
-                      items:
-                        description: Toleration matches taints by key, value and effect, as in a pod spec.
-                        type: object
-                        properties:
-                          key:
-                            description: Taint key to match. If unset, matches all keys and operator must be Exists.
-                            type: string
-                            maxLength: 317
-                          operator:
-                            description: Exists matches any value; Equal matches only the given value. Defaults to Equal.
-                            type: string
-                            enum: [Exists, Equal]
-                          value:
-                            description: Taint value to match. Empty by default.
-                            type: string
-                            maxLength: 63
-                          effect:
-                            description: Taint effect to match. If unset, matches all effects.
-                            type: string
-                            enum: [NoSchedule, PreferNoSchedule, NoExecute]
-                          tolerationSeconds:
-                            description: How long to tolerate a NoExecute taint, in seconds. If unset, it is tolerated forever.
-                            type: integer
-                            format: int64
-                            minimum: 0
+                      items: *toleration
                     maxParallelScaleOut:
                       description: Maximum number of stores to add in parallel. Defaults to 1.
                       type: integer

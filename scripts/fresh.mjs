@@ -1,4 +1,4 @@
-// Tells whether the committed generated code is what its generators make today.
+// Tells whether the committed generated code is what its generators make today. With `--write` (`npm run generate`) it runs them instead.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,10 +9,19 @@ import { ROOT } from "./setup.mjs";
  * Each generator writes its files into the folder given as its only argument, or into `output` without one.
  */
 const GENERATORS = [
-  { script: "proto/generate.mjs", output: "proto/gen", refresh: "npm run proto" },
-  { script: "operator/generate-api.mjs", output: "operator/src/api/gen", refresh: "node operator/generate-api.mjs" },
-  { script: "charts/copy-crds.mjs", output: "charts/rhea/files/crds", refresh: "node charts/copy-crds.mjs" },
+  { script: "proto/generate.mjs", output: "proto/gen" },
+  { script: "operator/generate-api.mjs", output: "operator/src/api/gen" },
+  { script: "charts/copy-crds.mjs", output: "charts/rhea/files/crds" },
 ];
+/** Comes last: it reads the chart's CRDs. Writing it needs helm, checking it does not. */
+const MANIFEST = "charts/render-manifest.mjs";
+
+/** Runs a script and lets it speak for itself. */
+function run(/** @type {string} */ script, /** @type {string[]} */ ...args) {
+  const { status } = spawnSync(process.execPath, [join(ROOT, script), ...args], { cwd: ROOT, stdio: "inherit" });
+  if (status !== 0) process.exitCode = 1;
+  return status === 0;
+}
 
 /** @param {string} folder */
 const filesOf = (folder) =>
@@ -28,8 +37,7 @@ const filesOf = (folder) =>
 function differences({ script, output }) {
   const fresh = mkdtempSync(join(tmpdir(), "rhea-fresh-"));
   try {
-    const run = spawnSync(process.execPath, [join(ROOT, script), fresh], { cwd: ROOT, encoding: "utf8" });
-    if (run.status !== 0) return [`${script} failed:\n${run.stdout}${run.stderr}`];
+    if (!run(script, fresh)) return [`${script} failed`];
     const committed = join(ROOT, output);
     const names = new Set([...filesOf(fresh), ...filesOf(committed)]);
     return [...names]
@@ -49,9 +57,13 @@ function readIfThere(path) {
   }
 }
 
-for (const generator of GENERATORS) {
-  const lines = differences(generator);
-  if (lines.length === 0) continue;
-  process.exitCode = 1;
-  console.log(`${lines.join("\n")}\nnext step: ${generator.refresh}, then commit the result`);
+if (process.argv.includes("--write")) {
+  for (const script of [...GENERATORS.map(({ script }) => script), MANIFEST]) run(script);
+} else {
+  const lines = GENERATORS.flatMap(differences);
+  if (lines.length > 0) {
+    process.exitCode = 1;
+    console.log(`${lines.join("\n")}\nnext step: npm run generate, then commit the result`);
+  }
+  run(MANIFEST, "--checksum");
 }

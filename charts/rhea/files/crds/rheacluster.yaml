@@ -1,5 +1,5 @@
 # RheaCluster: the desired and observed state of a cluster. This file is the single source for the operator's types and for the
-# validation that `npm start` runs before making changes. After editing it, run `node operator/generate-api.mjs`.
+# validation that `npm start` runs before making changes. After editing it, run `npm run generate`.
 # Defaults are applied on read and never written back, so spec fields state them in their description instead of using `default`.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -181,19 +181,19 @@ spec:
                             cpu:
                               description: CPU request in cores, such as 500m or 2. See resources for the default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             memory:
                               description: Memory request in bytes, such as 512Mi. See resources for the default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             ephemeral-storage:
                               description: Storage request for logs and temporary files, in bytes, such as 1Gi.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                         limits:
@@ -203,19 +203,19 @@ spec:
                             cpu:
                               description: CPU limit in cores, such as 500m or 2. Unlimited by default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             memory:
                               description: Memory limit in bytes, such as 512Mi. Unlimited by default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             ephemeral-storage:
                               description: Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                     topologyKeys:
@@ -349,19 +349,19 @@ spec:
                             cpu:
                               description: CPU request in cores, such as 500m or 2. See resources for the default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             memory:
                               description: Memory request in bytes, such as 512Mi. See resources for the default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             ephemeral-storage:
                               description: Storage request for logs and temporary files, in bytes, such as 1Gi.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                         limits:
@@ -371,19 +371,19 @@ spec:
                             cpu:
                               description: CPU limit in cores, such as 500m or 2. Unlimited by default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             memory:
                               description: Memory limit in bytes, such as 512Mi. Unlimited by default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             ephemeral-storage:
                               description: Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.
                               x-kubernetes-int-or-string: true
-                              anyOf: [{ type: integer }, { type: string }]
+                              anyOf: [{type: integer}, {type: string}]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                     topologyKeys:
@@ -669,7 +669,7 @@ spec:
             status:
               description: RheaClusterStatus is the most recently observed state of the cluster. Read-only.
               type: object
-              default: { observedGeneration: -1 }
+              default: {observedGeneration: -1}
               properties:
                 observedGeneration:
                   description: The metadata.generation that this status reflects. Defaults to -1.

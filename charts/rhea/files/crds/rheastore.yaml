@@ -1,5 +1,5 @@
 # RheaStore: one store of a RheaCluster, managed by the operator. Users set only `drain` and `removeFirst`. If deleted, it is
-# recreated from the volumes, pods and PD's records. After editing this file, run `node operator/generate-api.mjs`.
+# recreated from the volumes, pods and PD's records. After editing this file, run `npm run generate`.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -2,15 +2,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { TlsFiles } from "@rhea/common";
-import type { dataExport, dataList, logDump, logVerify } from "./offline/index.js";
-
-/** The offline commands, in a module of their own: loaded only for them. */
-export interface OfflineCommands {
-  readonly dataExport: typeof dataExport;
-  readonly dataList: typeof dataList;
-  readonly logDump: typeof logDump;
-  readonly logVerify: typeof logVerify;
-}
+import type * as OfflineCommands from "./offline/index.js";
 
 /** How to reach the cluster. */
 export interface Target {
@@ -39,7 +31,7 @@ export interface CliEnvironment {
   connect(target: Target): Promise<RheaClient>;
   connectAdmin(target: Target): Promise<Admin>;
   /** Loads the commands that look into a stopped store's directory; absent: there are none here. */
-  offline?(): Promise<OfflineCommands>;
+  offline?(): Promise<typeof OfflineCommands>;
   /** Milliseconds of a clock that never goes back. */
   now(): number;
   sleep(ms: number): Promise<void>;

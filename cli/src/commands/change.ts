@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";
 import { OPERATION_HEADERS, operationJson, operationRow } from "./cluster.js";
-import { print, wholeNumber, type CommandContext } from "./context.js";
+import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { storeIdOf } from "./which-store.js";
 
 const POLL_MS = 100;
@@ -60,26 +60,12 @@ export async function split(
   await change(context, { kind: "split", regionId, splitKey: options.key }, options);
 }
 
-/** `transfer-leader REGION STORE`. */
-export async function transferLeader(
-  context: CommandContext,
-  region: string,
-  store: string,
-  options: WaitOptions,
-): Promise<void> {
-  const request = { regionId: wholeNumber(region, "region"), storeId: await storeIdOf(context, store) };
-  await change(context, { kind: "transfer-leader", ...request }, options);
-}
-
-/** `add-peer REGION STORE`. */
-export async function addPeer(
-  context: CommandContext,
-  region: string,
-  store: string,
-  options: WaitOptions,
-): Promise<void> {
-  const request = { regionId: wholeNumber(region, "region"), storeId: await storeIdOf(context, store) };
-  await change(context, { kind: "add-peer", ...request }, options);
+/** `transfer-leader REGION STORE` and `add-peer REGION STORE`. */
+export function onStore(kind: "transfer-leader" | "add-peer") {
+  return async (context: CommandContext, region: string, store: string, options: WaitOptions): Promise<void> => {
+    const request = { kind, regionId: wholeNumber(region, "region"), storeId: await storeIdOf(context, store) };
+    await change(context, request, options);
+  };
 }
 
 /** `remove-peer REGION STORE`, or `--peer`. */
@@ -96,7 +82,7 @@ export async function removePeer(
     kind: "remove-peer",
     regionId: wholeNumber(region, "region"),
     storeId: store === undefined ? undefined : await storeIdOf(context, store),
-    peerId: options.peer === undefined ? undefined : wholeNumber(options.peer, "--peer"),
+    peerId: optionalNumber(options.peer, "--peer"),
   };
   await change(context, request, options);
 }

@@ -14,7 +14,7 @@ import {
   type StoreInfo,
 } from "@rhea/client";
 import { bytesText, durationText, keyText } from "../output.js";
-import { print, wholeNumber, type CommandContext } from "./context.js";
+import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 
 const SETTINGS: Readonly<Record<string, { readonly type: string }>> = CLUSTER_SETTINGS;
 
@@ -233,7 +233,7 @@ export async function operations(context: CommandContext, options: OperationsOpt
   const admin = await context.admin();
   const list = await admin.operations({
     includeFinished: options.all === true,
-    regionId: options.region === undefined ? undefined : wholeNumber(options.region, "--region"),
+    regionId: optionalNumber(options.region, "--region"),
     ...(options.limit === undefined ? {} : { limit: wholeNumber(options.limit, "--limit") }),
   });
   await print(context, list.map(operationJson), OPERATION_HEADERS, list.map(operationRow));

@@ -49,6 +49,11 @@ export function wholeNumber(text: string, what: string, min = 1): number {
   );
 }
 
+/** As {@link wholeNumber}, for an option that may be absent. */
+export function optionalNumber(text: string | undefined, what: string): number | undefined {
+  return text === undefined ? undefined : wholeNumber(text, what);
+}
+
 /** Bytes of an argument: UTF-8, or decoded from base64 where asked for. Throws INVALID_ARGUMENT. */
 export function fromText(text: string, isBase64: boolean): Buffer {
   if (!isBase64) return Buffer.from(text);

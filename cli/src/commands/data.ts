@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
 import { jsonBytes, keyText, renderJson, write } from "../output.js";
-import { fromText, wholeNumber, type CommandContext } from "./context.js";
+import { fromText, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 
 /** Options of commands that show or take bytes. */
 export interface BytesOptions {
@@ -137,7 +137,7 @@ export interface ScanCommandOptions extends RangeOptions, BytesOptions {
 /** `scan`: one entry per line, `key TAB value`; as JSON one object per line, as `import` reads them. */
 export async function scan(context: CommandContext, options: ScanCommandOptions): Promise<void> {
   const { start, end } = rangeOf(options);
-  const limit = options.limit === undefined ? undefined : wholeNumber(options.limit, "--limit");
+  const limit = optionalNumber(options.limit, "--limit");
   const isBase64 = options.base64 === true;
   const isKeysOnly = options.keysOnly === true;
   const client = await context.client();

@@ -1,7 +1,7 @@
 /** `shell NAME`: one line, one command of `rheactl`, over connections that stay open. */
 import { createInterface } from "node:readline/promises";
 import { RheaError } from "@rhea/common";
-import { splitCommandLine } from "./command-line.js";
+import { splitCommandLine } from "./split-line.js";
 import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { splitCommandLine } from "./command-line.js";
+import { splitCommandLine } from "./split-line.js";
 
 describe("a line of the shell", () => {
   const cases: readonly (readonly [string, readonly string[]])[] = [

@@ -1,6 +1,6 @@
 /** All stores by id. Pure structure; the service decides what may change. */
 import type { StoreStats } from "@rhea/proto";
-import type { PersistedStore, StoreIdentity, StoreIntent, StoreView } from "./store.js";
+import { plainFields, type PersistedStore, type StoreIdentity, type StoreIntent, type StoreView } from "./store.js";
 
 /** More frames than a log can have: a store that says so proves nothing, and would be refused at every later start. */
 const MAX_FRAME = 2 ** 48;
@@ -99,17 +99,5 @@ export class StoreTable implements StoresView {
 }
 
 function pickIdentity(store: StoreIdentity): StoreIdentity {
-  return {
-    storeId: store.storeId,
-    name: store.name,
-    address: store.address,
-    statusAddress: store.statusAddress,
-    raftAddress: store.raftAddress,
-    uuid: store.uuid,
-    incarnation: store.incarnation,
-    bootNonce: store.bootNonce,
-    labels: store.labels,
-    version: store.version,
-    featureLevel: store.featureLevel,
-  };
+  return { ...plainFields(store), uuid: store.uuid, bootNonce: store.bootNonce };
 }

@@ -83,21 +83,25 @@ export function isEvictingLeaders(store: StoreView, nowMs: number): boolean {
 
 const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 
+/** The fields of an identity that are the same on the wire. */
+export function plainFields(store: Omit<StoreIdentity, "uuid" | "bootNonce">) {
+  const { storeId, name, address, statusAddress, raftAddress, incarnation, labels, version, featureLevel } = store;
+  return {
+    storeId,
+    name,
+    address,
+    statusAddress,
+    raftAddress,
+    incarnation,
+    labels: { ...labels },
+    version,
+    featureLevel,
+  };
+}
+
 /** Reads a store's own words from the wire. */
 export function identityFromProto(store: Store): StoreIdentity {
-  return {
-    storeId: store.storeId,
-    name: store.name,
-    address: store.address,
-    statusAddress: store.statusAddress,
-    raftAddress: store.raftAddress,
-    uuid: toHex(store.uuid),
-    incarnation: store.incarnation,
-    bootNonce: toHex(store.bootNonce),
-    labels: { ...store.labels },
-    version: store.version,
-    featureLevel: store.featureLevel,
-  };
+  return { ...plainFields(store), uuid: toHex(store.uuid), bootNonce: toHex(store.bootNonce) };
 }
 
 /** The state that the wire shows: the intent first, then the health. */
@@ -121,17 +125,9 @@ export function storeToProto(
   state: StoreState,
 ): StoreInit {
   return {
-    storeId: store.storeId,
-    name: store.name,
-    address: store.address,
-    statusAddress: store.statusAddress,
-    raftAddress: store.raftAddress,
+    ...plainFields(store),
     uuid: Buffer.from(store.uuid, "hex"),
-    incarnation: store.incarnation,
     bootNonce: Buffer.from(store.bootNonce, "hex"),
-    labels: store.labels,
-    version: store.version,
-    featureLevel: store.featureLevel,
     diskLost: store.diskLost ?? false,
     state,
   };

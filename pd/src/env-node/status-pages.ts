@@ -2,7 +2,7 @@
 import type { StatusPage } from "@rhea/common/env-node";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd, Readiness } from "../service/index.js";
-import { formatMetrics, type Metric } from "./metrics-text.js";
+import { countStates, counter, gauge } from "./metrics-text.js";
 
 /** Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. */
 export function statusPages(
@@ -18,7 +18,7 @@ export function statusPages(
     "/metrics": () => ({
       status: 200,
       contentType: "text/plain; version=0.0.4; charset=utf-8",
-      body: formatMetrics([...pdMetrics(member()), refusedCalls(refusals)]),
+      body: pdMetrics(member(), refusals).join(""),
     }),
     "/debug/cluster": () => ({
       status: member()?.leading === undefined ? 503 : 200,
@@ -30,15 +30,6 @@ export function statusPages(
 
 /** Bounds of regions are keys of users. */
 const withoutKeys = (name: string, value: unknown): unknown => (name.endsWith("Key") ? undefined : value);
-
-function refusedCalls(refusals: ReadonlyMap<string, number>): Metric {
-  return {
-    name: "rhea_pd_refused_calls_total",
-    type: "counter",
-    help: "Calls that were refused for who called.",
-    samples: [...refusals].map(([method, value]) => ({ labels: { method }, value })),
-  };
-}
 
 function readinessOf(member: Pd | undefined): Readiness {
   return member?.readiness ?? { isReady: false, reason: "starts, or asks PD's members to be taken in" };
@@ -70,123 +61,41 @@ function describeCluster(coordinator: Coordinator | undefined): unknown {
   };
 }
 
-function pdMetrics(member: Pd | undefined): readonly Metric[] {
-  const coordinator = member?.leading;
-  const flags: readonly Metric[] = [
-    {
-      name: "rhea_pd_is_leader",
-      type: "gauge",
-      help: "1 while this member leads.",
-      samples: [{ value: coordinator === undefined ? 0 : 1 }],
-    },
-    {
-      name: "rhea_pd_is_ready",
-      type: "gauge",
-      help: "1 while this member leads or hears the leader as a voter.",
-      samples: [{ value: readinessOf(member).isReady ? 1 : 0 }],
-    },
-  ];
-  if (coordinator === undefined) return flags;
-  const loss: Metric = {
-    name: "rhea_pd_records_lost",
-    type: "gauge",
-    help: "1 while PD has lost its records: run rheactl pd rebuild.",
-    samples: [{ value: coordinator.loss.isOpen ? 1 : 0 }],
-  };
-  return [...flags, loss, ...memberMetrics(coordinator), ...clusterMetrics(coordinator), ...workMetrics(coordinator)];
-}
-
-function memberMetrics(coordinator: Coordinator): readonly Metric[] {
-  const byState = new Map<string, number>();
-  for (const { state, healthy } of coordinator.members.list()) {
-    const key = healthy === true ? (state ?? "") : "unreachable";
-    byState.set(key, (byState.get(key) ?? 0) + 1);
-  }
+function pdMetrics(member: Pd | undefined, refusals: ReadonlyMap<string, number>): readonly string[] {
+  const leading = member?.leading;
+  const refused = [...refusals].map(([method, count]) => [{ method }, count] as const);
   return [
-    {
-      name: "rhea_pd_members",
-      type: "gauge",
-      help: "PD's members by state; unreachable: not heard of lately.",
-      samples: [...byState].map(([state, value]) => ({ labels: { state }, value })),
-    },
-    {
-      name: "rhea_pd_feature_level",
-      type: "gauge",
-      help: "Feature level in force.",
-      samples: [{ value: coordinator.featureLevel() }],
-    },
+    gauge("rhea_pd_is_leader", "1 while this member leads.", leading !== undefined),
+    gauge("rhea_pd_is_ready", "1 while this member leads or hears the leader as a voter.", readinessOf(member).isReady),
+    ...(leading === undefined ? [] : leaderMetrics(leading)),
+    counter("rhea_pd_refused_calls_total", "Calls that were refused for who called.", refused),
   ];
 }
 
-function clusterMetrics(coordinator: Coordinator): readonly Metric[] {
-  const { cluster } = coordinator;
+function leaderMetrics(coordinator: Coordinator): readonly string[] {
+  const { cluster, counters, loss, operations, pipeline, writeBehind } = coordinator;
   const nowMs = coordinator.nowMs();
-  const byState = new Map<string, number>();
-  for (const store of cluster.stores.all()) {
-    const state = store.lifecycle === "up" ? storeHealth(store, nowMs, cluster.settings) : store.lifecycle;
-    byState.set(state, (byState.get(state) ?? 0) + 1);
-  }
+  const members = coordinator.members
+    .list()
+    .map(({ state, healthy }) => (healthy === true ? (state ?? "") : "unreachable"));
+  const stores = cluster.stores
+    .all()
+    .map((store) => (store.lifecycle === "up" ? storeHealth(store, nowMs, cluster.settings) : store.lifecycle));
+  const failures = pipeline.counters().map(({ name, failed }) => [{ handler: name }, failed] as const);
+  const totals = operations.totals().map(({ kind, state, count }) => [{ kind, state }, count] as const);
   return [
-    { name: "rhea_pd_regions", type: "gauge", help: "Regions known.", samples: [{ value: cluster.regions.size }] },
-    {
-      name: "rhea_pd_regions_reported",
-      type: "gauge",
-      help: "Regions that reported since this member leads.",
-      samples: [{ value: cluster.regions.reportedCount }],
-    },
-    {
-      name: "rhea_pd_stores",
-      type: "gauge",
-      help: "Stores by state.",
-      samples: [...byState].map(([state, value]) => ({ labels: { state }, value })),
-    },
-    {
-      name: "rhea_pd_sessions",
-      type: "gauge",
-      help: "Open heartbeat streams.",
-      samples: [{ value: coordinator.sessions.size }],
-    },
-  ];
-}
-
-function workMetrics(coordinator: Coordinator): readonly Metric[] {
-  const { counters, operations, pipeline, writeBehind } = coordinator;
-  return [
-    {
-      name: "rhea_pd_region_reports_total",
-      type: "counter",
-      help: "Region reports taken in.",
-      samples: [{ value: counters.reports }],
-    },
-    {
-      name: "rhea_pd_region_reports_refused_total",
-      type: "counter",
-      help: "Region reports refused as stale or malformed.",
-      samples: [{ value: counters.refused }],
-    },
-    {
-      name: "rhea_pd_heartbeat_handler_failures_total",
-      type: "counter",
-      help: "Throws by heartbeat handler.",
-      samples: pipeline.counters().map(({ name, failed }) => ({ labels: { handler: name }, value: failed })),
-    },
-    {
-      name: "rhea_pd_operations_running",
-      type: "gauge",
-      help: "Running operations.",
-      samples: [{ value: operations.runningCount }],
-    },
-    {
-      name: "rhea_pd_operations_total",
-      type: "counter",
-      help: "Finished operations by kind and state.",
-      samples: operations.totals().map(({ kind, state, count }) => ({ labels: { kind, state }, value: count })),
-    },
-    {
-      name: "rhea_pd_metadata_writes_pending",
-      type: "gauge",
-      help: "Metadata changes that are not durable yet.",
-      samples: [{ value: writeBehind.pending }],
-    },
+    gauge("rhea_pd_records_lost", "1 while PD has lost its records: run rheactl pd rebuild.", loss.isOpen),
+    gauge("rhea_pd_members", "PD's members by state; unreachable: not heard of lately.", countStates(members)),
+    gauge("rhea_pd_feature_level", "Feature level in force.", coordinator.featureLevel()),
+    gauge("rhea_pd_regions", "Regions known.", cluster.regions.size),
+    gauge("rhea_pd_regions_reported", "Regions that reported since this member leads.", cluster.regions.reportedCount),
+    gauge("rhea_pd_stores", "Stores by state.", countStates(stores)),
+    gauge("rhea_pd_sessions", "Open heartbeat streams.", coordinator.sessions.size),
+    counter("rhea_pd_region_reports_total", "Region reports taken in.", counters.reports),
+    counter("rhea_pd_region_reports_refused_total", "Region reports refused as stale or malformed.", counters.refused),
+    counter("rhea_pd_heartbeat_handler_failures_total", "Throws by heartbeat handler.", failures),
+    gauge("rhea_pd_operations_running", "Running operations.", operations.runningCount),
+    counter("rhea_pd_operations_total", "Finished operations by kind and state.", totals),
+    gauge("rhea_pd_metadata_writes_pending", "Metadata changes that are not durable yet.", writeBehind.pending),
   ];
 }

@@ -6,6 +6,7 @@ import type {
   RheaCluster,
   StorageSpec,
   StoresSpec,
+  Toleration,
   UserSpec,
 } from "./gen/rhea-cluster.js";
 import { quantityBytes } from "./quantity.js";
@@ -17,15 +18,6 @@ export interface StorageDemand {
   readonly size: string;
   /** Absent: the platform's default. */
   readonly className?: string;
-}
-
-/** A Kubernetes toleration, handed on as it is. */
-export interface Toleration {
-  readonly key?: string;
-  readonly operator?: "Exists" | "Equal";
-  readonly value?: string;
-  readonly effect?: "NoSchedule" | "PreferNoSchedule" | "NoExecute";
-  readonly tolerationSeconds?: number;
 }
 
 /** Where processes of one kind may run, and with what. */
@@ -72,8 +64,7 @@ export interface DesiredCluster {
   readonly engine: "leveldb" | "memory";
   /** Bytes a store may fill, if the user said so. */
   readonly storageBytes: number | undefined;
-  /** Absent: what the platform takes without being told. */
-  readonly storeStorage?: StorageDemand;
+  readonly storeStorage: StorageDemand;
   /** A volume of its own for the log. */
   readonly logStorage?: StorageDemand;
   readonly storePod: PodDemand;

@@ -26,4 +26,4 @@ export type {
 export { EXIT_DISK_LOST } from "./member-facts.js";
 export { describeBlocked } from "./conditions.js";
 export type { TimelessCondition } from "./conditions.js";
-export type { PlannedPdMember, PlannedStatus, PlannedStore } from "./status.js";
+export type { PlannedStatus } from "./status.js";

@@ -1,3 +1,4 @@
+import type { PdMemberStatus, PlannedAction, RheaClusterStatus, StoreStatus } from "../api/index.js";
 import { NOTHING, describeStep, type PlanPart } from "./action.js";
 import type { Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
@@ -5,31 +6,6 @@ import { makeConditions, type Facts, type TimelessCondition } from "./conditions
 import { isMember, type Context, type JudgedStore } from "./judge.js";
 import { pdQuorum, type JudgedPd } from "./judge-pd.js";
 import { outdatedOf } from "./member-facts.js";
-
-/** A PD member in the status. */
-export interface PlannedPdMember {
-  readonly name: string;
-  /** PD's id of it. */
-  readonly id?: number;
-  readonly state: "Pending" | "Starting" | "Up" | "Silent" | "Down" | "Dead" | "Removed";
-  readonly ready: boolean;
-  readonly message?: string;
-}
-
-/** A store in the status. */
-export interface PlannedStore {
-  readonly name: string;
-  readonly id?: number;
-  readonly state: "Pending" | "Starting" | "Up" | "Silent" | "Down" | "Dead" | "Draining" | "Removed";
-  readonly ready: boolean;
-  readonly leaders?: number;
-  readonly regions?: number;
-  readonly pendingPeers?: number;
-  readonly drainedRatio?: number;
-  readonly node?: string;
-  readonly version?: string;
-  readonly message?: string;
-}
 
 /**
  * The status that a plan computes. The platform adds what only it knows: times of conditions and of what is blocked, ids, endpoints,
@@ -40,23 +16,13 @@ export interface PlannedStatus {
   readonly conditions: readonly TimelessCondition[];
   /** Stores that serve. */
   readonly replicas: number;
-  readonly pd: {
-    readonly ready: boolean;
-    /** Members that run. */
+  readonly pd: NonNullable<RheaClusterStatus["pd"]> & {
     readonly members: number;
-    /** Name of the leader. */
-    readonly leader?: string;
-    readonly message?: string;
-    readonly list: readonly PlannedPdMember[];
+    readonly list: readonly PdMemberStatus[];
   };
-  readonly stores: readonly PlannedStore[];
-  readonly regions?: { readonly total: number; readonly underReplicated: number; readonly noQuorum: number };
-  readonly plan: readonly {
-    readonly action: string;
-    readonly reason: string;
-    readonly proof: string;
-    readonly undo: string;
-  }[];
+  readonly stores: readonly StoreStatus[];
+  readonly regions?: NonNullable<RheaClusterStatus["regions"]>;
+  readonly plan: readonly PlannedAction[];
   /** What the processes run; absent while it is not the same everywhere. */
   readonly image?: string;
   readonly autoscale?: { readonly wantedStores: number; readonly regionsPerStore?: number; readonly message: string };
@@ -155,7 +121,7 @@ function pdMessage({ observed, pds }: Context): string {
   return observed.view === undefined ? "it has not answered yet" : "it does not answer any more";
 }
 
-function pdStatus({ record, member, verdict }: JudgedPd): PlannedPdMember {
+function pdStatus({ record, member, verdict }: JudgedPd): PdMemberStatus {
   const learner = verdict.kind === "starting" && member?.isVoter === false ? "it catches up as a learner" : undefined;
   const message = "why" in verdict ? verdict.why : learner;
   return {
@@ -167,7 +133,7 @@ function pdStatus({ record, member, verdict }: JudgedPd): PlannedPdMember {
   };
 }
 
-function storeStatus({ record, pd, verdict }: JudgedStore): PlannedStore {
+function storeStatus({ record, pd, verdict }: JudgedStore): StoreStatus {
   const message = "why" in verdict ? verdict.why : verdict.kind === "draining" ? (pd?.drainBlocked ?? "") : "";
   return {
     name: record.name,

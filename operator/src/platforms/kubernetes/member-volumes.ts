@@ -28,7 +28,7 @@ export function hasLogVolume({ claims, pods, desired }: ClusterObjects, name: st
 export function volumesOf(objects: ClusterObjects, component: Component, name: string): readonly MemberVolume[] {
   const { desired } = objects;
   if (component === "pd") return [{ volume: "data", demand: desired.pdStorage }];
-  const data: MemberVolume = { volume: "data", demand: desired.storeStorage ?? { size: "10Gi" } };
+  const data: MemberVolume = { volume: "data", demand: desired.storeStorage };
   if (!hasLogVolume(objects, name)) return [data];
   const found = objects.claims.store.get(claimName(name, "log"))?.spec?.resources?.requests?.["storage"];
   return [data, { volume: "log", demand: desired.logStorage ?? { size: found ?? "10Gi" } }];

@@ -1,6 +1,13 @@
 /** The status of a RheaCluster: what the plan says, with the times and places that only the platform knows. */
-import type { BlockedStatus, Condition, PdMemberStatus, RheaClusterStatus, RheaStoreStatus } from "../../api/index.js";
-import type { Blocked, Observed, Plan, PlannedPdMember, PlannedStore } from "../../plan/index.js";
+import type {
+  BlockedStatus,
+  Condition,
+  PdMemberStatus,
+  RheaClusterStatus,
+  RheaStoreStatus,
+  StoreStatus,
+} from "../../api/index.js";
+import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { clientSecretName, selectorOf, serviceAddress } from "../../specs/index.js";
 import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -40,7 +47,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
 }
 
 /** Builds the status of a store's record. */
-export function storeStatus(store: PlannedStore, observed: Observed): RheaStoreStatus {
+export function storeStatus(store: StoreStatus, observed: Observed): RheaStoreStatus {
   const { name: _name, id, pendingPeers: _pending, drainedRatio: _ratio, version: _version, ...rest } = store;
   const record = observed.stores.find(({ name }) => name === store.name);
   const node = record?.host?.name;
@@ -53,7 +60,7 @@ export function storeStatus(store: PlannedStore, observed: Observed): RheaStoreS
 }
 
 /** An id in the status is the last proof that a member has served, so it stays while the member is there. */
-function pdMember({ observed, objects }: StatusInput, member: PlannedPdMember): PdMemberStatus {
+function pdMember({ observed, objects }: StatusInput, member: PdMemberStatus): PdMemberStatus {
   const { name } = member;
   const id =
     observed.view?.members.find((other) => other.name === name)?.memberId ??

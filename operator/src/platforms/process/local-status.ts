@@ -64,36 +64,32 @@ export function describeCluster(
 ): LocalStatus {
   const conditions = times.stamp(status.conditions);
   const { state, supervisor } = platform;
+  const placeOf = ({ name, port, statusPort }: { name: string; port: number; statusPort: number }) => ({
+    name,
+    pid: supervisor.identity(name)?.pid,
+    address: addressOf(port),
+    statusAddress: addressOf(statusPort),
+    logPath: layout.logFile(name),
+  });
   const pdRows = state.pds.map((entry): ProcessRow => {
     const member = status.pd.list.find(({ name }) => name === entry.name);
     const process = supervisor.state(entry.name);
-    return {
-      name: entry.name,
-      role: "pd",
-      state: member === undefined || process.kind !== "running" ? stateWord(process) : member.state,
-      pid: supervisor.identity(entry.name)?.pid,
-      address: addressOf(entry.port),
-      statusAddress: addressOf(entry.statusPort),
-      regions: undefined,
-      leaders: undefined,
-      dataPath: layout.pdDir(entry.name),
-      logPath: layout.logFile(entry.name),
-    };
+    const word = member === undefined || process.kind !== "running" ? STATE_WORDS[process.kind] : member.state;
+    const dataPath = layout.pdDir(entry.name);
+    return { ...placeOf(entry), role: "pd", state: word, regions: undefined, leaders: undefined, dataPath };
   });
   const storeRows = state.stores.map((entry): ProcessRow => {
     const store = status.stores.find(({ name }) => name === entry.name);
     const process = supervisor.state(entry.name);
+    const word = store === undefined || process.kind === "stopped" ? STATE_WORDS[process.kind] : store.state;
+    const dataPath = layout.storeDir(entry.name);
     return {
-      name: entry.name,
+      ...placeOf(entry),
       role: "store",
-      state: store === undefined || process.kind === "stopped" ? stateWord(process) : store.state,
-      pid: supervisor.identity(entry.name)?.pid,
-      address: addressOf(entry.port),
-      statusAddress: addressOf(entry.statusPort),
+      state: word,
       regions: store?.regions,
       leaders: store?.leaders,
-      dataPath: layout.storeDir(entry.name),
-      logPath: layout.logFile(entry.name),
+      dataPath,
     };
   });
   return {
@@ -111,17 +107,10 @@ export function describeCluster(
   };
 }
 
-function stateWord(state: ProcessState): string {
-  switch (state.kind) {
-    case "pending":
-      return "Pending";
-    case "running":
-      return "Starting";
-    case "stopping":
-      return "Stopping";
-    case "stopped":
-      return "Stopped";
-    case "exited":
-      return "Down";
-  }
-}
+const STATE_WORDS: Readonly<Record<ProcessState["kind"], string>> = {
+  pending: "Pending",
+  running: "Starting",
+  stopping: "Stopping",
+  stopped: "Stopped",
+  exited: "Down",
+};

@@ -6,6 +6,7 @@
 import type { Duplex } from "node:stream";
 import { RheaError } from "../errors.js";
 import { compactChunks } from "./compact-chunks.js";
+import { TurnLine } from "./turn-line.js";
 
 const HEADER_BYTES = 5;
 /** Messages up to this size never wait, and so many bytes of a larger one count as progress. */
@@ -45,24 +46,9 @@ class Account {
   messages = 0;
   /** Streams that wait because too many messages came, in order. */
   readonly slowed = new Set<Duplex>();
-  /** Calls that wait for a turn of their own, in order. */
-  readonly line = new Map<CallFlow, () => void>();
-  #isServing = false;
+  /** For answers that may be costly to build. */
+  readonly line = new TurnLine(1);
   #sinceMs = performance.now();
-
-  /** Runs the first in line, unless one has run in this turn of the event loop. */
-  serve(): void {
-    const [first] = this.line;
-    if (first === undefined || this.#isServing) return;
-    const [flow, work] = first;
-    this.line.delete(flow);
-    this.#isServing = true;
-    setImmediate(() => {
-      this.#isServing = false;
-      this.serve();
-    });
-    work();
-  }
 
   /** Whether more of a stream may be read now; else it is resumed when. */
   admits(stream: Duplex): boolean {
@@ -193,8 +179,9 @@ export class CallFlow {
 
   /** Runs `work` in a turn in which no other call of this owner and method does; never, if the call ends before. */
   inOwnTurn(work: () => void): void {
-    this.#account.line.set(this, work);
-    this.#account.serve();
+    const { line } = this.#account;
+    this.#stream.once("close", () => line.leave(work));
+    line.run(work);
   }
 
   /** Throws SERVER_BUSY while its owner leaves too many answers unread. */
@@ -296,7 +283,6 @@ export class CallFlow {
   #leave(): void {
     this.hold(false);
     this.#isOver = true;
-    this.#account.line.delete(this);
     this.#body = undefined;
     this.#release();
   }

@@ -25,6 +25,32 @@ describe("the gate before gRPC", () => {
     assert.deepEqual(passed, ["/fine"]);
   });
 
+  it("hands on a crowd of calls in order, a few in a turn, and another owner's call before most of them", async () => {
+    const passed: string[] = [];
+    const seen = { inTurn: 0, most: 0 };
+    const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {
+      if (seen.inTurn++ === 0) setImmediate(() => (seen.inTurn = 0));
+      seen.most = Math.max(seen.most, seen.inTurn);
+      passed.push(headers[":path"] ?? "");
+      stream.respond({}, { endStream: true });
+    });
+    let calls = 0;
+    gateCalls(
+      server,
+      () => (++calls <= 200 ? "mallory" : "alice"),
+      (_, why) => assert.fail(why),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    await once(session, "remoteSettings");
+    const crowd = Array.from({ length: 200 }, (_, i) => `/${i}`);
+    await Promise.all([...crowd, "/alice"].map((path) => once(session.request({ ":path": path }).resume(), "close")));
+    session.destroy();
+    server.close();
+    assert.ok(seen.most <= 33 && passed.indexOf("/alice") < 100, `${seen.most} in a turn: ${passed.join()}`);
+    assert.deepEqual(passed.toSpliced(passed.indexOf("/alice"), 1), crowd);
+  });
+
   it("ends the connection, not the process, when a call makes gRPC throw", async () => {
     const ended: string[] = [];
     const server = createServer().on("stream", () => assert.fail("unheard of"));

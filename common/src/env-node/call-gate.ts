@@ -4,9 +4,10 @@ import type { Server, Socket } from "node:net";
 import { InvariantError } from "../errors.js";
 import { PROOF_HEADER } from "./cluster-key.js";
 import { SessionEnd } from "./session-end.js";
+import { TurnLine } from "./turn-line.js";
 
-/** Calls of one owner, of all methods, the refused and unknown ones too: open ones, and those that begin in one turn of the event loop. */
-const OWNER = { open: 3_072, perTurn: 512 } as const;
+/** Calls of one owner, of all methods, the refused and unknown ones too: open ones; those that begin in one turn of the event loop; those that gRPC gets in one. */
+const OWNER = { open: 3_072, perTurn: 512, servedPerTurn: 16 } as const;
 /** So many calls of a connection begin in any turn: a crowd of clients that come at once is no flood. */
 const FEW = 2;
 /** All that anybody here reads. */
@@ -23,7 +24,7 @@ export function gateCalls(
   socketOf?: (session: Http2Session) => Socket | undefined,
 ): void {
   const listeners = server.listeners("stream") as StreamListener[];
-  const open = new Map<string, number>();
+  const owners = new Map<string, { open: number; readonly line: TurnLine }>();
   const inThisTurn = new Map<string | Http2Session, number>();
   const ends = new WeakMap<Http2Session, SessionEnd>();
   server.on("session", (session: Http2Session) => ends.set(session, new SessionEnd(session, socketOf?.(session))));
@@ -32,13 +33,24 @@ export function gateCalls(
     if (session === undefined || ends.get(session)?.admits(stream) !== true) return;
     const owner = ownerOf(session);
     if (inThisTurn.size === 0) setImmediate(() => inThisTurn.clear());
-    const [ofOwner, ofConnection] = [count(inThisTurn, owner, 1), count(inThisTurn, session, 1)];
-    stream.once("close", () => count(open, owner, -1));
-    const isFlood = count(open, owner, 1) > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW);
-    const fault = isFlood ? "too many calls at once" : handOn(stream, headers, listeners);
-    if (fault === undefined) return;
-    session.destroy();
-    onEnded(owner, fault);
+    const [ofOwner, ofConnection] = [count(inThisTurn, owner), count(inThisTurn, session)];
+    const own = owners.get(owner) ?? { open: 0, line: new TurnLine(OWNER.servedPerTurn) };
+    owners.set(owner, own);
+    const end = (why: string | undefined): void => {
+      if (why === undefined) return;
+      session.destroy();
+      onEnded(owner, why);
+    };
+    const serve = (): void => end(ends.get(session)?.isCut === true ? undefined : handOn(stream, headers, listeners));
+    stream.once("close", () => {
+      own.line.leave(serve);
+      if (--own.open === 0) owners.delete(owner);
+    });
+    dropOtherHeaders(headers);
+    if (++own.open > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW)) end("too many calls at once");
+    // Answering a HEAD would reset it in the middle of a read.
+    else if (headers[":method"] === "HEAD") end("a HEAD request: this port speaks gRPC");
+    else own.line.run(serve);
   });
 }
 
@@ -48,11 +60,8 @@ function handOn(
   headers: IncomingHttpHeaders,
   listeners: readonly StreamListener[],
 ): string | undefined {
-  // Answering a HEAD would reset it in the middle of a read.
-  if (headers[":method"] === "HEAD") return "a HEAD request: this port speaks gRPC";
-  // It was reset in the same read: gRPC would answer it, and throw.
+  // It was reset meanwhile: gRPC would answer it, and throw.
   if (stream.destroyed || stream.closed) return undefined;
-  dropOtherHeaders(headers);
   try {
     for (const listener of listeners) listener(stream, headers);
     return undefined;
@@ -62,10 +71,9 @@ function handOn(
   }
 }
 
-function count<Key>(counts: Map<Key, number>, key: Key, change: number): number {
-  const sum = (counts.get(key) ?? 0) + change;
-  if (sum === 0) counts.delete(key);
-  else counts.set(key, sum);
+function count<Key>(counts: Map<Key, number>, key: Key): number {
+  const sum = (counts.get(key) ?? 0) + 1;
+  counts.set(key, sum);
   return sum;
 }
 

@@ -98,6 +98,7 @@ export class GrpcServer implements RpcServer {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     handler: (request: Req, context: RpcContext) => Promise<ResInit>,
   ): void {
+    const isLookup = method.callers?.includes("client") === true;
     const decode = (bytes: Buffer): Req => {
       try {
         return method.decodeRequest(bytes);
@@ -111,7 +112,8 @@ export class GrpcServer implements RpcServer {
       try {
         flow.requireRoomToAnswer();
         const result = await handler(decode(bytes), context);
-        flow.requireRoomToAnswer();
+        // Others may have been answered meanwhile. A call that changes something must never be refused after the fact.
+        if (isLookup) flow.requireRoomToAnswer();
         const response = asBuffer(method.encodeResponse(result));
         flow.countAnswer(response.length);
         if (call.writable) call.write(response, () => call.end());
@@ -128,7 +130,7 @@ export class GrpcServer implements RpcServer {
           if (call.writable) void answer(call, bytes, context, flow);
         };
         // A few bytes can ask for megabytes of routes. Side by side, all answers would be built before the first is counted.
-        if (method.callers?.includes("client") === true) flow.inOwnTurn(work);
+        if (isLookup) flow.inOwnTurn(work);
         else work();
       });
     });

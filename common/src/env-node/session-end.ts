@@ -42,6 +42,11 @@ export class SessionEnd {
     };
   }
 
+  /** Whether it ends without answering its calls. */
+  get isCut(): boolean {
+    return this.#state === "cut";
+  }
+
   /** Whether a new call is served; else it is refused, or ends with the session. */
   admits(stream: Http2Stream): boolean {
     if (this.#state === "closing") setImmediate(() => stream.close(constants.NGHTTP2_REFUSED_STREAM));

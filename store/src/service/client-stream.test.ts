@@ -140,6 +140,25 @@ describe("clients' streams", () => {
     });
   }
 
+  for (const [other, atMost] of [
+    ["another user", 25],
+    ["a", 100],
+  ] as const) {
+    it(`serve ${atMost} of 100 large reads at once beside ${other}, if user a opens a new one for each`, async () => {
+      const { ask, pass } = await openStore();
+      const wires = [];
+      for (let i = 0; i < 100; i++) {
+        ask(other, gets(1, "k"));
+        wires.push(ask("a", gets(1, "large")).wire);
+        await pass(0);
+      }
+      const answered = wires.filter(({ answers }) => answers === 1).length;
+      assert.ok(answered <= atMost && answered > atMost - 10, `${answered} answers`);
+      await pass(5_000);
+      assert.ok(wires.every(({ answers }) => answers === 1));
+    });
+  }
+
   const key = bytes("large");
   for (const [what, operation] of Object.entries({
     containsKey: { read: { kind: ReadKind.READ_CONTAINS_KEY, key } },

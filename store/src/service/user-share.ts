@@ -9,8 +9,8 @@ const LONG_READS = 8;
 const REST_PER_WORK = { atWork: 3, busy: 9 } as const;
 /** For each of the two: how many ms before the heavy work the other must have been heard, at the earliest. */
 const HEARD_WITHIN_MS = { atWork: 500, busy: 25 } as const;
-/** The longest rest for one piece of work, and for all that is owed. `saved` is gained in quiet times. */
-const REST_MS = { one: 250, all: 1_000, saved: 100 } as const;
+/** The longest rest for one piece of work, and for all that is owed; beside another user, up to `overdrawn`. `saved` is gained in quiet times. */
+const REST_MS = { one: 250, all: 1_000, overdrawn: 2_000, saved: 100 } as const;
 /** Rests between large messages are short for the first `burst` after `quietMs` without any, and always where no other user is at work. */
 const LARGE_REST = { shortMs: 1_000, longMs: 4_000, burst: 6, quietMs: 10_000 } as const;
 /** A large message for a region in trouble keeps the next one waiting only so long. */
@@ -128,7 +128,13 @@ export class UserShare {
     const nowMs = this.#time.clock.monotonicMs();
     const untilMs =
       Math.max(this.#restsUntilMs, nowMs - REST_MS.saved) + Math.min(this.restAfter(workedMs), REST_MS.one);
-    this.#restsUntilMs = Math.min(untilMs, nowMs + REST_MS.all);
+    this.#restsUntilMs = Math.min(untilMs, nowMs + (this.#isAnotherAtWork(nowMs) ? REST_MS.overdrawn : REST_MS.all));
+  }
+
+  /** Whether even its light streams wait. A stream is light until it has done heavy work, so who takes a new one for each piece would never rest. */
+  get isOverdrawn(): boolean {
+    const untilMs = this.#restsUntilMs - REST_MS.all;
+    return untilMs > this.heardMs && untilMs > this.#time.clock.monotonicMs();
   }
 
   /** Whether a heavy stream has to rest now; `wake` is called afterwards. */

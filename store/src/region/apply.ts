@@ -166,7 +166,8 @@ function applyUserCommands(
     const { command, pending, stray } = application;
     if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
-    else if (!answeredFromSession(region, application, repeated)) applyUserCommand(region, application, view);
+    else if (answeredFromSession(region, application, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
+    else applyUserCommand(region, application, view);
     position++;
     if (proposed !== undefined) proposed.answered++;
   }

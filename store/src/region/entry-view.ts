@@ -68,6 +68,11 @@ export class EntryView {
     return value;
   };
 
+  /** What was read ahead for a command, which costs time even if it turns out to be a repetition. */
+  bytesFor(command: Command): number {
+    return viewedKeys(command).reduce((sum, key) => sum + (this.#known.get(key)?.length ?? 0), 0);
+  }
+
   /** Says that a command's result has a value of so many bytes. */
   noteReturned(bytes: number): void {
     this.#returnedBytes += bytes;

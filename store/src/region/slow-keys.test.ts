@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL, ReadKind } from "@rhea/proto";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { bytes, execute, get, open, put, settled } from "../testing/test-engine.js";
+import { REGION, bytes, execute, get, open, put, refused, settled } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 
 const KEYS = Array.from({ length: 100 }, (_, i) => bytes(`k${100 + i}`));
@@ -9,8 +9,9 @@ const KEYS = Array.from({ length: 100 }, (_, i) => bytes(`k${100 + i}`));
 /** A store that has {@link KEYS}, each of which takes its engine 3 ms to read. */
 async function openSlow() {
   const [plain, fast] = [createVirtualEnv(), createFakeKv({})];
-  const seen = { spentMs: 0, turnMs: 0, longestMs: 0, snapshots: 0 };
+  const seen = { spentMs: 0, turnMs: 0, longestMs: 0, snapshots: 0, onRead: (_key: string): unknown => undefined };
   const slowly = (source: Pick<FakeKv, "get">) => (key: string) => {
+    seen.onRead(key);
     seen.spentMs += 3;
     seen.longestMs = Math.max(seen.longestMs, (seen.turnMs += 3));
     return source.get(key);
@@ -66,6 +67,18 @@ describe("small values that are slow to read, as those beside a large one are", 
     const entries = KEYS.map((key) => ({ key, expect: bytes("old"), value: bytes("new") }));
     const { applied } = await execute(subject, { kind: CommandKind.CMD_COMPARE_AND_PUT_ALL, entries });
     assert.deepEqual([applied, seen.longestMs, await get(subject, "k199")], [true, 6, "new"]);
+  });
+
+  it("leave a command unapplied, and its caller in doubt, when the peer goes while they are read", async () => {
+    const { subject, seen } = await openSlow();
+    const { region, engine, env } = subject;
+    const entries = KEYS.map((key) => ({ key, expect: bytes("old"), value: bytes("new") }));
+    const refusal = refused(region.execute({ kind: CommandKind.CMD_COMPARE_AND_PUT_ALL, entries }), "REGION_NOT_FOUND");
+    const peer = engine.internal(REGION);
+    assert.ok(peer);
+    const { revision } = peer;
+    seen.onRead = (key) => key.endsWith("k150") && (peer.state = "destroyed");
+    assert.deepEqual([(await settled(env, refusal)).details.maybeApplied, peer.revision], [true, revision]);
   });
 
   it("keep no turn long when many commands of one entry do, and later entries wait", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Command, CommandKind, KvRequests, ReadKind, type KvOperationInit, type KvResponsesInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import { TurnQueue } from "../engine/turn-queue.js";
-import { REGION, bytes, open, put, settled } from "../testing/test-engine.js";
+import { REGION, bytes, execute, open, put, settled } from "../testing/test-engine.js";
 import { ClientStream } from "./client-stream.js";
 import { FairTurns } from "./fair-turns.js";
 import { UserShares } from "./user-share.js";
@@ -181,6 +181,24 @@ describe("clients' streams", () => {
       assert.equal(wire.answers, 10);
     });
   }
+
+  it("rest for the large value that was read for a repeated command", async () => {
+    const { subject, ask, pass } = await openStore();
+    const session = { clientId: Buffer.alloc(16), seq: 1, lowestOutstanding: 1, issuedAt: subject.env.clock.wallMs() };
+    const compare = { ...session, kind: CommandKind.CMD_COMPARE_AND_PUT, key, value: key };
+    await execute(subject, compare);
+    const pair = [{ kind: CommandKind.CMD_NOOP }, compare].map((one, id) => ({
+      id,
+      command: Command.encode(one).finish(),
+    }));
+    ask("light", gets(1, "k"));
+    const { wire, send } = ask("heavy", []);
+    for (let i = 0; i < 10; i++) {
+      await pass(0);
+      send(pair);
+    }
+    assert.equal(wire.answers, 4);
+  });
 
   it("list the keys of many small values in one page, and without a rest", async () => {
     const { subject, ask, pass } = await openStore();

@@ -117,7 +117,8 @@ export class ClientStream implements Worker {
     const hasRoom = this.#answers.hasRoom && (read !== undefined || this.#open < STREAM_OPEN);
     if (!hasRoom) this.#share.longReads.leave(this.#wake);
     if (!hasRoom || read?.mayTakeLong === true) this.#share.largeMessages.leave(this.#wake);
-    const mayWork = hasRoom && !(this.#heavyAtMs === undefined ? this.#share.isOverdrawn : this.#share.rests(this.#wake));
+    const mayWork =
+      hasRoom && !(this.#heavyAtMs === undefined ? this.#share.isOverdrawn : this.#share.rests(this.#wake));
     if (mayWork && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
     this.#retry ??= this.#store.options.env.scheduler.setTimer(RETRY_MS, () => {
       this.#retry = undefined;

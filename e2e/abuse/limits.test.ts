@@ -7,6 +7,7 @@ import { PD, STORES, TlsCluster } from "../harness/tls-cluster.js";
 import { LOADS, prepare, type Target } from "./loads.js";
 
 const ABUSER = fileURLToPath(new URL("abuser.ts", import.meta.url));
+const TURN_PROBE = fileURLToPath(new URL("turn-probe.mjs", import.meta.url));
 const BACK_WITHIN_MIB = 100;
 const WORST_MS = 5_000;
 const PEAK_WITHIN_MIB = 500;
@@ -28,11 +29,18 @@ async function bystander(kv: RheaClient, isOver: (calls: number) => boolean) {
   return { p99: times[Math.floor(0.99 * times.length)] ?? 0, worst: times.at(-1) ?? 0 };
 }
 
+/** What `turn-probe.mjs` has printed. */
+function describeTurns(logs: readonly string[]): string {
+  const long = [...logs.join().matchAll(/a turn took (\d+) ms/g)].map(([, ms]) => Number(ms));
+  return long.length === 0 ? "no long turn" : `${long.length} long turns, up to ${Math.max(...long)} ms`;
+}
+
 describe("a cluster under requests that are too much", function () {
   this.timeout(700_000);
   let cluster: TlsCluster;
   let root: RheaClient;
   const memory = () => STORES.map((store) => cluster.residentMib(store));
+  const logs = () => STORES.map((store) => cluster.processes.get(store)?.said() ?? "");
 
   async function target(): Promise<Target> {
     const { routes, stores } = await root.admin.regions();
@@ -47,7 +55,7 @@ describe("a cluster under requests that are too much", function () {
   }
 
   before(async () => {
-    cluster = new TlsCluster();
+    cluster = new TlsCluster([`--import=${TURN_PROBE}`]);
     root = await cluster.open();
     await root.admin.setClusterConfig({
       users: { list: [{ name: "mallory", grants: [{ prefix: "open/", access: "write" }] }] },
@@ -64,6 +72,7 @@ describe("a cluster under requests that are too much", function () {
       const growth = () => Math.max(...memory().map((mib, i) => mib - (before[i] ?? 0)));
       const abuser = launch("--import=tsx", [ABUSER, name, JSON.stringify(await target())]);
       await abuser.says(/begins/, 60_000);
+      const logsBefore = logs();
       const seen = { isOver: false, peak: 0, beganMs: performance.now() };
       void abuser.ended.then(() => (seen.isOver = true));
       const { p99, worst } = await bystander(root, (calls) => {
@@ -71,9 +80,9 @@ describe("a cluster under requests that are too much", function () {
         return seen.isOver;
       });
       const times = `p99 ${p99.toFixed(1)} ms (${atRest.p99.toFixed(1)} at rest), worst ${worst.toFixed()} ms`;
-      console.log(
-        `    ${name}: ${((performance.now() - seen.beganMs) / 1_000).toFixed(1)} s, ${times}, at most +${seen.peak} MiB`,
-      );
+      const turns = describeTurns(logs().map((log, i) => log.slice(logsBefore[i]?.length)));
+      const seconds = ((performance.now() - seen.beganMs) / 1_000).toFixed(1);
+      console.log(`    ${name}: ${seconds} s, ${times}, ${turns}, at most +${seen.peak} MiB`);
       assert.equal((await abuser.ended).code, 0, abuser.said());
       await until("memory is back", async () => growth() <= BACK_WITHIN_MIB || undefined, 60_000).catch(() =>
         assert.fail(`after a minute the stores have ${memory().join()} MiB, before they had ${before.join()}`),

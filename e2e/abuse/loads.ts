@@ -23,6 +23,7 @@ export interface Target {
 
 const MIB = 1 << 20;
 const CALL = { ":method": "POST", ":path": KvMethods.Operations.path, "content-type": "application/grpc" };
+const CALLS_OF_A_USER = 2_048;
 const LARGE_KEY = Buffer.from("open/large");
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
 const MEDIUM_KEYS = times(14, (i) => `open/medium/${i}`);
@@ -55,6 +56,16 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
     const gets = times(50, (id) => ({ id, read: { kind: ReadKind.READ_GET, key: LARGE_KEY } }));
     // Those that got nothing but refusals have nothing waiting, and stay.
     return Promise.any(times(20, () => sendAndHang(target, framed(encode(target, gets)))));
+  },
+  "40 calls, one get of 5 MiB each": async (target) => {
+    const session = await openSession(target);
+    const get = framed(encode(target, [{ id: 1, read: { kind: ReadKind.READ_GET, key: LARGE_KEY } }]));
+    for (let i = 0; i < 40; i++) {
+      const call = session.request(CALL);
+      let bytes = 0;
+      call.write(get);
+      for await (const chunk of call) if ((bytes += (chunk as Buffer).length) > 5 * MIB) break;
+    }
   },
   "2,000 putIfAbsent that each meet 5 MiB": (target) => {
     const command = Command.encode({
@@ -91,12 +102,15 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
   "100 connections that open 250 calls each at once": async (target) => {
     const sessions = [];
     for (let i = 0; i < 100; i++) sessions.push(await openSession(target));
-    const ends = sessions.map((session) => new Promise((resolve) => session.once("close", resolve)));
-    for (const session of sessions) times(250, () => session.request(CALL).on("error", () => undefined));
-    await new Promise<void>((resolve, reject) => {
-      let left = 10;
-      for (const end of ends) void end.then(() => --left === 0 && resolve());
-      setTimeout(() => reject(new Error(`${left} more connections should have been ended`)), 20_000);
+    const calls = sessions.flatMap((session) => times(250, () => session.request(CALL)));
+    // How fast the store is decides whether they are refused one by one, or with their connection.
+    let open = calls.length;
+    await new Promise<void>((resolve) => {
+      for (const call of calls)
+        call
+          .on("error", () => undefined)
+          .once("close", () => --open <= CALLS_OF_A_USER && resolve())
+          .once("response", (headers) => "grpc-status" in headers && call.close());
     });
   },
   "200 MiB of tiny HTTP/2 frames": ({ store, tls }) => floodWithFrames(store, tls, 100),

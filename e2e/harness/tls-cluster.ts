@@ -21,7 +21,12 @@ export class TlsCluster {
   readonly #folder = mkdtempSync(join(tmpdir(), "rhea-e2e-roles-"));
   readonly #ca = createCa({ name: "test", ...validity() });
   readonly #clients: RheaClient[] = [];
+  readonly #storeNodeFlags: readonly string[];
   #addresses: readonly string[] = [];
+
+  constructor(storeNodeFlags: readonly string[] = []) {
+    this.#storeNodeFlags = storeNodeFlags;
+  }
 
   /** Starts all of it, and resolves with an administrator's client when the first region has three replicas. */
   async open(): Promise<RheaClient> {
@@ -84,7 +89,9 @@ export class TlsCluster {
     const starting = members.map(async (name) => {
       const role = name === PD ? "pd" : "store";
       const { caFile, certFile, keyFile } = await this.certificate(role, name);
-      const running = launch(PROGRAMS[role], [
+      const [first, ...others] = [...(role === "store" ? this.#storeNodeFlags : []), PROGRAMS[role]];
+      const running = launch(first, [
+        ...others,
         ...["--name", name, "--data-dir", this.dataDir(name), "--cluster-id", String(CLUSTER_ID)],
         ...["--address", this.address(name), "--status-address", this.address(name, "status")],
         ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],

@@ -121,39 +121,15 @@ export function stepToProto(
 
 /** Reads a persisted step; undefined for a kind that this version does not know. */
 export function stepFromProto(step: OperationStep): Step | undefined {
-  const storeId = step.peer?.storeId ?? 0;
-  const peerId = step.peer?.peerId ?? 0;
-  switch (step.kind) {
-    case StepKind.ADD_LEARNER:
-      return { kind: "addLearner", storeId, peerId };
-    case StepKind.PROMOTE:
-      return { kind: "promote", storeId, peerId };
-    case StepKind.TRANSFER_LEADER:
-      return { kind: "transferLeader", storeId, peerId };
-    case StepKind.REMOVE_PEER:
-      return { kind: "removePeer", storeId, peerId };
-    case StepKind.SPLIT:
-      return {
-        kind: "split",
-        splitKey: toLatin1(step.splitKey),
-        childRegionId: step.childRegionId,
-        childPeerIds: step.childPeerIds,
-      };
-    case StepKind.LEAVE_JOINT:
-      return { kind: "leaveJoint" };
-    default:
-      return undefined;
-  }
+  const kind = (Object.keys(KINDS) as Step["kind"][]).find((name) => KINDS[name] === step.kind);
+  if (kind === undefined) return undefined;
+  if (kind === "leaveJoint") return { kind };
+  const { splitKey, childRegionId, childPeerIds, peer } = step;
+  if (kind === "split") return { kind, splitKey: toLatin1(splitKey), childRegionId, childPeerIds };
+  return { kind, storeId: peer?.storeId ?? 0, peerId: peer?.peerId ?? 0 };
 }
 
 /** Says what the step does: `removePeer 14 on store 3`. */
 export function describeStep(step: Step): string {
-  switch (step.kind) {
-    case "split":
-      return "split";
-    case "leaveJoint":
-      return "leaveJoint";
-    default:
-      return `${step.kind} ${step.peerId} on store ${step.storeId}`;
-  }
+  return "peerId" in step ? `${step.kind} ${step.peerId} on store ${step.storeId}` : step.kind;
 }

@@ -200,25 +200,21 @@ export function isSameRequest(request: OperationRequest, running: Proposal): boo
   if (running.kind !== request.kind) return false;
   const touches = (kind: Step["kind"], storeId: number) =>
     running.steps.some((step) => step.kind === kind && "storeId" in step && step.storeId === storeId);
+  const concernsPeer = (kind: Step["kind"]) =>
+    request.peerId === 0
+      ? touches(kind, request.storeId)
+      : running.steps.some((step) => step.kind === kind && "peerId" in step && step.peerId === request.peerId);
   switch (request.kind) {
     case "add-peer":
       return request.storeId === 0 || touches("addLearner", request.storeId);
     case "remove-peer":
-      return running.steps.some(
-        (s) =>
-          s.kind === "removePeer" &&
-          (request.peerId === 0 ? s.storeId === request.storeId : s.peerId === request.peerId),
-      );
+      return concernsPeer("removePeer");
     case "replace-peer":
       return (
         touches("removePeer", request.fromStoreId) && (request.storeId === 0 || touches("addLearner", request.storeId))
       );
     case "transfer-leader":
-      return running.steps.some(
-        (s) =>
-          s.kind === "transferLeader" &&
-          (request.peerId === 0 ? s.storeId === request.storeId : s.peerId === request.peerId),
-      );
+      return concernsPeer("transferLeader");
     case "split":
       return running.steps.some((s) => s.kind === "split" && s.splitKey === request.splitKey);
     default:

@@ -9,10 +9,11 @@ const header = { clusterId: 1 };
 
 describe("a store that asks to begin anew because its disk is an older image", () => {
   async function startCluster(repair: "pd" | "operator" = "pd") {
-    const world = new VirtualCluster({ leaderBalanceLimit: 0, regionBalanceLimit: 0, repair });
-    const stores: VirtualStore[] = [await world.addStore()];
-    await world.bootstrap(stores[0]!, 20 * MIB);
-    while (stores.length < 3) stores.push(await world.addStore());
+    const { world, stores } = await VirtualCluster.of(
+      3,
+      { leaderBalanceLimit: 0, regionBalanceLimit: 0, repair },
+      20 * MIB,
+    );
     await world.time.pass(10_000);
     assert.ok(world.isHealthy());
     return { world, stores };

@@ -58,10 +58,7 @@ describe("virtual cluster under disturbance", () => {
     const event = fc.tuple(fc.constantFrom(...EVENTS), fc.nat(1000), fc.integer({ min: 10, max: 20_000 }));
     await fc.assert(
       fc.asyncProperty(fc.array(event, { minLength: 5, maxLength: 25 }), async (events) => {
-        const world = new VirtualCluster({ maxDownTimeMs: 30_000 });
-        const stores: VirtualStore[] = [await world.addStore()];
-        await world.bootstrap(stores[0]!);
-        while (stores.length < STORES) stores.push(await world.addStore());
+        const { world, stores } = await VirtualCluster.of(STORES, { maxDownTimeMs: 30_000 });
         await world.time.pass(3000);
         await world.presplit(8, 20 * MIB);
         for (const [kind, pick, ms] of events) {

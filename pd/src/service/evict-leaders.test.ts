@@ -6,11 +6,8 @@ const header = { clusterId: 1 };
 const REGIONS = 12;
 
 async function startCluster(): Promise<{ world: VirtualCluster; store: VirtualStore }> {
-  const world = new VirtualCluster();
-  const store = await world.addStore();
-  await world.bootstrap(store);
-  await world.addStore();
-  await world.addStore();
+  const { world, stores } = await VirtualCluster.of(3);
+  const store = stores[0]!;
   await world.time.pass(3000);
   await world.presplit(REGIONS, MIB);
   await world.time.pass(60_000);

@@ -19,10 +19,7 @@ const ask = (more: { preview?: boolean; incomplete?: boolean; since?: number } =
 });
 
 async function startCluster(count: number, regions: number, settings: Partial<ClusterSettings> = {}) {
-  const world = new VirtualCluster(settings);
-  const stores: VirtualStore[] = [await world.addStore()];
-  await world.bootstrap(stores[0]!);
-  while (stores.length < count) stores.push(await world.addStore());
+  const { world, stores } = await VirtualCluster.of(count, settings);
   await world.time.pass(5000);
   await world.presplit(regions, 20 * MIB);
   await world.time.pass(60_000);

@@ -54,10 +54,7 @@ describe("labels set through PD", () => {
   });
 
   it("move replicas to where they belong by them", async () => {
-    const world = new VirtualCluster();
-    const stores = [await world.addStore()];
-    await world.bootstrap(stores[0]!);
-    while (stores.length < 4) stores.push(await world.addStore());
+    const { world, stores } = await VirtualCluster.of(4);
     await world.time.pass(3000);
     await world.presplit(4, MIB);
     await world.time.pass(60_000);

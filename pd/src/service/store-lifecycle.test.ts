@@ -10,10 +10,7 @@ const lifecycleOf = (world: VirtualCluster, { storeId }: VirtualStore) =>
   world.leading.cluster.stores.get(storeId)?.lifecycle;
 
 async function startCluster(count: number) {
-  const world = new VirtualCluster({ leaderBalanceLimit: 0, regionBalanceLimit: 0 });
-  const stores: VirtualStore[] = [await world.addStore()];
-  await world.bootstrap(stores[0]!, 20 * MIB);
-  while (stores.length < count) stores.push(await world.addStore());
+  const { world, stores } = await VirtualCluster.of(count, { leaderBalanceLimit: 0, regionBalanceLimit: 0 }, 20 * MIB);
   await world.time.pass(10_000);
   return { world, stores };
 }

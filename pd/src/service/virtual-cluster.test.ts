@@ -13,11 +13,7 @@ async function startCluster(options: {
   size?: number;
   settings?: ConstructorParameters<typeof VirtualCluster>[0];
 }) {
-  const world = new VirtualCluster(options.settings);
-  const stores: VirtualStore[] = [];
-  stores.push(await world.addStore());
-  await world.bootstrap(stores[0]!);
-  while (stores.length < options.stores) stores.push(await world.addStore());
+  const { world, stores } = await VirtualCluster.of(options.stores, options.settings);
   await world.time.pass(5000);
   if (options.regions !== undefined) await world.presplit(options.regions, options.size ?? 20 * MIB);
   await world.time.pass(60_000);

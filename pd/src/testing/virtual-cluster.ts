@@ -106,6 +106,16 @@ export class VirtualCluster {
     this.pd = this.#startPd();
   }
 
+  /** Makes a cluster of stores that begins with one region of `size` bytes. No time has passed yet. */
+  static async of(count: number, settings: Partial<ClusterSettings> = {}, size = 0) {
+    const world = new VirtualCluster(settings);
+    const first = await world.addStore();
+    await world.bootstrap(first, size);
+    const stores = [first];
+    while (stores.length < count) stores.push(await world.addStore());
+    return { world, stores };
+  }
+
   /** PD's engine. */
   get leading(): Coordinator {
     const { leading } = this.pd;

@@ -1,12 +1,22 @@
 import assert from "node:assert/strict";
-import type { RheaClusterSpec } from "./gen/rhea-cluster.js";
+import { Document, parse } from "yaml";
+import { RHEA_CLUSTER_SCHEMA, type RheaClusterSpec } from "./gen/rhea-cluster.js";
 import { resolveCluster } from "./resolve.js";
+import { valueAt } from "./rules.js";
 
 type Spec = Omit<Partial<RheaClusterSpec>, "stores"> & { readonly stores?: Partial<RheaClusterSpec["stores"]> };
 const resolved = ({ stores, ...spec }: Spec, defaultImage = "registry.example:5000/team/rhea:1.0.0@sha256:ab") =>
   resolveCluster({ metadata: { name: "demo" }, spec: { ...spec, stores: { replicas: 3, ...stores } } }, 1, {
     defaultImage,
   });
+
+/** The fields at and below a node of the schema whose description says "Defaults to VALUE.", with that value. */
+function statedDefaults(node: unknown, path: string[]): [string[], string][] {
+  const { description = "", properties = {} } = node as { description?: string; properties?: object };
+  const text = /Defaults to (\w+|\[.*\])(?: \(.*\))?\.(?: |$)/.exec(description)?.[1];
+  if (text !== undefined) return [[path, text]];
+  return Object.entries(properties).flatMap(([key, child]) => statedDefaults(child, [...path, key]));
+}
 
 describe("defaults", () => {
   it("are those of the CRD's descriptions", () => {
@@ -26,6 +36,18 @@ describe("defaults", () => {
     assert.deepEqual(cluster.tls, { isEnabled: true, leafValidMs: 90 * 86_400_000 });
     assert.deepEqual(cluster.networkPolicy, { isEnabled: true });
     assert.equal(cluster.deletionPolicy, "Retain");
+  });
+
+  it("change nothing when the number or word that a description names is spelled out", () => {
+    const base = { stores: { replicas: 3, autoscale: { maxReplicas: 9 }, logStorage: {} } };
+    const withoutLimit = (spec: Spec) => ({ ...resolved(spec), storageBytes: undefined }); // only a size that is set is watched
+    const defaults = statedDefaults(valueAt(RHEA_CLUSTER_SCHEMA, "properties.spec"), []);
+    assert.ok(defaults.length > 25, `${defaults.length} defaults were found`);
+    for (const [path, text] of defaults) {
+      const spec = new Document(base);
+      spec.setIn(path, parse(text));
+      assert.deepEqual(withoutLimit(spec.toJS() as Spec), withoutLimit(base), path.join("."));
+    }
   });
 
   it("give autoscale the peers of a region as its minimum", () => {

@@ -2,19 +2,13 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { RheaError, tlsFiles, type TlsFiles } from "@rhea/common";
+import type { Target } from "./environment.js";
 
 const FILE = "cluster.json";
 const DATA_DIR = ".rhea";
 
 /** Where a cluster is. */
-export interface FoundCluster {
-  readonly pd: readonly string[];
-  /** Stores to ask for routes while PD does not answer; may be empty. */
-  readonly stores: readonly string[];
-  /** The cluster to insist on; absent: whichever answers there. */
-  readonly clusterId?: number | undefined;
-  /** What secures the connections; absent: plain text. */
-  readonly tls?: TlsFiles | undefined;
+export interface FoundCluster extends Omit<Target, "dial" | "timeoutMs"> {
   /** Where this comes from, for messages. */
   readonly source: string;
 }

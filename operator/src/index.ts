@@ -16,49 +16,5 @@ export type {
   RuleCase,
   StoreStatus,
 } from "./api/index.js";
-export { describeBlocked, describeStep, plan } from "./plan/index.js";
-export type {
-  Action,
-  AutoscaleMemory,
-  Blocked,
-  Host,
-  MemberRecord,
-  Observed,
-  PdConfig,
-  PdMember,
-  PdOperation,
-  PdRecord,
-  PdRegion,
-  PdStore,
-  PdView,
-  Plan,
-  PlannedStatus,
-  ProcessState,
-  Step,
-  StoreRecord,
-  TimelessCondition,
-} from "./plan/index.js";
-export {
-  DEFAULT_CERTIFICATE_POLICY,
-  createCa,
-  describeCertificate,
-  issue,
-  makeSecret,
-  planCertificates,
-} from "./certificates/index.js";
-export type {
-  CaAction,
-  CertificateAction,
-  CertificateFacts,
-  CertificateInput,
-  CertificatePlan,
-  CertificatePolicy,
-  CertificateRequest,
-  Expiry,
-  KeyPair,
-  LeafAction,
-  SecretContent,
-  SecretWrite,
-  Usage,
-  WantedLeaf,
-} from "./certificates/index.js";
+export { plan, type Observed, type Plan } from "./plan/index.js";
+export { createCa, describeCertificate, issue, type KeyPair } from "./certificates/index.js";

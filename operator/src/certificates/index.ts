@@ -4,14 +4,12 @@
  * operator reads and writes the Secrets. It reads no clock and talks to nobody.
  */
 export { createCa, issue } from "./issue.js";
-export type { CertificateRequest, KeyPair } from "./issue.js";
+export type { KeyPair } from "./issue.js";
 export { describe as describeCertificate } from "./facts.js";
-export type { CertificateFacts, Usage } from "./facts.js";
 export type { SecretContent } from "./authority.js";
 export { DEFAULT_CERTIFICATE_POLICY } from "./input.js";
 export type { CertificateInput, CertificatePolicy, WantedLeaf } from "./input.js";
-export type { LeafAction } from "./leaf.js";
 export { planCertificates } from "./plan-certificates.js";
-export type { CaAction, CertificateAction, CertificatePlan, Expiry } from "./plan-certificates.js";
+export type { CertificateAction, CertificatePlan } from "./plan-certificates.js";
 export { makeSecret } from "./execute.js";
 export type { SecretWrite } from "./execute.js";

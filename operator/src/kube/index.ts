@@ -27,30 +27,7 @@ export type { KubeConnection, KubeEndpoint } from "./endpoint.js";
 export { Informer } from "./informer.js";
 export type { Change, InformerCounters, InformerOptions, InformerView } from "./informer.js";
 export { errorOfAnswer, isGone, isKubeConflict, isKubeNotFound } from "./kube-error.js";
-export { objectKey } from "./objects.js";
-export type {
-  ConfigMap,
-  CoreEvent,
-  CustomObject,
-  CustomResourceDefinition,
-  KubeEvent,
-  KubeObject,
-  Lease,
-  Namespace,
-  NetworkPolicy,
-  Node,
-  ObjectKey,
-  ObjectMeta,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  Pod,
-  PodDisruptionBudget,
-  Secret,
-  Service,
-  ServiceAccount,
-  StorageClass,
-  Wire,
-} from "./objects.js";
+export * from "./objects.js";
 export { createPortForward } from "./port-forward.js";
 export type { PortForwarder } from "./port-forward.js";
 export { RESOURCES, apiVersionOf, defineResource } from "./resources.js";

@@ -1,25 +1,6 @@
 /** The kinds that the operator reads and writes, as values: where the API server serves each. */
-import type {
-  ConfigMap,
-  CoreEvent,
-  CustomObject,
-  CustomResourceDefinition,
-  KubeEvent,
-  KubeObject,
-  Lease,
-  Namespace,
-  NetworkPolicy,
-  Node,
-  ObjectKey,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  Pod,
-  PodDisruptionBudget,
-  Secret,
-  Service,
-  ServiceAccount,
-  StorageClass,
-} from "./objects.js";
+import type * as Kube from "./objects.js";
+import type { KubeObject, ObjectKey } from "./objects.js";
 import { InvariantError } from "@rhea/common";
 
 declare const objectType: unique symbol;
@@ -37,13 +18,7 @@ export interface Resource<T extends KubeObject> {
 }
 
 /** Describes a kind, for custom resources whose type the caller has. */
-export function defineResource<T extends KubeObject>(place: {
-  readonly group: string;
-  readonly version: string;
-  readonly plural: string;
-  readonly kind: string;
-  readonly namespaced: boolean;
-}): Resource<T> {
+export function defineResource<T extends KubeObject>(place: Omit<Resource<T>, typeof objectType>): Resource<T> {
   return place;
 }
 
@@ -57,34 +32,39 @@ function clusterWide<T extends KubeObject>(group: string, version: string, plura
 
 /** Every kind in use here. */
 export const RESOURCES = {
-  configMaps: namespaced<ConfigMap>("", "v1", "configmaps", "ConfigMap"),
-  coreEvents: namespaced<CoreEvent>("", "v1", "events", "Event"),
-  customResourceDefinitions: clusterWide<CustomResourceDefinition>(
+  configMaps: namespaced<Kube.ConfigMap>("", "v1", "configmaps", "ConfigMap"),
+  coreEvents: namespaced<Kube.CoreEvent>("", "v1", "events", "Event"),
+  customResourceDefinitions: clusterWide<Kube.CustomResourceDefinition>(
     "apiextensions.k8s.io",
     "v1",
     "customresourcedefinitions",
     "CustomResourceDefinition",
   ),
-  events: namespaced<KubeEvent>("events.k8s.io", "v1", "events", "Event"),
-  leases: namespaced<Lease>("coordination.k8s.io", "v1", "leases", "Lease"),
-  namespaces: clusterWide<Namespace>("", "v1", "namespaces", "Namespace"),
-  networkPolicies: namespaced<NetworkPolicy>("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
-  nodes: clusterWide<Node>("", "v1", "nodes", "Node"),
-  persistentVolumeClaims: namespaced<PersistentVolumeClaim>(
+  events: namespaced<Kube.KubeEvent>("events.k8s.io", "v1", "events", "Event"),
+  leases: namespaced<Kube.Lease>("coordination.k8s.io", "v1", "leases", "Lease"),
+  namespaces: clusterWide<Kube.Namespace>("", "v1", "namespaces", "Namespace"),
+  networkPolicies: namespaced<Kube.NetworkPolicy>("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
+  nodes: clusterWide<Kube.Node>("", "v1", "nodes", "Node"),
+  persistentVolumeClaims: namespaced<Kube.PersistentVolumeClaim>(
     "",
     "v1",
     "persistentvolumeclaims",
     "PersistentVolumeClaim",
   ),
-  persistentVolumes: clusterWide<PersistentVolume>("", "v1", "persistentvolumes", "PersistentVolume"),
-  podDisruptionBudgets: namespaced<PodDisruptionBudget>("policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget"),
-  pods: namespaced<Pod>("", "v1", "pods", "Pod"),
-  rheaClusters: namespaced<CustomObject>("rheakv.io", "v1alpha1", "rheaclusters", "RheaCluster"),
-  rheaStores: namespaced<CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),
-  secrets: namespaced<Secret>("", "v1", "secrets", "Secret"),
-  serviceAccounts: namespaced<ServiceAccount>("", "v1", "serviceaccounts", "ServiceAccount"),
-  services: namespaced<Service>("", "v1", "services", "Service"),
-  storageClasses: clusterWide<StorageClass>("storage.k8s.io", "v1", "storageclasses", "StorageClass"),
+  persistentVolumes: clusterWide<Kube.PersistentVolume>("", "v1", "persistentvolumes", "PersistentVolume"),
+  podDisruptionBudgets: namespaced<Kube.PodDisruptionBudget>(
+    "policy",
+    "v1",
+    "poddisruptionbudgets",
+    "PodDisruptionBudget",
+  ),
+  pods: namespaced<Kube.Pod>("", "v1", "pods", "Pod"),
+  rheaClusters: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheaclusters", "RheaCluster"),
+  rheaStores: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),
+  secrets: namespaced<Kube.Secret>("", "v1", "secrets", "Secret"),
+  serviceAccounts: namespaced<Kube.ServiceAccount>("", "v1", "serviceaccounts", "ServiceAccount"),
+  services: namespaced<Kube.Service>("", "v1", "services", "Service"),
+  storageClasses: clusterWide<Kube.StorageClass>("storage.k8s.io", "v1", "storageclasses", "StorageClass"),
 } as const;
 
 /** Returns the `apiVersion` of a kind's objects: `v1`, `policy/v1`. */

@@ -7,14 +7,12 @@
 export { plan } from "./plan.js";
 export type { Plan } from "./plan.js";
 export { describeStep } from "./action.js";
-export type { Action, Blocked, Step } from "./action.js";
+export type { Action, Blocked } from "./action.js";
 export type {
   AutoscaleMemory,
   Host,
   MemberRecord,
   Observed,
-  PdConfig,
-  PdMember,
   PdOperation,
   PdRecord,
   PdRegion,
@@ -25,5 +23,3 @@ export type {
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-facts.js";
 export { describeBlocked } from "./conditions.js";
-export type { TimelessCondition } from "./conditions.js";
-export type { PlannedStatus } from "./status.js";

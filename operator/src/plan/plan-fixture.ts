@@ -1,7 +1,17 @@
 /** A settled cluster of three stores for the tests of the plan, with every part replaceable. Used by tests alone. */
 import { resolveCluster, type DesiredCluster } from "../api/resolve.js";
 import { describeStep } from "./action.js";
-import type { Observed, PdMember, PdRecord, PdRegion, PdStore, PdView, ProcessState, StoreRecord } from "./observed.js";
+import type {
+  Observed,
+  PdMember,
+  PdOperation,
+  PdRecord,
+  PdRegion,
+  PdStore,
+  PdView,
+  ProcessState,
+  StoreRecord,
+} from "./observed.js";
 import { plan } from "./plan.js";
 
 /** The present of all tests, in ms. */
@@ -117,6 +127,22 @@ export function region(regionId: number, ordinals: readonly number[], change: Pa
     reportedMsAgo: 2_000,
     hasQuorum: true,
     isFullyReplicated: true,
+    ...change,
+  };
+}
+
+/** A running operation of the operator that takes region 5 off `demo-store-1`. */
+export function operation(change: Partial<PdOperation> = {}): PdOperation {
+  return {
+    operationId: 1,
+    regionId: 5,
+    kind: "replace-peer",
+    origin: "operator",
+    isRunning: true,
+    succeeded: false,
+    finishedMsAgo: 0,
+    fromStoreId: 11,
+    reason: "",
     ...change,
   };
 }

@@ -8,6 +8,7 @@ import {
   actionsOf,
   blockedOf,
   observed,
+  operation,
   pdStore,
   record,
   region,
@@ -67,19 +68,7 @@ describe("plan of replacement", () => {
         stores: lostStores,
         config: { ...view().config, operationLimit: 2 },
         regions: [region(5, [0, 1, 2]), region(6, [0, 1, 2]), region(7, [0, 1, 2])],
-        operations: [
-          {
-            operationId: 1,
-            regionId: 5,
-            kind: "replace-peer",
-            origin: "operator",
-            isRunning: true,
-            succeeded: false,
-            finishedMsAgo: 0,
-            fromStoreId: 11,
-            reason: "",
-          },
-        ],
+        operations: [operation()],
       }),
     });
     assert.deepEqual(actionsOf(seen, wanted({ operationLimit: 2 })), [replace(6)]);
@@ -92,19 +81,7 @@ describe("plan of replacement", () => {
         view: view({
           stores: lostStores,
           regions: [region(5, [0, 1, 2])],
-          operations: [
-            {
-              operationId: 1,
-              regionId: 5,
-              kind: "replace-peer",
-              origin: "operator",
-              isRunning: false,
-              succeeded: false,
-              finishedMsAgo,
-              fromStoreId: 11,
-              reason: "",
-            },
-          ],
+          operations: [operation({ isRunning: false, finishedMsAgo })],
         }),
       });
     assert.deepEqual(actionsOf(failed(4_000)), []);
@@ -225,17 +202,7 @@ describe("plan of replacement", () => {
       record(4),
     ];
     const lost = { diskLost: true, state: "down" } as const;
-    const running = {
-      operationId: 1,
-      regionId: 5,
-      kind: "replace-peer",
-      origin: "operator",
-      isRunning: true,
-      succeeded: false,
-      finishedMsAgo: 0,
-      fromStoreId: 11,
-      reason: "",
-    };
+    const running = operation();
     const known = [pdStore(0, lost), pdStore(1, lost), pdStore(2), pdStore(3), pdStore(4)];
     const regions = [region(5, [1, 2, 3]), region(6, [0, 2, 3]), region(7, [1, 2, 3])];
     const seen = observed({ stores, nextOrdinal: 5, view: view({ stores: known, regions, operations: [running] }) });

@@ -16,6 +16,14 @@ const OPERATIONS = 200;
 /** Regions asked for at once. Users choose the bounds of regions, 8 KiB for each, and a page must fit into a message of 16 MiB. */
 const REGION_PAGE = 1_000;
 
+const STATES: Readonly<Record<StoreState, PdStore["state"]>> = {
+  [StoreState.STORE_UP]: "up",
+  [StoreState.STORE_DISCONNECTED]: "disconnected",
+  [StoreState.STORE_DOWN]: "down",
+  [StoreState.STORE_DRAINING]: "draining",
+  [StoreState.STORE_TOMBSTONE]: "tombstone",
+};
+
 const NO_RECORDS = [[], { routes: [], health: [] }, []] as const;
 
 /** The calls that a view is read with. */
@@ -85,7 +93,7 @@ function toStore(info: StoreInfo): PdStore {
   return {
     storeId: info.store?.storeId ?? 0,
     name: info.store?.name ?? "",
-    state: stateOf(info.store?.state ?? StoreState.STORE_UP),
+    state: STATES[info.store?.state ?? StoreState.STORE_UP],
     heartbeatMsAgo: info.lastHeartbeatMsAgo,
     isConnected: info.connected,
     regionCount: info.regionCount,
@@ -99,21 +107,6 @@ function toStore(info: StoreInfo): PdStore {
     drainOrigin: info.drainOrigin,
     labels: { ...info.store?.labels },
   };
-}
-
-function stateOf(state: StoreState): PdStore["state"] {
-  switch (state) {
-    case StoreState.STORE_UP:
-      return "up";
-    case StoreState.STORE_DISCONNECTED:
-      return "disconnected";
-    case StoreState.STORE_DOWN:
-      return "down";
-    case StoreState.STORE_DRAINING:
-      return "draining";
-    case StoreState.STORE_TOMBSTONE:
-      return "tombstone";
-  }
 }
 
 function toRegion({ region }: RegionRoute, healthOf: ReadonlyMap<number, RegionHealth>): PdRegion {

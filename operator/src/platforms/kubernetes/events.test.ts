@@ -1,22 +1,19 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import type { PdOperation } from "../../plan/index.js";
+import { operation } from "../../plan/plan-fixture.js";
 import { memoryOf } from "./deps.js";
 import { tellRepairs } from "./events.js";
 import { makeFixture } from "./platform-fixture.js";
 
-const repair = (operationId: number, change: Partial<PdOperation> = {}): PdOperation => ({
-  operationId,
-  regionId: 5,
-  kind: "rebuild-peer",
-  origin: "checker",
-  isRunning: true,
-  succeeded: false,
-  finishedMsAgo: 0,
-  fromStoreId: 11,
-  reason: `region 5 has peer ${operationId} broken: quarantined`,
-  ...change,
-});
+const repair = (operationId: number, change: Partial<PdOperation> = {}) =>
+  operation({
+    operationId,
+    kind: "rebuild-peer",
+    origin: "checker",
+    reason: `region 5 has peer ${operationId} broken: quarantined`,
+    ...change,
+  });
 
 describe("events of broken replicas", () => {
   it("are recorded once for each repair, and not of what was over long before the operator began", () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import { plan, type PdStore, type PdView } from "../../plan/index.js";
+import { pdMember, pdStore, view } from "../../plan/plan-fixture.js";
 import { labelsOf, type Component } from "../../specs/index.js";
 import { CLUSTERS, STORES } from "./deps.js";
 import { makeFixture, type Fixture } from "./platform-fixture.js";
@@ -13,46 +14,13 @@ function sources(fixture: Fixture, view?: PdView): RecordSources {
 }
 
 function viewOf(stores: readonly Partial<PdStore>[], members: readonly string[] = []): PdView {
-  return {
-    ageMs: 0,
-    isBootstrapped: true,
+  return view({
     regions: [],
-    disputes: [],
-    operations: [],
-    config: {
-      replicas: 3,
-      repair: "operator",
-      regionMaxBytes: 1,
-      regionMaxKeys: 1,
-      operationLimit: 8,
-      logLevel: "",
-    },
-    members: members.map((name, index) => ({
-      memberId: index + 1,
-      name,
-      isLeader: index === 0,
-      isVoter: true,
-      isHealthy: true,
-    })),
-    stores: stores.map((store, index) => ({
-      storeId: index + 1,
-      name: `demo-store-${index}`,
-      state: "up",
-      heartbeatMsAgo: 0,
-      isConnected: true,
-      regionCount: 0,
-      leaderCount: 0,
-      pendingPeerCount: 0,
-      drainedRatio: 0,
-      drainBlocked: "",
-      diskLost: false,
-      usedBytes: 0,
-      evictLeadersMsLeft: 0,
-      drainOrigin: "",
-      labels: {},
-      ...store,
-    })),
-  };
+    members: members.map((name, index) => pdMember(index, { name, isLeader: index === 0 })),
+    stores: stores.map((store, index) =>
+      pdStore(index, { storeId: index + 1, regionCount: 0, leaderCount: 0, ...store }),
+    ),
+  });
 }
 
 const metadata = (name: string, component: Component, member: string) => ({

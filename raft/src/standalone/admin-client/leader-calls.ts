@@ -40,7 +40,10 @@ export class LeaderCalls {
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the CliService client is closed");
     const channel = this.#channels.get(address) ?? this.#options.net.connect(address);
     this.#channels.set(address, channel);
-    return channel.unary(method, request, { timeoutMs: Math.max(1, timeoutMs) });
+    return channel.unary(method, request, { timeoutMs: Math.max(1, timeoutMs) }).catch((cause: unknown) => {
+      if (!this.#isClosed) throw cause;
+      throw new RheaError("SHUTTING_DOWN", `the CliService client was closed before ${address} answered`, { cause });
+    });
   }
 
   /**

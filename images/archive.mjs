@@ -1,7 +1,7 @@
 // Puts layers together into one archive that `docker load`, `ctr images import`, `kind load image-archive`, `k3s ctr images import`,
 // `minikube image load`, podman and skopeo take: an OCI layout and, in the same blobs, Docker's own manifest.
 import { createHash } from "node:crypto";
-import { closeSync, openSync, renameSync, writeSync } from "node:fs";
+import { closeSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { tar } from "./tar.mjs";
 
 /**
@@ -87,23 +87,23 @@ export function writeArchive({ created, config, layers }, { out, name, format })
     ]);
   }
   const { chunks, size } = tar(files);
-  const part = `${out}.part`;
-  const file = openSync(part, "w");
-  try {
-    for (const chunk of chunks) writeAll(file, chunk);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(part, out);
+  writeWhole(out, chunks);
   return { digest: `sha256:${manifest.digest}`, size, layers: written };
 }
 
 /**
- * @param {number} file
- * @param {Buffer} data
+ * @param {string} path
+ * @param {readonly Buffer[]} chunks
  */
-function writeAll(file, data) {
-  for (let at = 0; at < data.length;) at += writeSync(file, data, at);
+function writeWhole(path, chunks) {
+  const part = `${path}.part`;
+  const file = openSync(part, "w");
+  try {
+    for (const chunk of chunks) writeFileSync(file, chunk);
+  } finally {
+    closeSync(file);
+  }
+  renameSync(part, path);
 }
 
 /**

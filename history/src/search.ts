@@ -1,7 +1,7 @@
 import type { Model } from "./model.js";
-import { createPending } from "./pending.js";
+import { createPending, type Pending } from "./pending.js";
 import type { Operation } from "./record.js";
-import { createVisited } from "./visited.js";
+import { createVisited, type Visited } from "./visited.js";
 
 /** Where a search for a linearization ended without one. */
 export interface DeadEnd<Op, Result, State> {
@@ -45,102 +45,127 @@ export function searchLinearization<Op, Result, State>(
   model: Model<Op, Result, State>,
   maxSteps: number,
 ): DeadEnd<Op, Result, State> | undefined {
-  const completed = operations.filter(({ outcome }) => outcome.kind === "ok");
-  const open = operations.filter(({ outcome }) => outcome.kind === "open");
-  const pending = createPending(completed);
-  const visited = createVisited(completed.length, open.length);
-  const isUsed = open.map(() => false);
-  let steps = 0;
-
-  /** Whether `op` comes to the same end without the open operation before it. */
-  const isBlindTo = (
-    withoutOpen: Place<State>["withoutOpen"],
-    { op, outcome }: Operation<Op, Result>,
-    after: State,
-  ) => {
-    if (withoutOpen === undefined) return false;
-    steps++;
-    const step = model.step(withoutOpen.state, op, outcome.kind === "ok" ? outcome : undefined);
-    return step.ok && model.identify(step.state) === model.identify(after);
-  };
-
-  const placeAt = (state: State, withoutOpen: Place<State>["withoutOpen"]): Place<State> => {
-    const place: Place<State> = { state, withoutOpen, choices: [], tried: 0, hasOpen: false };
-    for (const index of pending.candidates()) {
-      const operation = completed[index] as Operation<Op, Result>;
-      if (operation.outcome.kind !== "ok") continue;
-      steps++;
-      const step = model.step(state, operation.op, operation.outcome);
-      if (!step.ok || isBlindTo(withoutOpen, operation, step.state)) continue;
-      const choice = { index, isOpen: false, state: step.state };
-      if (model.isReadOnly(operation.op, operation.outcome)) return { ...place, choices: [choice], hasOpen: true };
-      place.choices.push(choice);
-    }
-    return place;
-  };
-
-  const addOpenChoices = (place: Place<State>): void => {
-    place.hasOpen = true;
-    const before = pending.firstReturn();
-    for (const [index, operation] of open.entries()) {
-      if (operation.invokedAt > before) break;
-      if (isUsed[index]) continue;
-      steps++;
-      const step = model.step(place.state, operation.op, undefined);
-      if (!step.ok || model.identify(step.state) === model.identify(place.state)) continue;
-      if (isBlindTo(place.withoutOpen, operation, step.state)) continue;
-      place.choices.push({ index, isOpen: true, state: step.state });
-    }
-  };
-
-  const take = ({ index, isOpen }: Choice<State>): void => {
-    if (isOpen) {
-      isUsed[index] = true;
-      visited.flipOpen(index);
-    } else {
-      pending.remove(index);
-      visited.flipCompleted(index);
-    }
-  };
-  const giveBack = ({ index, isOpen }: Choice<State>): void => {
-    if (isOpen) {
-      isUsed[index] = false;
-      visited.flipOpen(index);
-    } else {
-      pending.restore(index);
-      visited.flipCompleted(index);
-    }
-  };
-
+  const situation = new Situation(operations, model);
   /** Invariant: `order[i]` is the choice taken at `places[i]`; one place more than choices taken, the last is being tried. */
   const order: Choice<State>[] = [];
-  const places: Place<State>[] = [placeAt(model.initial, undefined)];
+  const places: Place<State>[] = [situation.placeAt(model.initial, undefined)];
   let furthest: DeadEnd<Op, Result, State> = { order: [], state: model.initial };
   const noteDeadEnd = (state: State): void => {
     if (order.length <= furthest.order.length) return;
-    const taken = order.map(({ index, isOpen }) => (isOpen ? open : completed)[index] as Operation<Op, Result>);
-    furthest = { order: taken, state };
+    furthest = { order: order.map((choice) => situation.operationOf(choice)), state };
   };
 
   for (let place = places.at(-1); place !== undefined; place = places.at(-1)) {
-    if (pending.firstReturn() === Infinity) return undefined;
-    if (place.tried === place.choices.length && !place.hasOpen) addOpenChoices(place);
+    if (situation.isComplete) return undefined;
+    if (place.tried === place.choices.length && !place.hasOpen) situation.addOpenChoices(place);
     const choice = place.choices[place.tried++];
     if (choice === undefined) {
       noteDeadEnd(place.state);
-      if (steps > maxSteps) return { ...furthest, gaveUpAfter: maxSteps };
+      if (situation.steps > maxSteps) return { ...furthest, gaveUpAfter: maxSteps };
       places.pop();
       const last = order.pop();
-      if (last !== undefined) giveBack(last);
+      if (last !== undefined) situation.giveBack(last);
       continue;
     }
-    take(choice);
-    if (visited.remember(model.identify(choice.state))) {
+    situation.take(choice);
+    if (situation.isNew(choice.state)) {
       order.push(choice);
-      places.push(placeAt(choice.state, choice.isOpen ? place : undefined));
+      places.push(situation.placeAt(choice.state, choice.isOpen ? place : undefined));
     } else {
-      giveBack(choice);
+      situation.giveBack(choice);
     }
   }
   return furthest;
+}
+
+/** Which operations the order under trial has used up, and what may come next. */
+class Situation<Op, Result, State> {
+  readonly #model: Model<Op, Result, State>;
+  readonly #completed: Operation<Op, Result>[];
+  readonly #open: Operation<Op, Result>[];
+  readonly #pending: Pending;
+  readonly #visited: Visited;
+  readonly #isUsed: boolean[];
+  steps = 0;
+
+  constructor(operations: readonly Operation<Op, Result>[], model: Model<Op, Result, State>) {
+    this.#model = model;
+    this.#completed = operations.filter(({ outcome }) => outcome.kind === "ok");
+    this.#open = operations.filter(({ outcome }) => outcome.kind === "open");
+    this.#pending = createPending(this.#completed);
+    this.#visited = createVisited(this.#completed.length, this.#open.length);
+    this.#isUsed = this.#open.map(() => false);
+  }
+
+  placeAt(state: State, withoutOpen: Place<State>["withoutOpen"]): Place<State> {
+    const place: Place<State> = { state, withoutOpen, choices: [], tried: 0, hasOpen: false };
+    for (const index of this.#pending.candidates()) {
+      const operation = this.#completed[index] as Operation<Op, Result>;
+      if (operation.outcome.kind !== "ok") continue;
+      this.steps++;
+      const step = this.#model.step(state, operation.op, operation.outcome);
+      if (!step.ok || this.#isBlindTo(withoutOpen, operation, step.state)) continue;
+      const choice = { index, isOpen: false, state: step.state };
+      if (this.#model.isReadOnly(operation.op, operation.outcome))
+        return { ...place, choices: [choice], hasOpen: true };
+      place.choices.push(choice);
+    }
+    return place;
+  }
+
+  addOpenChoices(place: Place<State>): void {
+    place.hasOpen = true;
+    const before = this.#pending.firstReturn();
+    for (const [index, operation] of this.#open.entries()) {
+      if (operation.invokedAt > before) break;
+      if (this.#isUsed[index]) continue;
+      this.steps++;
+      const step = this.#model.step(place.state, operation.op, undefined);
+      if (!step.ok || this.#model.identify(step.state) === this.#model.identify(place.state)) continue;
+      if (this.#isBlindTo(place.withoutOpen, operation, step.state)) continue;
+      place.choices.push({ index, isOpen: true, state: step.state });
+    }
+  }
+
+  take({ index, isOpen }: Choice<State>): void {
+    if (isOpen) {
+      this.#isUsed[index] = true;
+      this.#visited.flipOpen(index);
+    } else {
+      this.#pending.remove(index);
+      this.#visited.flipCompleted(index);
+    }
+  }
+
+  giveBack({ index, isOpen }: Choice<State>): void {
+    if (isOpen) {
+      this.#isUsed[index] = false;
+      this.#visited.flipOpen(index);
+    } else {
+      this.#pending.restore(index);
+      this.#visited.flipCompleted(index);
+    }
+  }
+
+  /** Whether all completed operations are in the order. */
+  get isComplete(): boolean {
+    return this.#pending.firstReturn() === Infinity;
+  }
+
+  /** Whether this situation, in this state, is worth entering; remembers it. */
+  isNew(state: State): boolean {
+    return this.#visited.remember(this.#model.identify(state));
+  }
+
+  operationOf({ index, isOpen }: Choice<State>): Operation<Op, Result> {
+    return (isOpen ? this.#open : this.#completed)[index] as Operation<Op, Result>;
+  }
+
+  /** Whether `op` comes to the same end without the open operation before it. */
+  #isBlindTo(withoutOpen: Place<State>["withoutOpen"], { op, outcome }: Operation<Op, Result>, after: State): boolean {
+    if (withoutOpen === undefined) return false;
+    this.steps++;
+    const step = this.#model.step(withoutOpen.state, op, outcome.kind === "ok" ? outcome : undefined);
+    return step.ok && this.#model.identify(step.state) === this.#model.identify(after);
+  }
 }

@@ -61,90 +61,45 @@ function runDirective(env: InteractionEnv, directive: Directive): void {
   }
 }
 
+const COMMANDS: Readonly<Record<string, (env: InteractionEnv, args: Args) => unknown>> = {
+  _breakpoint: () => undefined,
+  "add-nodes": addNodes,
+  campaign: (env, args) => env.raw(firstNumber(args)).campaign(),
+  compact: (env, args) => {
+    env.compact(firstNumber(args), parseUint(args[1]?.key ?? ""));
+    env.printLog(firstNumber(args));
+  },
+  "deliver-msgs": deliver,
+  "process-ready": (env, args) => forEachId(env, args, "handling Ready", (id) => env.processReady(id)),
+  "process-append-thread": (env, args) =>
+    forEachId(env, args, "processing append thread", (id) => env.processAppendThread(id)),
+  "process-apply-thread": (env, args) =>
+    forEachId(env, args, "processing apply thread", (id) => env.processApplyThread(id)),
+  "log-level": (env, args) => env.output.setLevelNamed(args[0]?.key ?? ""),
+  "raft-log": (env, args) => env.printLog(firstNumber(args)),
+  "raft-state": printStates,
+  "set-randomized-election-timeout": (env, args) =>
+    env.raw(firstNumber(args)).setRandomizedElectionTimeout(electionTimeout(args)),
+  stabilize,
+  status: (env, args) => {
+    for (const [id, pr] of env.raw(firstNumber(args)).status().progress)
+      env.output.write(`${id}: ${renderProgress(pr)}\n`);
+  },
+  "tick-election": (env, args) => tick(env, firstNumber(args), env.options(firstNumber(args)).electionTick),
+  "tick-heartbeat": (env, args) => tick(env, firstNumber(args), env.options(firstNumber(args)).heartbeatTick),
+  tick: (env, args) => tick(env, firstNumber(args), Number(onlyWord(args))),
+  "transfer-leadership": transferLeadership,
+  "forget-leader": (env, args) => env.raw(firstNumber(args)).forgetLeader(),
+  "send-snapshot": sendSnapshot,
+  propose: (env, args) => env.raw(firstNumber(args)).propose(Buffer.from(onlyWord(args))),
+  "read-index": (env, args) => env.raw(firstNumber(args)).readIndex(Buffer.from(onlyWord(args))),
+  "report-snapshot": reportSnapshot,
+  "report-unreachable": reportUnreachable,
+};
+
 function runCommand(env: InteractionEnv, command: string, args: Args): void {
-  switch (command) {
-    case "_breakpoint":
-      return;
-    case "add-nodes":
-      addNodes(env, args);
-      return;
-    case "campaign":
-      env.raw(firstNumber(args)).campaign();
-      return;
-    case "compact":
-      env.compact(firstNumber(args), parseUint(args[1]?.key ?? ""));
-      env.printLog(firstNumber(args));
-      return;
-    case "deliver-msgs":
-      deliver(env, args);
-      return;
-    case "process-ready":
-      forEachId(env, args, "handling Ready", (id) => {
-        env.processReady(id);
-      });
-      return;
-    case "process-append-thread":
-      forEachId(env, args, "processing append thread", (id) => {
-        env.processAppendThread(id);
-      });
-      return;
-    case "process-apply-thread":
-      forEachId(env, args, "processing apply thread", (id) => {
-        env.processApplyThread(id);
-      });
-      return;
-    case "log-level":
-      env.output.setLevelNamed(args[0]?.key ?? "");
-      return;
-    case "raft-log":
-      env.printLog(firstNumber(args));
-      return;
-    case "raft-state":
-      printStates(env);
-      return;
-    case "set-randomized-election-timeout":
-      env.raw(firstNumber(args)).setRandomizedElectionTimeout(electionTimeout(args));
-      return;
-    case "stabilize":
-      stabilize(env, args);
-      return;
-    case "status":
-      for (const [id, pr] of env.raw(firstNumber(args)).status().progress)
-        env.output.write(`${id}: ${renderProgress(pr)}\n`);
-      return;
-    case "tick-election":
-      tick(env, firstNumber(args), env.options(firstNumber(args)).electionTick);
-      return;
-    case "tick-heartbeat":
-      tick(env, firstNumber(args), env.options(firstNumber(args)).heartbeatTick);
-      return;
-    case "tick":
-      tick(env, firstNumber(args), Number(onlyWord(args)));
-      return;
-    case "transfer-leadership":
-      transferLeadership(env, args);
-      return;
-    case "forget-leader":
-      env.raw(firstNumber(args)).forgetLeader();
-      return;
-    case "send-snapshot":
-      sendSnapshot(env, args);
-      return;
-    case "propose":
-      env.raw(firstNumber(args)).propose(Buffer.from(onlyWord(args)));
-      return;
-    case "read-index":
-      env.raw(firstNumber(args)).readIndex(Buffer.from(onlyWord(args)));
-      return;
-    case "report-snapshot":
-      reportSnapshot(env, args);
-      return;
-    case "report-unreachable":
-      reportUnreachable(env, args);
-      return;
-    default:
-      throw new CommandError("unknown command");
-  }
+  if (!Object.hasOwn(COMMANDS, command)) throw new CommandError("unknown command");
+  COMMANDS[command]?.(env, args);
 }
 
 function addNodes(env: InteractionEnv, args: Args): void {

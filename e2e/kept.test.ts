@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { RheaClient } from "@rhea/client";
+import type { Admin, RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 import { killAll, PROGRAMS, run, until } from "./harness/process.js";
@@ -14,6 +14,18 @@ const CLUSTER = {
   metadata: { name: "moving" },
   spec: { pd: { replicas: 1 }, stores: { replicas: 4 } },
 } as const;
+
+const regionOf = async (admin: Admin) => (await admin.regions({ withHealth: true })).routes[0]?.region;
+
+async function move(admin: Admin, fromStoreId: number, storeId: number): Promise<void> {
+  const regionId = (await regionOf(admin))?.regionId ?? 0;
+  await admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId });
+  const hasMoved = async () => {
+    const stores = (await regionOf(admin))?.peers.map((peer) => peer.storeId) ?? [];
+    return (stores.length === 3 && stores.includes(storeId) && !stores.includes(fromStoreId)) || undefined;
+  };
+  await until(`the move from ${fromStoreId} to ${storeId}`, hasMoved, 60_000);
+}
 
 describe("a replica that moves away and back", function () {
   this.timeout(240_000);
@@ -46,28 +58,11 @@ describe("a replica that moves away and back", function () {
     for (let i = 0; i < 50; i++) await kv.put(`k${i}`, "old");
     await kv.getSequence("s", 7);
 
-    const region = async () => (await admin.regions({ withHealth: true })).routes[0]?.region;
-    const storesOf = async () => (await region())?.peers.map(({ storeId }) => storeId) ?? [];
-    const first = await storesOf();
+    const region = await regionOf(admin);
+    const first = region?.peers.map(({ storeId }) => storeId) ?? [];
     const free = (await admin.stores()).find(({ store }) => !first.includes(store?.storeId ?? 0))?.store?.storeId;
     const [away = 0] = first;
-    const move = async (fromStoreId: number, storeId: number) => {
-      await admin.addOperation({
-        kind: "replace-peer",
-        regionId: (await region())?.regionId ?? 0,
-        fromStoreId,
-        storeId,
-      });
-      await until(
-        `the move from ${fromStoreId} to ${storeId}`,
-        async () => {
-          const stores = await storesOf();
-          return (stores.length === 3 && stores.includes(storeId) && !stores.includes(fromStoreId)) || undefined;
-        },
-        60_000,
-      );
-    };
-    await move(away, free ?? 0);
+    await move(admin, away, free ?? 0);
     interface Kept {
       readonly id: number;
       readonly inFiles: boolean;
@@ -84,8 +79,8 @@ describe("a replica that moves away and back", function () {
 
     await kv.put("k1", "new");
     await kv.delete("k2");
-    await move(free ?? 0, away);
-    await admin.addOperation({ kind: "transfer-leader", regionId: (await region())?.regionId ?? 0, storeId: away });
+    await move(admin, free ?? 0, away);
+    await admin.addOperation({ kind: "transfer-leader", regionId: region?.regionId ?? 0, storeId: away });
     const values = async () => {
       const found = new Map<string, string>();
       for await (const { key, value } of kv.iterator({})) found.set(key.toString(), value.toString());

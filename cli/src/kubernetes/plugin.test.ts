@@ -14,6 +14,46 @@ const SINCE = "2026-01-01T00:00:00Z";
 /** Objects by plural. */
 type World = Record<string, KubeObject[]>;
 
+function clusterStatus(): object {
+  return {
+    observedGeneration: 2,
+    clusterId: 77,
+    conditions: [
+      {
+        type: "Ready",
+        status: "False",
+        reason: "NotSettled",
+        message: "2 of 3 stores serve",
+        lastTransitionTime: SINCE,
+      },
+      {
+        type: "Blocked",
+        status: "True",
+        reason: "Held",
+        message: "demo-store-2: no image",
+        lastTransitionTime: SINCE,
+      },
+    ],
+    pd: { ready: true, leader: "demo-pd-0", list: [{ name: "demo-pd-0", ready: true }] },
+    stores: [
+      {
+        name: "demo-store-0",
+        id: 3,
+        state: "Up",
+        ready: true,
+        leaders: 1,
+        regions: 1,
+        pendingPeers: 0,
+        node: "node-1",
+      },
+      { name: "demo-store-2", state: "Pending", ready: false, message: "no image" },
+    ],
+    regions: { total: 1, underReplicated: 1, noQuorum: 0 },
+    blocked: [{ object: "demo-store-2", reason: "no image", since: SINCE }],
+    plan: [{ action: "drain demo-store-0", reason: "3 too many", proof: "3 live stores", undo: "raise it" }],
+  };
+}
+
 function world(): World {
   const labels = { "rheakv.io/cluster": "demo" };
   const pod = (name: string, component: string, subdomain: string) => ({
@@ -27,43 +67,7 @@ function world(): World {
       {
         metadata: { name: "demo", namespace: "ns", generation: 2 },
         spec: { stores: { replicas: 3 } },
-        status: {
-          observedGeneration: 2,
-          clusterId: 77,
-          conditions: [
-            {
-              type: "Ready",
-              status: "False",
-              reason: "NotSettled",
-              message: "2 of 3 stores serve",
-              lastTransitionTime: SINCE,
-            },
-            {
-              type: "Blocked",
-              status: "True",
-              reason: "Held",
-              message: "demo-store-2: no image",
-              lastTransitionTime: SINCE,
-            },
-          ],
-          pd: { ready: true, leader: "demo-pd-0", list: [{ name: "demo-pd-0", ready: true }] },
-          stores: [
-            {
-              name: "demo-store-0",
-              id: 3,
-              state: "Up",
-              ready: true,
-              leaders: 1,
-              regions: 1,
-              pendingPeers: 0,
-              node: "node-1",
-            },
-            { name: "demo-store-2", state: "Pending", ready: false, message: "no image" },
-          ],
-          regions: { total: 1, underReplicated: 1, noQuorum: 0 },
-          blocked: [{ object: "demo-store-2", reason: "no image", since: SINCE }],
-          plan: [{ action: "drain demo-store-0", reason: "3 too many", proof: "3 live stores", undo: "raise it" }],
-        },
+        status: clusterStatus(),
       } as KubeObject,
     ],
     rheastores: ["demo-store-0", "demo-store-2"].map((name) => ({

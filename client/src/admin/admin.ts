@@ -7,17 +7,13 @@ import {
   type ClusterConfig,
   type ClusterConfigInit,
   type ClusterInfoResponse,
-  type EvictLeadersRequestInit,
   type Operation,
   type RebuildRecordsResponse,
   type ScanRegionsResponse,
   type Method,
   type StoreInfo,
-  type StoreRequest,
-  type StoreRequestInit,
   type StoreResponse,
   type StoreResponseInit,
-  type MemberRequestInit,
   type PdMember,
 } from "@rhea/proto";
 import { encodeBound, type Key } from "../keys.js";
@@ -178,6 +174,11 @@ function present<T>(value: T | null, path: string): T {
   return value;
 }
 
+/** Fills in the default time of a call. */
+type Within = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
+
+const originOf = (options: ChangeOptions | undefined): Origin => options?.origin ?? "user";
+
 const STATES: readonly string[] = ["joining", "member", "removing"] satisfies PdMemberState[];
 
 function memberInfo(member: PdMember): PdMemberInfo {
@@ -203,26 +204,10 @@ export function createAdminCalls(
   { net, scheduler }: { readonly net: Net; readonly scheduler: Scheduler },
 ): Admin {
   const { header } = pd;
-  const within = (options: CallOptions | undefined): CallOptions & { timeoutMs: number } => ({
-    timeoutMs: timeoutOf(options, timeoutMs),
-    signal: options?.signal,
-  });
-  const storeCall = async (
-    method: Method<StoreRequestInit, StoreResponseInit, StoreRequest, StoreResponse>,
-    storeId: number,
-    options: (ChangeOptions & { readonly force?: boolean }) | undefined,
-  ): Promise<StoreInfo> => {
-    const request = { header, storeId, origin: options?.origin ?? "user", force: options?.force ?? false };
-    return present((await pd.call(method, request, within(options))).store, method.path);
-  };
-  const evictCall = async (request: EvictLeadersRequestInit, options: CallOptions | undefined): Promise<StoreInfo> =>
-    present((await pd.call(PdMethods.EvictLeaders, request, within(options))).store, PdMethods.EvictLeaders.path);
-  const memberRequest = (name: string, options: ChangeOptions | undefined): MemberRequestInit => ({
-    header,
-    name,
-    origin: options?.origin ?? "user",
-  });
+  const within: Within = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
   return {
+    ...storeCalls(pd, within),
+    ...regionCalls(pd, within),
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));
       pd.learn(info.members.map(({ address }) => address));
@@ -232,55 +217,69 @@ export function createAdminCalls(
       const answer = await pd.call(PdMethods.SetClusterConfig, { header, config }, within(options));
       return present(answer.config, PdMethods.SetClusterConfig.path);
     },
-    async stores(options) {
-      const includeTombstones = options?.includeTombstones ?? false;
-      return (await pd.call(PdMethods.GetStores, { header, includeTombstones }, within(options))).stores;
-    },
-    drainStore: (storeId, options) => storeCall(PdMethods.DrainStore, storeId, options),
-    cancelDrain: (storeId, options) => storeCall(PdMethods.CancelDrain, storeId, options),
-    removeStore: (storeId, options) => storeCall(PdMethods.RemoveStore, storeId, options),
-    async reportDiskLost(storeId, options) {
-      const request = { header, storeId, origin: options.origin ?? "user", reason: options.reason };
-      const answer = await pd.call(PdMethods.ReportDiskLost, request, within(options));
-      return present(answer.store, PdMethods.ReportDiskLost.path);
-    },
-    evictLeaders: (storeId, options) =>
-      evictCall(
-        {
-          header,
-          storeId,
-          ttlMs: options?.ttlMs ?? 0,
-          release: options?.release ?? false,
-          origin: options?.origin ?? "user",
-        },
-        options,
-      ),
-    releaseLeaders: (storeId, options) =>
-      evictCall({ header, storeId, release: true, origin: options?.origin ?? "user" }, options),
-    async setStoreLabels(storeId, labels, options) {
-      const request = { header, storeId, labels, origin: options?.origin ?? "user" };
-      const answer = await pd.call(PdMethods.SetStoreLabels, request, within(options));
-      return present(answer.store, PdMethods.SetStoreLabels.path);
-    },
     async members(options) {
       const { members } = await pd.call(PdMethods.GetMembers, { header }, within(options));
       pd.learn(members.map(({ address }) => address));
       return members.map(memberInfo);
     },
     async removeMember(name, options) {
-      await pd.call(PdMethods.RemoveMember, memberRequest(name, options), within(options));
+      await pd.call(PdMethods.RemoveMember, { header, name, origin: originOf(options) }, within(options));
     },
     async transferPdLeader(name, options) {
-      await pd.call(PdMethods.TransferPdLeader, memberRequest(name, options), within(options));
+      await pd.call(PdMethods.TransferPdLeader, { header, name, origin: originOf(options) }, within(options));
     },
+    async rebuildRecords({ preview, incomplete = false, since = 0, ...options }) {
+      const request = { header, preview, incomplete, since, origin: "user" };
+      return pd.call(PdMethods.RebuildRecords, request, within(options));
+    },
+    storeWait: (address, options) =>
+      pd.callAt(address, RaftMethods.EndWait, { clusterId: header.clusterId }, within(options)),
+    endStoreWait(address, storeId, options) {
+      const request = { clusterId: header.clusterId, storeId, origin: originOf(options) };
+      return pd.callAt(address, RaftMethods.EndWait, request, within(options));
+    },
+    keptOn: (address) => createStoreKept(net, address, timeoutMs, header),
+    compareRegion: (regionId, options) =>
+      compareRegion(pd, scheduler, regionId, options?.timeoutMs ?? COMPARE_TIMEOUT_MS),
+    close: () => pd.close(),
+  };
+}
+
+function storeCalls(pd: PdClient, within: Within) {
+  const { header } = pd;
+  const about = (storeId: number, options?: ChangeOptions) => ({ header, storeId, origin: originOf(options) });
+  const change = async <Init, Request>(
+    method: Method<Init, StoreResponseInit, Request, StoreResponse>,
+    request: Init,
+    options?: CallOptions,
+  ) => present((await pd.call(method, request, within(options))).store, method.path);
+  return {
+    async stores(options) {
+      const includeTombstones = options?.includeTombstones ?? false;
+      return (await pd.call(PdMethods.GetStores, { header, includeTombstones }, within(options))).stores;
+    },
+    drainStore: (id, options) => change(PdMethods.DrainStore, about(id, options), options),
+    cancelDrain: (id, options) => change(PdMethods.CancelDrain, about(id, options), options),
+    removeStore: (id, options) =>
+      change(PdMethods.RemoveStore, { ...about(id, options), force: options?.force ?? false }, options),
+    reportDiskLost: (id, options) =>
+      change(PdMethods.ReportDiskLost, { ...about(id, options), reason: options.reason }, options),
+    evictLeaders(id, options) {
+      const { ttlMs = 0, release = false } = options ?? {};
+      return change(PdMethods.EvictLeaders, { ...about(id, options), ttlMs, release }, options);
+    },
+    releaseLeaders: (id, options) => change(PdMethods.EvictLeaders, { ...about(id, options), release: true }, options),
+    setStoreLabels: (id, labels, options) =>
+      change(PdMethods.SetStoreLabels, { ...about(id, options), labels }, options),
+  } satisfies Partial<Admin>;
+}
+
+function regionCalls(pd: PdClient, within: Within) {
+  const { header } = pd;
+  return {
     async regions(options) {
-      const request = {
-        header,
-        startKey: encodeBound(options?.startKey),
-        endKey: encodeBound(options?.endKey),
-        limit: options?.limit ?? REGION_LIMIT,
-        withHealth: options?.withHealth ?? false,
-      };
+      const { startKey, endKey, limit = REGION_LIMIT, withHealth = false } = options ?? {};
+      const request = { header, startKey: encodeBound(startKey), endKey: encodeBound(endKey), limit, withHealth };
       return pd.call(PdMethods.ScanRegions, request, within(options));
     },
     async operations(options) {
@@ -288,40 +287,15 @@ export function createAdminCalls(
       const request = { header, includeFinished, regionId, operationId, limit };
       return (await pd.call(PdMethods.ListOperations, request, within(options))).operations;
     },
-    async addOperation(request, options) {
-      return pd.call(
-        PdMethods.AddOperation,
-        {
-          header,
-          kind: request.kind,
-          regionId: request.regionId,
-          storeId: request.storeId ?? 0,
-          fromStoreId: request.fromStoreId ?? 0,
-          peerId: request.peerId ?? 0,
-          splitKey: encodeBound(request.splitKey),
-          origin: request.origin ?? "user",
-          reason: request.reason ?? "",
-        },
-        within(options),
-      );
+    async addOperation(wanted, options) {
+      const { kind, regionId, storeId = 0, fromStoreId = 0, peerId = 0, origin = "user", reason = "" } = wanted;
+      const splitKey = encodeBound(wanted.splitKey);
+      const request = { header, kind, regionId, storeId, fromStoreId, peerId, splitKey, origin, reason };
+      return pd.call(PdMethods.AddOperation, request, within(options));
     },
     async cancelOperation(operationId, options) {
-      const request = { header, operationId, origin: options?.origin ?? "user" };
+      const request = { header, operationId, origin: originOf(options) };
       return (await pd.call(PdMethods.CancelOperation, request, within(options))).operation;
     },
-    storeWait: (address, options) =>
-      pd.callAt(address, RaftMethods.EndWait, { clusterId: header.clusterId }, within(options)),
-    endStoreWait(address, storeId, options) {
-      const request = { clusterId: header.clusterId, storeId, origin: options?.origin ?? "user" };
-      return pd.callAt(address, RaftMethods.EndWait, request, within(options));
-    },
-    keptOn: (address) => createStoreKept(net, address, timeoutMs, header),
-    async rebuildRecords({ preview, incomplete = false, since = 0, ...options }) {
-      const request = { header, preview, incomplete, since, origin: "user" };
-      return pd.call(PdMethods.RebuildRecords, request, within(options));
-    },
-    compareRegion: (regionId, options) =>
-      compareRegion(pd, scheduler, regionId, options?.timeoutMs ?? COMPARE_TIMEOUT_MS),
-    close: () => pd.close(),
-  };
+  } satisfies Partial<Admin>;
 }

@@ -55,6 +55,65 @@ function toPiece(entry: KeyValueInit & { readonly key: Buffer }, index: number):
   return { index, start: entry.key.toString("latin1"), entry };
 }
 
+async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]> {
+  const pieces: KeyPiece[] = keys.map((given, index) => {
+    const key = encodeKey(given);
+    return { index, key, start: key.toString("latin1") };
+  });
+  const values = new Array<Buffer | undefined>(keys.length).fill(undefined);
+  const stale = options?.readOnlySafe === false;
+  const failures = await fanOut<KeyPiece>(
+    kit,
+    pieces,
+    {
+      name: "multiGet",
+      isStale: stale,
+      maxPieces: LIMITS.readKeys,
+      read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale }),
+      onAnswer(part, result) {
+        const found = new Map<string, Buffer>();
+        for (const { key, value } of readResult(result).entries) {
+          found.set(Buffer.from(key).toString("latin1"), detach(value));
+        }
+        for (const { index, start } of part) values[index] = found.get(start);
+      },
+    },
+    options,
+  );
+  if (failures[0] !== undefined) throw failures[0].error;
+  return values;
+}
+
+async function deleteRange(
+  kit: Kit,
+  start: Key | undefined,
+  end: Key | undefined,
+  options?: CallOptions,
+): Promise<void> {
+  const range = { start: encodeBound(start).toString("latin1"), end: encodeBound(end).toString("latin1") };
+  checkRange(range.start, range.end);
+  const record = new WriteRecord<RangePiece>("deleteRange");
+  const failures = await fanOut<RangePiece>(
+    kit,
+    [range],
+    {
+      name: "deleteRange",
+      cut: (_piece, from, to) => ({ start: from, end: to }),
+      command: ([part]) => ({
+        kind: CommandKind.CMD_DELETE_RANGE,
+        key: Buffer.from(part?.start ?? "", "latin1"),
+        endKey: Buffer.from(part?.end ?? "", "latin1"),
+      }),
+      onAnswer(part, result) {
+        commandResult(result);
+        record.answer(part, true);
+      },
+    },
+    options,
+  );
+  record.end(failures);
+}
+
 async function writeList(
   kit: Kit,
   name: string,
@@ -115,34 +174,7 @@ function compareInOneRegion(
 
 export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
   return {
-    async multiGet(keys, options) {
-      const pieces: KeyPiece[] = keys.map((given, index) => {
-        const key = encodeKey(given);
-        return { index, key, start: key.toString("latin1") };
-      });
-      const values = new Array<Buffer | undefined>(keys.length).fill(undefined);
-      const stale = options?.readOnlySafe === false;
-      const failures = await fanOut<KeyPiece>(
-        kit,
-        pieces,
-        {
-          name: "multiGet",
-          isStale: stale,
-          maxPieces: LIMITS.readKeys,
-          read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale }),
-          onAnswer(part, result) {
-            const found = new Map<string, Buffer>();
-            for (const { key, value } of readResult(result).entries) {
-              found.set(Buffer.from(key).toString("latin1"), detach(value));
-            }
-            for (const { index, start } of part) values[index] = found.get(start);
-          },
-        },
-        options,
-      );
-      if (failures[0] !== undefined) throw failures[0].error;
-      return values;
-    },
+    multiGet: (keys, options) => multiGet(kit, keys, options),
     async putAll(entries, options) {
       const pieces = entries.map(({ key, value }, index) =>
         toPiece({ key: encodeKey(key), value: encodeValue(value) }, index),
@@ -153,30 +185,7 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
       await writeList(kit, "deleteAll", CommandKind.CMD_DELETE_LIST, pieces, options);
     },
-    async deleteRange(start, end, options) {
-      const range = { start: encodeBound(start).toString("latin1"), end: encodeBound(end).toString("latin1") };
-      checkRange(range.start, range.end);
-      const record = new WriteRecord<RangePiece>("deleteRange");
-      const failures = await fanOut<RangePiece>(
-        kit,
-        [range],
-        {
-          name: "deleteRange",
-          cut: (_piece, from, to) => ({ start: from, end: to }),
-          command: ([part]) => ({
-            kind: CommandKind.CMD_DELETE_RANGE,
-            key: Buffer.from(part?.start ?? "", "latin1"),
-            endKey: Buffer.from(part?.end ?? "", "latin1"),
-          }),
-          onAnswer(part, result) {
-            commandResult(result);
-            record.answer(part, true);
-          },
-        },
-        options,
-      );
-      record.end(failures);
-    },
+    deleteRange: (start, end, options) => deleteRange(kit, start, end, options),
     async compareAndPutAll(entries, options) {
       const pieces = entries.map(({ key, expect, update }, index) => {
         const expected = expect === undefined ? undefined : encodeValue(expect, "expect");

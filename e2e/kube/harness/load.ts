@@ -78,49 +78,72 @@ class Track {
   }
 }
 
+/** Counts operations, and times them and the gaps between them. */
+class Tally {
+  ok = 0;
+  failed = 0;
+  uncertain = 0;
+  readonly #errors: Record<string, { count: number; first: string }> = {};
+  #maxPauseMs = 0;
+  #maxLatencyMs = 0;
+  #lastOkMs: number | undefined;
+
+  /** `onUnknown`: it failed, but may have been applied. */
+  async attempt(run: () => Promise<unknown>, onUnknown: () => void): Promise<void> {
+    const started = performance.now();
+    try {
+      await run();
+      this.ok++;
+      const now = performance.now();
+      this.#maxPauseMs = this.#longestPause(now);
+      this.#lastOkMs = now;
+    } catch (thrown) {
+      this.failed++;
+      const { code, message, details } = RheaError.from(thrown);
+      const seen = this.#errors[code];
+      this.#errors[code] = { count: (seen?.count ?? 0) + 1, first: seen?.first ?? message };
+      if (details.maybeApplied !== false) onUnknown();
+    }
+    this.#maxLatencyMs = Math.max(this.#maxLatencyMs, performance.now() - started);
+  }
+
+  result(stoppedMs: number): LoadResult {
+    const { ok, failed, uncertain } = this;
+    const maxPauseMs = Math.round(this.#longestPause(stoppedMs));
+    return { ok, failed, uncertain, maxPauseMs, maxLatencyMs: Math.round(this.#maxLatencyMs), errors: this.#errors };
+  }
+
+  #longestPause(nowMs: number): number {
+    return Math.max(this.#maxPauseMs, nowMs - (this.#lastOkMs ?? nowMs));
+  }
+}
+
 const numberOf = (value: Buffer | undefined): number =>
   value === undefined ? 0 : Number.parseInt(value.toString(), 10);
 
 /** Starts load. Resolves once every key has been written. Keys that exist are overwritten. */
 export async function startLoad(client: RheaClient, options: LoadOptions = {}): Promise<Load> {
   const { writers = 4, keysPerWriter = 8, pauseMs = 20, readRatio = 0.5, prefix = "load/", valueBytes = 64 } = options;
-  const errors: Record<string, { count: number; first: string }> = {};
+  const tally = new Tally();
   const wrong: string[] = [];
-  let [ok, failed, uncertain, maxPauseMs, maxLatencyMs, lastOkMs, isStopping] = [0, 0, 0, 0, 0, NaN, false];
+  let isStopping = false;
 
-  const attempt = async (run: () => Promise<unknown>, onUnknown: () => void) => {
-    const started = performance.now();
-    try {
-      await run();
-      ok++;
-      const now = performance.now();
-      if (!Number.isNaN(lastOkMs)) maxPauseMs = Math.max(maxPauseMs, now - lastOkMs);
-      lastOkMs = now;
-    } catch (thrown) {
-      failed++;
-      const { code, message, details } = RheaError.from(thrown);
-      const seen = errors[code];
-      errors[code] = { count: (seen?.count ?? 0) + 1, first: seen?.first ?? message };
-      if ((details as { maybeApplied?: boolean } | undefined)?.maybeApplied !== false) onUnknown();
-    }
-    maxLatencyMs = Math.max(maxLatencyMs, performance.now() - started);
-  };
   const write = async (track: Track) => {
     const value = track.next();
     const text = String(value).padEnd(valueBytes, " ");
-    await attempt(
+    await tally.attempt(
       async () => {
         await client.put(track.key, text);
         track.acknowledged(value);
       },
       () => {
-        uncertain++;
+        tally.uncertain++;
         track.uncertain(value);
       },
     );
   };
   const read = (track: Track) =>
-    attempt(
+    tally.attempt(
       async () => {
         const value = numberOf(await client.get(track.key));
         const expected = track.read(value);
@@ -142,27 +165,20 @@ export async function startLoad(client: RheaClient, options: LoadOptions = {}): 
   await Promise.all(lanes.flat().map(write));
   const loops = lanes.map(keepGoing);
   return {
-    ok: () => ok,
-    failed: () => failed,
+    ok: () => tally.ok,
+    failed: () => tally.failed,
     async stop() {
       isStopping = true;
       const stoppedMs = performance.now();
       await Promise.all(loops);
-      if (!Number.isNaN(lastOkMs)) maxPauseMs = Math.max(maxPauseMs, stoppedMs - lastOkMs);
-      const result = {
-        ok,
-        failed,
-        uncertain,
-        maxPauseMs: Math.round(maxPauseMs),
-        maxLatencyMs: Math.round(maxLatencyMs),
-      };
+      const result = tally.result(stoppedMs);
       for (const track of lanes.flat()) {
         const value = numberOf(await client.get(track.key));
         const expected = track.read(value);
         if (expected !== undefined) wrong.push(`at the end ${track.key} reads ${value}, should be ${expected}`);
       }
       if (wrong.length > 0) throw new Error(`${wrong.length} reads were wrong:\n${wrong.slice(0, 10).join("\n")}`);
-      return { ...result, errors };
+      return result;
     },
   };
 }

@@ -17,6 +17,8 @@ export {
 } from "./bytes.js";
 export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName } from "./caller.js";
 export type { Caller } from "./caller.js";
+export { withClosers } from "./closers.js";
+export type { Closers } from "./closers.js";
 export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
 export { readWholeFile, replaceFile } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Rng, Scheduler, TimerHandle } from "./env.js";

@@ -35,7 +35,7 @@ export interface EngineMetadataOptions {
    * a beginning; a leader sends the region. `known`: the region; its absence is CORRUPTION, or STALE_IDENTITY if this member was removed.
    */
   readonly expect: "first" | "joining" | "known";
-  readonly raft?: NonNullable<StoreEngineOptions["raft"]>;
+  readonly raft?: NonNullable<StoreEngineOptions["raft"]> | undefined;
   /** `host:port` of another member. */
   readonly resolve: (memberId: number) => string | undefined;
   /** That of its raft; default: the same. */

@@ -5,7 +5,9 @@
 import {
   RheaError,
   openMemberPorts,
+  withClosers,
   writeError,
+  type Closers,
   type Disk,
   type Logger,
   type MemberPorts,
@@ -87,127 +89,163 @@ const HAND_OVER_MS = 3000;
  * PD's leader, with its status pages open. Throws INVALID_CONFIG, DISK_LOST, STALE_IDENTITY, LOCKED, CORRUPTION, UNAVAILABLE (address taken).
  */
 export async function startMember(config: MemberConfig, dependencies: MemberDependencies): Promise<RunningPd> {
-  const { env, onFatal, onLogLevel } = dependencies;
-  const { disk, rng, clock, scheduler, logger } = env;
-  const { name, dataDir, settings, copyOf = [] } = config;
-  for (const directory of [dataDir, `${dataDir}/snapshots`]) await prepareDirectory(disk, directory);
-  const closers: (() => Promise<unknown> | undefined)[] = [];
-  const closeAll = async (): Promise<void> => {
-    for (const close of closers.splice(0).reverse()) await close();
-  };
-  try {
-    // First of all: this takes the lock on the directory.
-    const kv = await dependencies.openKv(`${dataDir}/data`);
-    closers.push(() => kv.close());
-    const place = { disk, rng, directory: dataDir, name, clusterId: config.clusterId, copyOf };
-    const claimed = await openMemberIdentity({
-      ...place,
-      joins: config.join.length > 0,
-      isExpected: config.isExpected,
-      beginsAnew: config.beginsWithoutRecords === true,
-    });
-    const made: { metadata?: EngineMetadataStore; pd?: Pd; ports?: MemberPorts } = {};
-    const status = await dependencies.openStatus(() => made.pd);
-    closers.push(() => status.close());
-    const book = new MemberBook(logger, { disk, directory: dataDir });
-    await book.load();
-    closers.push(() => book.flush());
-    const identity = await idOf(claimed, config, book, env);
-    const { clusterId, memberId, uuid, incarnation } = identity;
-    requireWanted(book, memberId);
-    const watch = watchIdentity(() => verifyMemberIdentity(disk, dataDir, identity), scheduler, onFatal);
-    closers.push(async () => watch.close());
-
-    const advertised = () => made.ports?.advertised ?? { address: config.advertiseAddress ?? "" };
-    const { version, featureLevel } = config;
-    const self = () => ({ memberId, name, ...advertised(), incarnation, uuid, version, featureLevel });
-    let isMarked = identity.isReady;
-    const noteChange = (): void => {
-      made.pd?.noteChange();
-      if (isMarked || made.metadata?.group.isLoaded !== true) return;
-      isMarked = true;
-      markReady(disk, dataDir, identity).catch((thrown: unknown) => {
-        const { code, message } = writeError(dataDir, thrown);
-        watch.fail(new RheaError(code === "DISK_FULL" ? code : "DISK_FAILED", message, { cause: thrown }));
-      });
-    };
-    const metadata = await openEngineMetadata({
-      env,
-      kv,
-      clusterId,
-      memberId,
-      incarnation,
-      bootNonce: rng.bytes(16),
-      logDirectory: `${dataDir}/log`,
-      snapshotDirectory: `${dataDir}/snapshots`,
-      expect: identity.isReady ? "known" : memberId === FIRST_MEMBER ? "first" : "joining",
-      resolve: (id) => book.resolve(id),
-      resolveRaft: (id) => book.resolveRaft(id),
-      storeName: (id) => book.get(id)?.name,
-      ...(config.raft === undefined ? {} : { raft: config.raft }),
-      onChanged: noteChange,
-      onFatal: (error) => watch.fail(error),
-    });
-    made.metadata = metadata;
-    closers.push(() => metadata.close());
-    noteChange();
-    const announcer = new Announcer({
-      net: env.net,
-      book,
-      join: config.join,
-      request: () => ({ header: { clusterId }, ...self(), uuid: Buffer.from(uuid, "hex") }),
-      onRefused: (error) => {
-        // Later starts know it without asking anybody.
-        if (error.code === "STALE_IDENTITY") book.learn([{ ...self(), state: "removed" }]);
-        void book.flush().then(() => onFatal(error));
-      },
-    });
-    closers.push(() => made.ports?.close(CLOSE_GRACE_MS));
-    const member = createPd({
-      clusterId,
-      copyOf,
-      self,
-      book,
-      settings,
-      metadata,
-      clock,
-      scheduler,
-      logger,
-      onLogLevel,
-      announce: () => announcer.announce(),
-      askElder: (address) => announcer.ask(address),
-      beginsWithoutRecords: config.beginsWithoutRecords === true,
-    });
-    closers.push(() => member.close());
-    made.ports = await openMemberPorts(config, {
-      ...env,
-      hadData: identity.isReady,
-      featureLevel: () => metadata.featureLevel,
-      addTo: (server) => {
-        member.serve(server);
-        metadata.addServices(server);
-      },
-    });
-    made.pd = member;
+  const { dataDir } = config;
+  for (const directory of [dataDir, `${dataDir}/snapshots`]) await prepareDirectory(dependencies.env.disk, directory);
+  return withClosers(async (closers) => {
+    let pd: Pd | undefined = undefined;
+    const claimed = await claim(config, dependencies, closers, () => pd);
+    const metadata = await openMetadata(config, dependencies, claimed, closers, () => pd?.noteChange());
+    const { member, announcer, address } = await serve(config, dependencies, claimed, metadata, closers);
+    pd = member;
     announcer.announce();
     const ready = member.untilReady();
     ready.catch(() => undefined); // who asks hears of it
     return {
-      clusterId,
-      address: made.ports.bound,
-      statusAddress: status.address,
+      clusterId: claimed.identity.clusterId,
+      address,
+      statusAddress: claimed.statusAddress,
       ready,
       close: async () => {
         await member.leading?.writeBehind.flush().catch(() => undefined); // it is flushed again, with its error, at the end
         await metadata.handOver(HAND_OVER_MS);
         announcer.close();
-        await closeAll();
+        await closers.close();
       },
     };
-  } catch (error) {
-    await closeAll();
-    throw error;
-  }
+  });
+}
+
+/** A locked directory, and whose it is. */
+interface Claimed {
+  readonly kv: KvEngine;
+  readonly identity: MemberIdentity;
+  readonly book: MemberBook;
+  readonly statusAddress: string;
+}
+
+async function claim(
+  config: MemberConfig,
+  dependencies: MemberDependencies,
+  closers: Closers,
+  serving: () => Pd | undefined,
+): Promise<Claimed> {
+  const { disk, rng, logger } = dependencies.env;
+  const { name, dataDir, clusterId, copyOf = [] } = config;
+  // First of all: this takes the lock on the directory.
+  const kv = closers.keep(await dependencies.openKv(`${dataDir}/data`));
+  const place = { disk, rng, directory: dataDir, name, clusterId, copyOf };
+  const found = await openMemberIdentity({
+    ...place,
+    joins: config.join.length > 0,
+    isExpected: config.isExpected,
+    beginsAnew: config.beginsWithoutRecords === true,
+  });
+  const status = closers.keep(await dependencies.openStatus(serving));
+  const book = new MemberBook(logger, { disk, directory: dataDir });
+  await book.load();
+  closers.add(() => book.flush());
+  const identity = await idOf(found, config, book, dependencies.env);
+  requireWanted(book, identity.memberId);
+  return { kv, identity, book, statusAddress: status.address };
+}
+
+/** Starts this member's peer of PD's group. Once that has the records, the directory is marked: from then on an empty one is a lost disk. */
+async function openMetadata(
+  { dataDir, raft }: MemberConfig,
+  { env, onFatal }: MemberDependencies,
+  { kv, identity, book }: Claimed,
+  closers: Closers,
+  onChanged: () => void,
+): Promise<EngineMetadataStore> {
+  const { clusterId, memberId, incarnation } = identity;
+  const watch = closers.keep(
+    watchIdentity(() => verifyMemberIdentity(env.disk, dataDir, identity), env.scheduler, onFatal),
+  );
+  let isMarked = identity.isReady;
+  let metadata: EngineMetadataStore | undefined = undefined;
+  const noteChange = (): void => {
+    onChanged();
+    if (isMarked || metadata?.group.isLoaded !== true) return;
+    isMarked = true;
+    markReady(env.disk, dataDir, identity).catch((thrown: unknown) => {
+      const { code, message } = writeError(dataDir, thrown);
+      watch.fail(new RheaError(code === "DISK_FULL" ? code : "DISK_FAILED", message, { cause: thrown }));
+    });
+  };
+  metadata = await openEngineMetadata({
+    env,
+    kv,
+    clusterId,
+    memberId,
+    incarnation,
+    bootNonce: env.rng.bytes(16),
+    logDirectory: `${dataDir}/log`,
+    snapshotDirectory: `${dataDir}/snapshots`,
+    expect: identity.isReady ? "known" : memberId === FIRST_MEMBER ? "first" : "joining",
+    resolve: (id) => book.resolve(id),
+    resolveRaft: (id) => book.resolveRaft(id),
+    storeName: (id) => book.get(id)?.name,
+    raft,
+    onChanged: noteChange,
+    onFatal: (error) => watch.fail(error),
+  });
+  closers.keep(metadata);
+  noteChange();
+  return metadata;
+}
+
+/** Makes the service and opens its ports. */
+async function serve(
+  config: MemberConfig,
+  { env, onFatal, onLogLevel }: MemberDependencies,
+  { identity, book }: Claimed,
+  metadata: EngineMetadataStore,
+  closers: Closers,
+) {
+  const { clock, scheduler, logger } = env;
+  const { name, settings, version, featureLevel, copyOf = [] } = config;
+  const { clusterId, memberId, uuid, incarnation } = identity;
+  let ports: MemberPorts | undefined = undefined;
+  const advertised = () => ports?.advertised ?? { address: config.advertiseAddress ?? "" };
+  const self = () => ({ memberId, name, ...advertised(), incarnation, uuid, version, featureLevel });
+  const announcer = new Announcer({
+    net: env.net,
+    book,
+    join: config.join,
+    request: () => ({ header: { clusterId }, ...self(), uuid: Buffer.from(uuid, "hex") }),
+    onRefused: (error) => {
+      // Later starts know it without asking anybody.
+      if (error.code === "STALE_IDENTITY") book.learn([{ ...self(), state: "removed" }]);
+      void book.flush().then(() => onFatal(error));
+    },
+  });
+  closers.add(() => ports?.close(CLOSE_GRACE_MS));
+  const member = createPd({
+    clusterId,
+    copyOf,
+    self,
+    book,
+    settings,
+    metadata,
+    clock,
+    scheduler,
+    logger,
+    onLogLevel,
+    announce: () => announcer.announce(),
+    askElder: (address) => announcer.ask(address),
+    beginsWithoutRecords: config.beginsWithoutRecords === true,
+  });
+  closers.keep(member);
+  ports = await openMemberPorts(config, {
+    ...env,
+    hadData: identity.isReady,
+    featureLevel: () => metadata.featureLevel,
+    addTo: (server) => {
+      member.serve(server);
+      metadata.addServices(server);
+    },
+  });
+  return { member, announcer, address: ports.bound };
 }
 
 /** This member's identity with its id: a new one that joins asks PD's leader for it. */

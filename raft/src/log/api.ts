@@ -13,19 +13,19 @@ export interface LogOptions {
   /** Hears what was repaired or cut while opening. */
   readonly logger: Logger;
   /** Size at which a new segment is begun. Bytes; default 64 MiB. */
-  readonly segmentBytes?: number;
+  readonly segmentBytes?: number | undefined;
   /** Bytes of recent entries kept in memory over all groups; default 64 MiB. */
-  readonly cacheBytes?: number;
+  readonly cacheBytes?: number | undefined;
   /** Written into the segments of this process; default 0. See {@link RaftLog.newestIncarnation}. */
   readonly incarnation?: number;
   /** Told while the log is opened, before each segment file is read. */
-  readonly onRecovering?: (segment: number, segments: number) => void;
+  readonly onRecovering?: ((segment: number, segments: number) => void) | undefined;
   /**
    * Whether an append waits for fdatasync before it resolves; default true. False trades safety for speed: a process that dies loses nothing, but a
    * machine that dies loses what its system had not written yet (votes too, so a peer may vote twice in a term): its peers are to
    * be replaced. Said with a warning at open and in {@link LogStats.isSync}. A segment is still synced when the next is begun, and everything at a close.
    */
-  readonly sync?: boolean;
+  readonly sync?: boolean | undefined;
   /** Called once, at the first failed write or fsync; the owner must stop the process. The log refuses everything after it. */
   readonly onFailed: (error: RheaError) => void;
 }

@@ -14,6 +14,9 @@ import { putRewritten, WriteAheadLog } from "./write-ahead-log.js";
 const DEFAULT_SEGMENT_BYTES = 64 * 1024 * 1024;
 const MAX_SEGMENT_BYTES = 1024 * 1024 * 1024;
 const DEFAULT_CACHE_BYTES = 64 * 1024 * 1024;
+const UNSYNCED_WARNING =
+  "if this machine dies, acknowledged entries and votes of its last seconds may be lost, and with several such machines committed data; " +
+  "remove its peers from their groups then and add new ones on an empty directory. If only the process dies, nothing is lost";
 
 /**
  * Opens a process's log, recovering what earlier processes wrote, and begins a new segment. One process at a time: the caller holds the
@@ -28,14 +31,7 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
     `segmentBytes ${segmentBytes}: must be in 1..${MAX_SEGMENT_BYTES}`,
   );
   const isSynced = options.sync !== false;
-  if (!isSynced) {
-    logger.log(
-      "warn",
-      `log ${directory} is opened with sync: false: if this machine dies, acknowledged entries and votes of its last seconds may be lost, and with ` +
-        "several such machines committed data; remove its peers from their groups then and add new ones on an empty directory. If only the process " +
-        "dies, nothing is lost",
-    );
-  }
+  if (!isSynced) logger.log("warn", `log ${directory} is opened with sync: false: ${UNSYNCED_WARNING}`);
   const segments = new SegmentSet();
   let mark: DurableMark | undefined;
   // The pipeline comes after recovery; nothing is read from segments before.
@@ -62,28 +58,22 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
       mark: { logId, segment: segment.sequence, frame: recovered.nextFrame - 1 },
       onFailed: (cause) => pipeline?.fail(markFailed(directory, cause)),
     });
-    pipeline = new FramePipeline({
-      disk,
-      directory,
+    const shared = { disk, directory, segments, segmentBytes };
+    const opened = (pipeline = new FramePipeline({
+      ...shared,
       clock,
-      segments,
-      segmentBytes,
       isSynced,
       mark,
       nextFrame: recovered.nextFrame,
       planSegment,
       onProgress: () => purger.check(),
       onFailed: options.onFailed,
-    });
-    const opened = pipeline;
-    const purger = new Purger({
-      disk,
-      directory,
+    }));
+    const purger: Purger = new Purger({
+      ...shared,
       logger,
-      segments,
       table,
       pipeline,
-      segmentBytes,
       rewrite: (group, entries) => putRewritten(opened, group, entries),
     });
     purger.check();

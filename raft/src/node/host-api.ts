@@ -104,7 +104,7 @@ export interface RaftHostOptions {
   /** What this build can do, for others to know. */
   readonly featureLevel: number;
   /** Default: groups take part at once, and lives of others are remembered as long as this process runs. */
-  readonly admission?: AdmissionSettings;
+  readonly admission?: AdmissionSettings | undefined;
   /** The opened log. Its owner closes it, after the host. */
   readonly log: RaftLog;
   /** Where snapshots are staged. */
@@ -122,7 +122,7 @@ export interface RaftHostOptions {
   /** Hears of elections, refusals and failures. */
   readonly logger: Logger;
   /** Times and bounds. */
-  readonly limits?: Partial<HostLimits>;
+  readonly limits?: Partial<HostLimits> | undefined;
   /**
    * Present address (`host:port`) of a store's raft port, undefined if unknown. Asked at every (re)connect. Where it is absent or does not know,
    * the addresses count that members of a group were added with, then what the store itself said when it dialled in.
@@ -137,7 +137,7 @@ export interface RaftHostOptions {
    * timeout answers by itself. That counts on clocks that run equally fast, within a tenth; where this process stood still or did not keep
    * up, or its disk does not answer, it asks a quorum. The same in all processes of a cluster.
    */
-  readonly readOnly?: "safe" | "leaseBased";
+  readonly readOnly?: "safe" | "leaseBased" | undefined;
   /** Called once per turn after all groups have applied: the place to start one engine batch and to send replies. */
   onTurnApplied?(): void;
   /** May create the group (synchronously; the message is then delivered). */
@@ -156,7 +156,7 @@ export interface RaftHostOptions {
   /** Told of replication from leaders here to their peers, after the turn's records were collected. Must not throw. */
   onReplicatorStateChange?(change: ReplicatorChange): void;
   /** Hears what consensus does; for the simulator. Whatever it throws is fatal. */
-  readonly observer?: RaftObserver;
+  readonly observer?: RaftObserver | undefined;
 }
 
 /** How much disk space a process has: enough, less than its reserve, or next to nothing. */

@@ -77,9 +77,10 @@ class Host implements RaftHost, GroupHost<Group> {
   #owesDigests = false;
   #state: "new" | "running" | "closed" = "new";
   #readRounds = 0;
+  readonly #onError = (error: unknown): void => this.#fatal(RheaError.from(error));
 
   constructor(options: RaftHostOptions) {
-    const { clusterId, storeId, incarnation, bootNonce, featureLevel, log, disk, net, clock, scheduler, rng } = options;
+    const { clusterId, storeId, incarnation, bootNonce, featureLevel, log, disk, clock, scheduler, rng } = options;
     this.options = options;
     this.limits = resolveLimits(options.limits);
     this.nowMs = clock.monotonicMs();
@@ -92,139 +93,31 @@ class Host implements RaftHost, GroupHost<Group> {
     const { address = "", admission } = options;
     const durableFrame = (): number | undefined => admission && (admission.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
-    const identities = (this.#identities = new IdentityBook(local, admission?.lives, options.storeName));
-    const resolve = addressBook(options, identities, () => this.#groups.values());
-    this.#resolve = resolve;
+    this.#identities = new IdentityBook(local, admission?.lives, options.storeName);
+    const groups = (): Iterable<Group> => this.#groups.values();
+    this.#resolve = addressBook(options, this.#identities, groups);
     this.#staging = new SnapshotStaging(disk, options.snapshotDirectory, incarnation);
-    this.#turnLog = new TurnLog<AwaitedAppend<Group>>(
-      log,
-      (awaited) => {
-        this.#guard(() => {
-          this.#readTime();
-          for (const item of awaited) item.group.onDurable(item);
-        });
-      },
-      (error) => {
-        this.#fatal(RheaError.from(error));
-      },
-    );
-    this.#links = new Links({
-      host: options,
-      maxInflightBytes: this.limits.maxInflightBytes,
-      identities,
-      resolve,
-      onDropped: (groupId, toPeer) => this.#groups.get(groupId)?.onUnreachable(toPeer),
-      onBroken: (id) => this.#onBroken(id),
-      onGone: (id) => {
-        this.#onBroken(id);
-        if (this.#state === "running") this.#succession.onGone(id);
-      },
-      onUp: (id) => this.#quiet.onReachable(id),
-      onStale: (error) => {
-        if (admission !== undefined) this.#fatal(error);
-      },
-    });
+    this.#turnLog = new TurnLog(log, (awaited) => this.#onDurable(awaited), this.#onError);
+    this.#links = this.#createLinks();
     this.conditions = new Conditions({
       links: this.#links,
       storeId,
       activeWithinMs: this.limits.tickMs * this.limits.electionTicks,
-      groups: () => this.#groups.values(),
+      groups,
       schedule: () => this.#schedule(),
     });
-    this.#admission = new Admission({
-      settings: admission,
-      identities,
-      net,
-      scheduler,
-      logger,
-      resolve,
-      membersOf: knownMembers(options, this.#groups),
-      groups: this.#groups,
-      onFatal: (error) => this.#fatal(error),
-    });
+    this.#admission = this.#createAdmission(logger);
     this.#quiet = new QuietGroups({ limits: this.limits, links: this.#links, tick: () => this.tick });
-    this.#turn = new Turn({
-      schedule: () => this.#schedule(),
-      write: ({ records, awaited }) => this.#turnLog.append(records, awaited),
-      flush: () => {
-        if (this.#owesDigests) this.#quiet.sendDigests();
-        this.#owesDigests = false;
-        this.#links.flush();
-      },
-      onApplied: () => options.onTurnApplied?.(),
-    });
-    const { tickMs, electionTicks, maxSnapshots } = this.limits;
-    const groups = (): Iterable<Group> => this.#groups.values();
+    this.#turn = this.#createTurn();
+    const { tickMs, electionTicks } = this.limits;
     this.#logNews = new LogNews({ admission, storeId, tickMs, links: this.#links, groups, durableFrame });
     this.#disk = new DiskWatch(electionTicks, tickMs);
-    this.#ticks = new Ticks({
-      clock,
-      scheduler,
-      tickMs,
-      onTick: (isLate) => {
-        this.#runNow(() => {
-          this.#onTick(isLate);
-        });
-      },
-    });
-    this.#succession = new Succession({
-      rng,
-      scheduler,
-      limits: this.limits,
-      links: this.#links,
-      groups,
-      takesLeadership: () => this.conditions.takesLeadership,
-      mayCampaign: (group) => this.mayCampaign(group),
-      run: (step) => this.#runNow(step),
-    });
-    this.#receiving = new Receiving({
-      host: options,
-      groups: this.#groups,
-      quiet: this.#quiet,
-      floors: this.#admission.floors,
-      isRunning: () => this.#state === "running",
-      onCondition: (from, life, condition) => this.conditions.hear(from, life, condition),
-      discardStaged: (snapshot) => this.discardStaged(snapshot),
-    });
-    this.#inbound = new Inbound({
-      identities,
-      logger,
-      onConnected: (from, life) => {
-        this.#links.wake(from);
-        this.conditions.onStore(from, life);
-        this.#admission.onSign(from);
-        this.#quiet.onStore(from, life);
-        this.#quiet.onReachable(from);
-      },
-      onBatch: (from, life, batch) => {
-        this.#guard(() => {
-          this.#readTime();
-          this.#receiving.takeBatch(from, life, batch);
-          this.#schedule();
-        });
-      },
-    });
-    const shared = { staging: this.#staging, identities, logger };
-    this.#sender = new SnapshotSender({
-      ...shared,
-      maxSnapshots,
-      maxBytesPerSecond: this.limits.maxSnapshotBytesPerSecond,
-      clock,
-      net,
-      scheduler,
-      resolve,
-      onDone: ({ groupId, message }, status) => this.#groups.get(groupId)?.onSnapshotSent(message.to, status),
-    });
-    this.#receiver = new SnapshotReceiver({
-      ...shared,
-      maxSnapshots,
-      judge: (from, header) => this.#receiving.judgeSnapshot(from, header),
-      deliver: (from, header, staged, done) => {
-        this.#guard(() => {
-          this.#receiving.deliverSnapshot(from, header, staged, done);
-        });
-      },
-    });
+    this.#ticks = new Ticks({ clock, scheduler, tickMs, onTick: (isLate) => this.#runNow(() => this.#onTick(isLate)) });
+    this.#succession = this.#createSuccession();
+    this.#receiving = this.#createReceiving();
+    this.#inbound = this.#createInbound(logger);
+    this.#sender = this.#createSnapshotSender(logger);
+    this.#receiver = this.#createSnapshotReceiver(logger);
   }
 
   // --- RaftHost ---
@@ -247,9 +140,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#state = "running";
     const pending = new Set<string>();
     for (const { pendingInstall } of this.options.log.groups()) if (pendingInstall) pending.add(pendingInstall.file);
-    this.#staging.clean(pending).catch((error: unknown) => {
-      this.#fatal(RheaError.from(error));
-    });
+    this.#staging.clean(pending).catch(this.#onError);
     this.#ticks.start();
     this.#admission.start();
     if (this.#turn.hasWork) this.#schedule();
@@ -283,14 +174,7 @@ class Host implements RaftHost, GroupHost<Group> {
       void this.#turnLog.settle().then(() => {
         if (this.#groups.get(groupId) === group) this.#runNow(beginsLate(group, begin));
       });
-    durable?.then(
-      () => {
-        group.onCreated();
-      },
-      (error: unknown) => {
-        this.#fatal(RheaError.from(error));
-      },
-    );
+    durable?.then(() => group.onCreated(), this.#onError);
     return group;
   }
 
@@ -369,14 +253,8 @@ class Host implements RaftHost, GroupHost<Group> {
 
   describe(): string {
     const { clusterId, storeId, incarnation, log } = this.options;
-    return describeHost({
-      clusterId,
-      storeId,
-      incarnation,
-      stats: this.stats(),
-      log: log.stats(),
-      groups: this.#groups.values(),
-    });
+    const groups = this.#groups.values();
+    return describeHost({ clusterId, storeId, incarnation, stats: this.stats(), log: log.stats(), groups });
   }
 
   async close(): Promise<void> {
@@ -439,20 +317,11 @@ class Host implements RaftHost, GroupHost<Group> {
   }
 
   finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void {
-    this.options.log.append([{ kind: "installed", groupId }]).then(
-      () => {
-        this.discardStaged(snapshot);
-      },
-      (error: unknown) => {
-        this.#fatal(RheaError.from(error));
-      },
-    );
+    this.options.log.append([{ kind: "installed", groupId }]).then(() => this.discardStaged(snapshot), this.#onError);
   }
 
   condemn(groupId: number, reason: string): RheaError {
-    this.options.log.append([{ kind: "condemned", groupId, reason }]).catch((error: unknown) => {
-      this.#fatal(RheaError.from(error));
-    });
+    this.options.log.append([{ kind: "condemned", groupId, reason }]).catch(this.#onError);
     return new RheaError("CORRUPTION", `group ${groupId}: ${reason}: remove the peer and add a new one`);
   }
 
@@ -487,6 +356,130 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#readRounds++;
   }
 
+  // --- how the parts are wired ---
+
+  #createTurn(): Turn {
+    return new Turn({
+      schedule: () => this.#schedule(),
+      write: ({ records, awaited }) => this.#turnLog.append(records, awaited),
+      flush: () => {
+        if (this.#owesDigests) this.#quiet.sendDigests();
+        this.#owesDigests = false;
+        this.#links.flush();
+      },
+      onApplied: () => this.options.onTurnApplied?.(),
+    });
+  }
+
+  #createLinks(): Links {
+    return new Links({
+      host: this.options,
+      maxInflightBytes: this.limits.maxInflightBytes,
+      identities: this.#identities,
+      resolve: this.#resolve,
+      onDropped: (groupId, toPeer) => this.#groups.get(groupId)?.onUnreachable(toPeer),
+      onBroken: (id) => this.#onBroken(id),
+      onGone: (id) => {
+        this.#onBroken(id);
+        if (this.#state === "running") this.#succession.onGone(id);
+      },
+      onUp: (id) => this.#quiet.onReachable(id),
+      onStale: (error) => {
+        if (this.options.admission !== undefined) this.#fatal(error);
+      },
+    });
+  }
+
+  #createInbound(logger: Logger): Inbound {
+    return new Inbound({
+      identities: this.#identities,
+      logger,
+      onConnected: (from, life) => {
+        this.#links.wake(from);
+        this.conditions.onStore(from, life);
+        this.#admission.onSign(from);
+        this.#quiet.onStore(from, life);
+        this.#quiet.onReachable(from);
+      },
+      onBatch: (from, life, batch) => {
+        this.#guard(() => {
+          this.#readTime();
+          this.#receiving.takeBatch(from, life, batch);
+          this.#schedule();
+        });
+      },
+    });
+  }
+
+  #createReceiving(): Receiving {
+    return new Receiving({
+      host: this.options,
+      groups: this.#groups,
+      quiet: this.#quiet,
+      floors: this.#admission.floors,
+      isRunning: () => this.#state === "running",
+      onCondition: (from, life, condition) => this.conditions.hear(from, life, condition),
+      discardStaged: (snapshot) => this.discardStaged(snapshot),
+    });
+  }
+
+  #createAdmission(logger: Logger): Admission {
+    const { admission, net, scheduler } = this.options;
+    return new Admission({
+      settings: admission,
+      identities: this.#identities,
+      net,
+      scheduler,
+      logger,
+      resolve: this.#resolve,
+      membersOf: knownMembers(this.options, this.#groups),
+      groups: this.#groups,
+      onFatal: (error) => this.#fatal(error),
+    });
+  }
+
+  #createSuccession(): Succession {
+    const { rng, scheduler } = this.options;
+    return new Succession({
+      rng,
+      scheduler,
+      limits: this.limits,
+      links: this.#links,
+      groups: () => this.#groups.values(),
+      takesLeadership: () => this.conditions.takesLeadership,
+      mayCampaign: (group) => this.mayCampaign(group),
+      run: (step) => this.#runNow(step),
+    });
+  }
+
+  #createSnapshotSender(logger: Logger): SnapshotSender {
+    const { clock, net, scheduler } = this.options;
+    return new SnapshotSender({
+      identities: this.#identities,
+      logger,
+      maxSnapshots: this.limits.maxSnapshots,
+      maxBytesPerSecond: this.limits.maxSnapshotBytesPerSecond,
+      clock,
+      net,
+      scheduler,
+      resolve: this.#resolve,
+      onDone: ({ groupId, message }, status) => this.#groups.get(groupId)?.onSnapshotSent(message.to, status),
+    });
+  }
+
+  #createSnapshotReceiver(logger: Logger): SnapshotReceiver {
+    return new SnapshotReceiver({
+      staging: this.#staging,
+      identities: this.#identities,
+      logger,
+      maxSnapshots: this.limits.maxSnapshots,
+      judge: (from, header) => this.#receiving.judgeSnapshot(from, header),
+      deliver: (from, header, staged, done) => {
+        this.#guard(() => this.#receiving.deliverSnapshot(from, header, staged, done));
+      },
+    });
+  }
+
   // --- inside ---
 
   async #clearState(group: Group | undefined, staged: string | undefined): Promise<void> {
@@ -499,9 +492,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#isScheduled = true;
     this.options.scheduler.nextTurn(() => {
       this.#isScheduled = false;
-      this.#runNow(() => {
-        this.#turn.run();
-      });
+      this.#runNow(() => this.#turn.run());
     });
   }
 
@@ -538,6 +529,13 @@ class Host implements RaftHost, GroupHost<Group> {
   #voidLeases(): void {
     if (this.options.readOnly !== "leaseBased") return;
     for (const group of this.#quiet.awake) group.core?.voidLease();
+  }
+
+  #onDurable(awaited: readonly AwaitedAppend<Group>[]): void {
+    this.#guard(() => {
+      this.#readTime();
+      for (const item of awaited) item.group.onDurable(item);
+    });
   }
 
   #onBroken(storeId: number): void {

@@ -80,7 +80,7 @@ export interface StoreEngineOptions {
   readonly limits?: Partial<StoreLimits>;
   /** Ms in which every region led here is compared with its replicas once; default 0: only when asked. */
   readonly compareIntervalMs?: number;
-  readonly raft?: Partial<HostLimits>;
+  readonly raft?: Partial<HostLimits> | undefined;
   /** `host:port` of a store's raft port. Asked at every (re)connect. */
   resolveStore(storeId: number): string | undefined;
   /** Where clients reach a store. Default: at its raft port. */

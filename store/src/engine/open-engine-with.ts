@@ -41,18 +41,64 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
   const keptLevel = readFeatureLevel(kv);
   const { markers, check } = await openTurnMarkers(kv);
   const stored = await loadRegions(kv);
-  const place = { disk: env.disk, directory: options.logDirectory, onFailed: fatal };
+  const { log, durableFrame, admission } = await openOwnLog(options, raft, fatal);
+  const overlay = new Overlay({
+    kv,
+    markers,
+    maxBytes: limits.overlayBytes,
+    pause: () => ownTurn(env.scheduler),
+    onFailed: fatal,
+  });
+  const replies = new TurnQueue(env.scheduler);
+  const level = new LevelInForce(keptLevel, overlay);
+  const counters = createCounters();
+  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
+  const host = raft.createRaftHost({
+    clusterId: options.clusterId,
+    storeId: options.storeId,
+    incarnation: options.incarnation,
+    bootNonce: options.bootNonce,
+    featureLevel: FEATURE_LEVEL,
+    admission,
+    log,
+    disk: env.disk,
+    snapshotDirectory: options.snapshotDirectory,
+    net: env.net,
+    clock: env.clock,
+    scheduler: env.scheduler,
+    rng: env.rng,
+    logger: env.logger,
+    limits: options.raft,
+    resolveStore: (storeId) => options.resolveStore(storeId),
+    storeName: (storeId) => options.storeName?.(storeId),
+    onTurnApplied: () => {
+      replies.run();
+      overlay.endTurn();
+    },
+    onUnknownPeer: (message) => engine.onUnknownPeer(message),
+    onNewerPeer: (message) => engine.onNewerPeer(message),
+    describeGroup: (groupId) => {
+      const region = engine.internal(groupId);
+      if (region === undefined) return undefined;
+      const { epoch, start, end } = region.descriptor;
+      return { epoch, startKey: fromLatin1(start), endKey: fromLatin1(end) };
+    },
+    onFatal: fatal,
+    observer: options.observer,
+  });
+  await engine.recover(host, planRecovery(stored, log.groups(), check));
+  markers.settle(check); // by now the log has what it proves, for good
+  host.start();
+  return engine;
+}
+
+/** Opens the log, which must belong with the data, and says how new this disk may claim to be. */
+async function openOwnLog(options: StoreEngineOptions, raft: RaftConstructors, onFailed: (error: RheaError) => void) {
+  const { env, incarnation, onRecovering } = options;
+  const place = { disk: env.disk, directory: options.logDirectory, onFailed };
   const { admission: authority, noteTakingPart, isPdAway } = options;
   const book = authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
-  const log = await raft.openLog({
-    disk: env.disk,
-    directory: options.logDirectory,
-    clock: env.clock,
-    logger: env.logger,
-    incarnation: options.incarnation,
-    onFailed: fatal,
-    ...(options.onRecovering === undefined ? {} : { onRecovering: options.onRecovering }),
-  });
+  const log = await raft.openLog({ ...place, clock: env.clock, logger: env.logger, incarnation, onRecovering });
   const { newestLogIncarnation } = options;
   if (newestLogIncarnation !== undefined && log.newestIncarnation > newestLogIncarnation) {
     await log.close();
@@ -73,52 +119,5 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
     foundFrame = undefined;
   };
   const admission = book && { ...book, durableFrame, ...(noteTakingPart && { noteTakingPart: takePart }) };
-  const overlay = new Overlay({
-    kv,
-    markers,
-    maxBytes: limits.overlayBytes,
-    pause: () => ownTurn(env.scheduler),
-    onFailed: fatal,
-  });
-  const replies = new TurnQueue(env.scheduler);
-  const level = new LevelInForce(keptLevel, overlay);
-  const counters = createCounters();
-  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
-  const host = raft.createRaftHost({
-    clusterId: options.clusterId,
-    storeId: options.storeId,
-    incarnation: options.incarnation,
-    bootNonce: options.bootNonce,
-    featureLevel: FEATURE_LEVEL,
-    ...(admission === undefined ? {} : { admission }),
-    log,
-    disk: env.disk,
-    snapshotDirectory: options.snapshotDirectory,
-    net: env.net,
-    clock: env.clock,
-    scheduler: env.scheduler,
-    rng: env.rng,
-    logger: env.logger,
-    ...(options.raft === undefined ? {} : { limits: options.raft }),
-    resolveStore: (storeId) => options.resolveStore(storeId),
-    storeName: (storeId) => options.storeName?.(storeId),
-    onTurnApplied: () => {
-      replies.run();
-      overlay.endTurn();
-    },
-    onUnknownPeer: (message) => engine.onUnknownPeer(message),
-    onNewerPeer: (message) => engine.onNewerPeer(message),
-    describeGroup: (groupId) => {
-      const region = engine.internal(groupId);
-      if (region === undefined) return undefined;
-      const { epoch, start, end } = region.descriptor;
-      return { epoch, startKey: fromLatin1(start), endKey: fromLatin1(end) };
-    },
-    onFatal: fatal,
-    ...(options.observer === undefined ? {} : { observer: options.observer }),
-  });
-  await engine.recover(host, planRecovery(stored, log.groups(), check));
-  markers.settle(check); // by now the log has what it proves, for good
-  host.start();
-  return engine;
+  return { log, durableFrame, admission };
 }

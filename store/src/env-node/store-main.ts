@@ -39,16 +39,13 @@ export async function storeMain(context: MainContext): Promise<void> {
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
   const served: { store?: RunningStore } = {};
   let phase = "begins";
-  const status = await startStatusServer({
-    address: config.statusAddress,
-    hasDebugPages,
-    routes: createPages(
-      () => served.store,
-      env,
-      () => phase,
-      refusals,
-    ),
-  });
+  const routes = createPages(
+    () => served.store,
+    env,
+    () => phase,
+    refusals,
+  );
+  const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   collectWhenIdle();
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
@@ -82,9 +79,7 @@ export async function storeMain(context: MainContext): Promise<void> {
     const end = await Promise.race([context.shutdown, refused]);
     if (end instanceof RheaError) {
       delete served.store;
-      const isPinned = store.engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
-      await store.abandon();
-      return { store, isPinned, refusal: end };
+      return abandon(config, store, end);
     }
     logger.log("info", "stopping", { reason: end });
     await store.close();
@@ -101,6 +96,12 @@ export async function storeMain(context: MainContext): Promise<void> {
   }
   await ballast.close();
   await status.close();
+}
+
+async function abandon(config: StoreConfig, store: RunningStore, refusal: RheaError): Promise<Refused> {
+  const isPinned = store.engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
+  await store.abandon();
+  return { store, isPinned, refusal };
 }
 
 function readConfig(context: MainContext): StoreConfig {

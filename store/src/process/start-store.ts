@@ -2,7 +2,7 @@
  * A store from its directories to serving: identity, engine, services, PD. Runs on any environment; the Node main and the simulator call
  * it. Closes in reverse order.
  */
-import { RheaError, openMemberPorts, seldomLogger, type Disk } from "@rhea/common";
+import { RheaError, openMemberPorts, seldomLogger, withClosers, type Disk } from "@rhea/common";
 import { FEATURE_LEVEL, StoreState, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
@@ -78,13 +78,89 @@ const SERVER_GRACE_MS = 200;
 
 /** Starts a store and resolves once it serves (and, at its very first start, once PD has accepted it). */
 export async function startStore(config: StoreConfig, dependencies: StoreDependencies): Promise<RunningStore> {
-  const { env, fakePd, onFatal, onPhase = () => undefined } = dependencies;
-  const { disk, net, clock, scheduler, rng, logger } = env;
+  const { env, fakePd, onPhase } = dependencies;
+  const { disk, net, clock, scheduler, logger } = env;
   const dataDirectory = `${config.dataDir}/data`;
   const places: IdentityDirectories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
   if (fakePd === undefined && config.pd.length === 0) {
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");
   }
+  const replaces = await prepareDirectories(config, places);
+  onPhase?.("opens its data");
+  const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
+  const pd = fakePd === undefined ? new PdChannel({ net, clock, scheduler, logger, addresses: config.pd }) : undefined;
+  return withClosers(async (closers) => {
+    closers.keep(kv);
+    closers.add(() => pd?.close());
+    const claimed = await claim(config, dependencies, places, kv, pd, replaces);
+    const { identity } = claimed;
+    const watch = closers.keep(watchIdentity(() => verifyIdentity(places, identity), scheduler, dependencies.onFatal));
+    const books = await loadBooks(dependencies, dataDirectory);
+    let client: PdClient | undefined = undefined;
+    onPhase?.("recovers its log");
+    const engine = await openEngine({
+      ...engineOptions(config, dependencies, claimed, books),
+      kv,
+      isPdAway: () => client?.isHeard === false,
+      onRegionChanged: (regionId) => client?.regionChanged(regionId),
+      onFatal: (error) => watch.fail(error),
+    });
+    closers.keep(engine);
+    const { ports, store } = await openPorts(config, dependencies, claimed, engine);
+    books.addresses.update([fullStore(store)]);
+
+    onPhase?.("asks PD to be accepted");
+    const { clusterId, storeId } = identity;
+    client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, dataDirectory });
+    closers.add(() => client?.close());
+    const joined = client?.start();
+    if (claimed.isNew) await joined;
+    const endSurvey = fakePd && startLevelSurvey({ net, scheduler, engine, clusterId, stores: fakePd.stores });
+    const retention = { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
+    closers.keep(await deleteOlderLater({ places, scheduler, logger, ...retention }));
+    const stop = async (graceMs: number): Promise<void> => {
+      client?.close();
+      await ports.close(graceMs);
+      await closers.close();
+    };
+    return {
+      storeId,
+      identity,
+      registered: store,
+      address: ports.bound,
+      engine,
+      dataDirectory,
+      places,
+      hasJoined: () => client?.hasJoined ?? true,
+      abandon: () => stop(0),
+      close: async () => {
+        endSurvey?.();
+        client?.drainLeaders();
+        await engine.host.transferAllLeaders(config["shutdown.transferMs"]);
+        await stop(SERVER_GRACE_MS);
+      },
+    };
+  });
+}
+
+/** Whose the directories are, in this life. */
+interface Claimed {
+  readonly places: IdentityDirectories;
+  readonly identity: ClaimedIdentity;
+  readonly bootNonce: Uint8Array;
+  /** The identity was made at this start. */
+  readonly isNew: boolean;
+}
+
+/** What PD has told of stores and users, kept on disk for starts without PD. */
+interface Books {
+  readonly addresses: AddressBook;
+  readonly users: UserBook;
+}
+
+/** Returns the id of the store whose data were set aside here, if any. */
+async function prepareDirectories(config: StoreConfig, places: IdentityDirectories): Promise<number | undefined> {
+  const { disk, dataDirectory } = places;
   for (const directory of [places.dataDirectory, places.logDirectory]) await prepareDirectory(disk, directory);
   const replaces = await finishSettingAside(places);
   for (const directory of [`${dataDirectory}/snapshots`, `${dataDirectory}/kept`])
@@ -96,157 +172,134 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       `${dataDirectory} was made with engine ${other}; a store's engine cannot be changed`,
     );
   }
-  onPhase("opens its data");
-  const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
-  const pd = fakePd === undefined ? new PdChannel({ net, clock, scheduler, logger, addresses: config.pd }) : undefined;
-  const closers: (() => Promise<void> | void)[] = [() => kv.close()];
-  const closeAll = async (): Promise<void> => {
-    for (const close of closers.splice(0).reverse()) await close();
-  };
-  try {
-    if (config.clusterId !== undefined) await moveIdentity(places, config.clusterId, config.copyOf.map(Number));
-    const isNew = (await readIdentity(places)) === undefined;
-    if (isNew) onPhase("asks PD for a store id");
-    if (isNew) await makeIdentity(config, dependencies, places, kv, pd, replaces);
-    if (replaces !== undefined) await forgetNote(places);
-    const random = rng.bytes(16);
-    const identity = await claimIdentity(places, random);
-    const bootNonce = bootNonceAfter(identity.earlierBoots, random);
-    const { clusterId } = identity;
-    if (config.clusterId !== undefined && clusterId !== config.clusterId) {
-      throw new RheaError("CLUSTER_MISMATCH", `${config.dataDir} is of cluster ${clusterId}, not ${config.clusterId}`);
-    }
-    if (identity.name !== config.name) {
-      throw new RheaError("INVALID_CONFIG", `${config.dataDir} is of store "${identity.name}", not "${config.name}"`);
-    }
-    await claimEngine(disk, `${dataDirectory}/${config.engine}`, identity.uuid, isNew);
-    const watch = watchIdentity(() => verifyIdentity(places, identity), scheduler, onFatal);
-    closers.push(() => watch.close());
+  return replaces;
+}
 
-    const addresses = new AddressBook(disk, dataDirectory, logger);
-    await addresses.load();
-    addresses.update((fakePd?.stores ?? []).map((store) => fullStore({ ...store, state: StoreState.STORE_UP })));
-    const users = new UserBook(disk, dataDirectory, logger);
-    await users.load();
-    let pdClient: PdClient | undefined;
-    onPhase("recovers its log");
-    const engine = await openEngine({
-      ...dependencies.engine,
-      env,
-      clusterId,
-      storeId: identity.storeId,
-      incarnation: identity.incarnation,
-      newestLogIncarnation: identity.previousIncarnation,
-      bootNonce,
-      admission: fakePd === undefined ? "pd" : "members",
-      isPdAway: () => pdClient?.isHeard === false,
-      noteFoundFrame: (frame) => noteFoundFrame(places, identity, frame),
-      noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly),
-      kv,
-      logDirectory: places.logDirectory,
-      snapshotDirectory: `${dataDirectory}/snapshots`,
-      initialRegions: initialRegions(fakePd, identity.storeId),
-      keptDirectory: `${dataDirectory}/kept`,
-      limits: {
-        overlayBytes: config["overlay.maxBytes"],
-        reserveBytes: config["disk.reserveBytes"],
-        keepMs: config["kept.ms"],
-        sessionMs: config["sessions.idleMs"],
-      },
-      compareIntervalMs: config["verify.intervalMs"],
-      raft: {
-        ...dependencies.engine?.raft,
-        tickMs: config["raft.tickMs"],
-        electionTicks: config["raft.electionTicks"],
-        heartbeatTicks: config["raft.heartbeatTicks"],
-      },
-      resolveStore: (storeId) => addresses.resolve(storeId),
-      clientAddress: (storeId) => addresses.clientAddress(storeId),
-      storeName: (storeId) => addresses.nameOf(storeId),
-      storeBook: () => addresses.all(),
-      reachOf: (user) => users.reachOf(user),
-      onRegionChanged: (regionId) => pdClient?.regionChanged(regionId),
-      onRecovering: (segment, segments) => onPhase(`recovers its log, segment ${segment} of ${segments}`),
-      onFatal: (error) => watch.fail(error),
-    });
-    closers.push(() => engine.close());
-
-    const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
-    const ports = await openMemberPorts(
-      { ...config, raftAddress: config.raftAddress ?? listed },
-      {
-        net,
-        logger,
-        hadData: !isNew,
-        hasOnePort: fakePd !== undefined && listed === undefined,
-        featureLevel: () => engine.featureLevel,
-        addTo: (server) => engine.addServices(server),
-      },
-    );
-    const store: StoreInit = {
-      storeId: identity.storeId,
-      name: identity.name,
-      ...ports.advertised,
-      statusAddress: dependencies.statusAddress,
-      uuid: Buffer.from(identity.uuid, "hex"),
-      incarnation: identity.incarnation,
-      bootNonce,
-      labels: config.labels,
-      version: VERSION,
-      featureLevel: FEATURE_LEVEL,
-    };
-    addresses.update([fullStore(store)]);
-
-    onPhase("asks PD to be accepted");
-    if (pd !== undefined) {
-      const measure = createStoreMeasure({ engine, disk, clock, dataDirectory });
-      const options = { env, pd, engine, addresses, clusterId, store, dataDirectory, measure };
-      const onConfig = (told: ClusterConfig): void => {
-        dependencies.onLogLevel?.(told.logLevel ?? "");
-        if (told.users !== null) users.update(told.users.list);
-      };
-      pdClient = new PdClient({ ...options, onConfig, onRefused: onFatal });
-      const joined = pdClient.start();
-      if (isNew) await joined;
-    }
-    const endSurvey = fakePd && startLevelSurvey({ net, scheduler, engine, clusterId, stores: fakePd.stores });
-    const deletion = await deleteOlderLater({
-      places,
-      scheduler,
-      logger,
-      keepMs: config["kept.ms"],
-      reserveBytes: config["disk.reserveBytes"],
-    });
-    closers.push(() => deletion.close());
-    const client = pdClient;
-    return {
-      storeId: identity.storeId,
-      identity,
-      registered: store,
-      address: ports.bound,
-      engine,
-      dataDirectory,
-      places,
-      hasJoined: () => client?.hasJoined ?? true,
-      close: async () => {
-        endSurvey?.();
-        client?.drainLeaders();
-        await engine.host.transferAllLeaders(config["shutdown.transferMs"]);
-        client?.close();
-        await ports.close(SERVER_GRACE_MS);
-        await closeAll();
-      },
-      abandon: async () => {
-        client?.close();
-        await ports.close(0);
-        await closeAll();
-      },
-    };
-  } catch (error) {
-    pd?.close();
-    await closeAll();
-    throw error;
+async function claim(
+  config: StoreConfig,
+  dependencies: StoreDependencies,
+  places: IdentityDirectories,
+  kv: KvEngine,
+  pd: PdChannel | undefined,
+  replaces: number | undefined,
+): Promise<Claimed> {
+  if (config.clusterId !== undefined) await moveIdentity(places, config.clusterId, config.copyOf.map(Number));
+  const isNew = (await readIdentity(places)) === undefined;
+  if (isNew) dependencies.onPhase?.("asks PD for a store id");
+  if (isNew) await makeIdentity(config, dependencies, places, kv, pd, replaces);
+  if (replaces !== undefined) await forgetNote(places);
+  const random = dependencies.env.rng.bytes(16);
+  const identity = await claimIdentity(places, random);
+  const bootNonce = bootNonceAfter(identity.earlierBoots, random);
+  const { clusterId } = identity;
+  if (config.clusterId !== undefined && clusterId !== config.clusterId) {
+    throw new RheaError("CLUSTER_MISMATCH", `${config.dataDir} is of cluster ${clusterId}, not ${config.clusterId}`);
   }
+  if (identity.name !== config.name) {
+    throw new RheaError("INVALID_CONFIG", `${config.dataDir} is of store "${identity.name}", not "${config.name}"`);
+  }
+  await claimEngine(places.disk, `${places.dataDirectory}/${config.engine}`, identity.uuid, isNew);
+  return { places, identity, bootNonce, isNew };
+}
+
+async function loadBooks({ env: { disk, logger }, fakePd }: StoreDependencies, dataDirectory: string): Promise<Books> {
+  const addresses = new AddressBook(disk, dataDirectory, logger);
+  await addresses.load();
+  addresses.update((fakePd?.stores ?? []).map((store) => fullStore({ ...store, state: StoreState.STORE_UP })));
+  const users = new UserBook(disk, dataDirectory, logger);
+  await users.load();
+  return { addresses, users };
+}
+
+function engineOptions(
+  config: StoreConfig,
+  dependencies: StoreDependencies,
+  { places, identity, bootNonce }: Claimed,
+  { addresses, users }: Books,
+): Omit<StoreEngineOptions, "kv" | "onFatal"> {
+  const { env, fakePd, onPhase } = dependencies;
+  const { dataDirectory } = places;
+  return {
+    ...dependencies.engine,
+    env,
+    clusterId: identity.clusterId,
+    storeId: identity.storeId,
+    incarnation: identity.incarnation,
+    newestLogIncarnation: identity.previousIncarnation,
+    bootNonce,
+    admission: fakePd === undefined ? "pd" : "members",
+    noteFoundFrame: (frame) => noteFoundFrame(places, identity, frame),
+    noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly),
+    logDirectory: places.logDirectory,
+    snapshotDirectory: `${dataDirectory}/snapshots`,
+    initialRegions: initialRegions(fakePd, identity.storeId),
+    keptDirectory: `${dataDirectory}/kept`,
+    limits: {
+      overlayBytes: config["overlay.maxBytes"],
+      reserveBytes: config["disk.reserveBytes"],
+      keepMs: config["kept.ms"],
+      sessionMs: config["sessions.idleMs"],
+    },
+    compareIntervalMs: config["verify.intervalMs"],
+    raft: {
+      ...dependencies.engine?.raft,
+      tickMs: config["raft.tickMs"],
+      electionTicks: config["raft.electionTicks"],
+      heartbeatTicks: config["raft.heartbeatTicks"],
+    },
+    resolveStore: (storeId) => addresses.resolve(storeId),
+    clientAddress: (storeId) => addresses.clientAddress(storeId),
+    storeName: (storeId) => addresses.nameOf(storeId),
+    storeBook: () => addresses.all(),
+    reachOf: (user) => users.reachOf(user),
+    onRecovering: (segment, segments) => onPhase?.(`recovers its log, segment ${segment} of ${segments}`),
+  };
+}
+
+/** Returns the ports, and who is to be found behind them. */
+async function openPorts(
+  config: StoreConfig,
+  { env, fakePd, statusAddress }: StoreDependencies,
+  { identity, bootNonce, isNew }: Claimed,
+  engine: StoreEngineCore,
+) {
+  const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
+  const ports = await openMemberPorts(
+    { ...config, raftAddress: config.raftAddress ?? listed },
+    {
+      ...env,
+      hadData: !isNew,
+      hasOnePort: fakePd !== undefined && listed === undefined,
+      featureLevel: () => engine.featureLevel,
+      addTo: (server) => engine.addServices(server),
+    },
+  );
+  const store: StoreInit = {
+    storeId: identity.storeId,
+    name: identity.name,
+    ...ports.advertised,
+    statusAddress,
+    uuid: Buffer.from(identity.uuid, "hex"),
+    incarnation: identity.incarnation,
+    bootNonce,
+    labels: config.labels,
+    version: VERSION,
+    featureLevel: FEATURE_LEVEL,
+  };
+  return { ports, store };
+}
+
+function createPdClient(
+  { env, onLogLevel, onFatal }: StoreDependencies,
+  { addresses, users }: Books,
+  options: { pd: PdChannel; engine: StoreEngineCore; clusterId: number; store: StoreInit; dataDirectory: string },
+): PdClient {
+  const measure = createStoreMeasure({ ...env, engine: options.engine, dataDirectory: options.dataDirectory });
+  const onConfig = (told: ClusterConfig): void => {
+    onLogLevel?.(told.logLevel ?? "");
+    if (told.users !== null) users.update(told.users.list);
+  };
+  return new PdClient({ ...options, env, addresses, measure, onConfig, onRefused: onFatal });
 }
 
 async function prepareDirectory(disk: Disk, directory: string): Promise<void> {

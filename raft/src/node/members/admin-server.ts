@@ -17,10 +17,11 @@ export interface CliServiceOptions {
 }
 
 type Method = (typeof CliMethods)[keyof typeof CliMethods];
+type Handler<T = void> = (node: RaftNode, request: CliRequest) => Promise<T>;
 
 /** Registers the service's methods. Errors reach the caller with their code. */
 export function addCliService(server: RpcServer, options: CliServiceOptions): void {
-  const register = (method: Method, run: (node: RaftNode, request: CliRequest) => Promise<CliResponseInit>): void => {
+  const register = (method: Method, run: Handler<CliResponseInit>): void => {
     server.unary(method, async (request: CliRequest): Promise<CliResponseInit> => {
       const node = nodeOf(options, request);
       try {
@@ -33,7 +34,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
   /** Registers a method that does something and answers with the group as it is then; `list` says which of its peers. */
   const serve = (
     method: Method,
-    run: (node: RaftNode, request: CliRequest) => Promise<void>,
+    run: Handler,
     list: (node: RaftNode) => readonly PeerInfo[] = (node) => node.listPeers(),
   ): void => {
     register(method, async (node, request) => {
@@ -42,40 +43,19 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
     });
   };
 
-  /** Registers a method that changes the members. */
-  const change = (method: Method, run: (node: RaftNode, request: CliRequest) => Promise<void>): void => {
+  addMemberChanges((method, run) =>
     serve(method, async (node, request) => {
       if (options.membersBy !== undefined) {
         const message = `group ${node.groupId}: its members are changed by ${options.membersBy} alone`;
         throw new RheaError("OPERATION_REFUSED", message, { details: { regionId: node.groupId } });
       }
       await run(node, request);
-    });
-  };
-
-  change(CliMethods.AddPeer, (node, request) =>
-    node.addPeer(requirePlace(requirePeer(request)), changeOptions(request)),
+    }),
   );
-  change(CliMethods.RemovePeer, async (node, request) => {
-    const member = memberOf(node, requirePeer(request));
-    if (member !== undefined) await node.removePeer(member.peerId);
-    else requireLeader(node);
-  });
-  change(CliMethods.ChangePeers, (node, request) => node.changePeers(requirePeers(request), changeOptions(request)));
   serve(CliMethods.ResetPeers, (node, request) => {
     requireThisPeer(node, request);
     return node.resetPeers(requirePeers(request));
   });
-  change(CliMethods.AddLearners, (node, request) => node.addLearners(requirePeers(request)));
-  change(CliMethods.RemoveLearners, (node, request) => {
-    const members = requireNamed(request).map((peer) => memberOf(node, peer));
-    return node.removeLearners(members.flatMap((member) => (member === undefined ? [] : [member.peerId])));
-  });
-  // No learners at all is a list of learners too.
-  change(CliMethods.ResetLearners, (node, { peers }) => node.resetLearners(peers.map(peerFromWire).map(requirePlace)));
-  change(CliMethods.LearnerToFollower, (node, request) =>
-    node.learnerToFollower(requireMember(node, requirePeer(request)).peerId, changeOptions(request)),
-  );
   serve(CliMethods.TransferLeader, (node, request) => {
     if (request.any) return node.transferLeadershipTo("any");
     return node.transferLeadershipTo(requireMember(node, requirePeer(request)).peerId);
@@ -102,6 +82,28 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
     CliMethods.GetAliveLearners,
     (node) => node.readIndex(),
     (node) => node.listAliveLearners(),
+  );
+}
+
+function addMemberChanges(change: (method: Method, run: Handler) => void): void {
+  change(CliMethods.AddPeer, (node, request) =>
+    node.addPeer(requirePlace(requirePeer(request)), changeOptions(request)),
+  );
+  change(CliMethods.RemovePeer, async (node, request) => {
+    const member = memberOf(node, requirePeer(request));
+    if (member !== undefined) await node.removePeer(member.peerId);
+    else requireLeader(node);
+  });
+  change(CliMethods.ChangePeers, (node, request) => node.changePeers(requirePeers(request), changeOptions(request)));
+  change(CliMethods.AddLearners, (node, request) => node.addLearners(requirePeers(request)));
+  change(CliMethods.RemoveLearners, (node, request) => {
+    const members = requireNamed(request).map((peer) => memberOf(node, peer));
+    return node.removeLearners(members.flatMap((member) => (member === undefined ? [] : [member.peerId])));
+  });
+  // No learners at all is a list of learners too.
+  change(CliMethods.ResetLearners, (node, { peers }) => node.resetLearners(peers.map(peerFromWire).map(requirePlace)));
+  change(CliMethods.LearnerToFollower, (node, request) =>
+    node.learnerToFollower(requireMember(node, requirePeer(request)).peerId, changeOptions(request)),
   );
 }
 

@@ -1,5 +1,5 @@
 /** An embedded server from its directory to serving, on any environment; closes in reverse order. */
-import { RheaError, type RpcServer } from "@rhea/common";
+import { RheaError, withClosers, type Closers, type RpcServer } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import {
   claimIdentity,
@@ -21,66 +21,24 @@ const SERVER_GRACE_MS = 200;
  * Starts a server in directories that the caller has made and locked; `unlock` is called at its end, also if it does not start. Resolves once it
  * serves and all snapshots are loaded.
  */
-export async function openRaftServer(
+export function openRaftServer(
   settings: Settings,
   options: RaftServerOptions,
   env: RaftServerEnvironment,
   unlock: () => Promise<void>,
 ): Promise<RaftServer> {
-  const { storeId, address, dataDirectory, logDirectory } = settings;
+  const { clusterId, storeId, address } = settings;
   const { disk, net, clock, scheduler, rng, logger } = env;
-  const places: IdentityDirectories = { disk, dataDirectory, logDirectory };
-  let failure: RheaError | undefined;
-  const fatal = (error: RheaError): void => {
-    if (failure !== undefined) return;
-    failure = error;
-    logger.log("error", "the raft server stops", { code: error.code, why: error.message });
-    if (options.onFatal !== undefined) options.onFatal(error);
-    else {
-      scheduler.nextTurn(() => {
-        throw error;
-      });
-    }
-  };
-  const closers: (() => Promise<void> | void)[] = [unlock];
-  const closeAll = async (): Promise<void> => {
-    for (const close of closers.splice(0).reverse()) await close();
-  };
-  try {
-    const { incarnation, previousIncarnation, uuid } = await claim(places, settings, env);
-    const identity = { clusterId: settings.clusterId, storeId, name: address, uuid, incarnation };
-    const watch = watchIdentity(() => verifyIdentity(places, identity), scheduler, fatal);
-    closers.push(() => watch.close());
-    const log = await openLog({
-      disk,
-      directory: logDirectory,
-      clock,
-      logger,
-      incarnation,
-      onFailed: fatal,
-      ...(options.sync === undefined ? {} : { sync: options.sync }),
-      ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
-      ...(options.cacheBytes === undefined ? {} : { cacheBytes: options.cacheBytes }),
-    });
-    // A disk that failed is not written again, not even to say that the log was closed.
-    closers.push(async () => {
-      if (failure?.code !== "DISK_FAILED") await log.close();
-    });
-    const foreign = whyForeign(log.newestIncarnation, previousIncarnation, logDirectory);
-    if (foreign !== undefined) throw foreign;
+  const failure = watchFailure(options, env);
+  const { onFatal } = failure;
+  return withClosers(async (closers) => {
+    closers.add(unlock);
+    const { log, incarnation } = await openStorage(settings, options, env, failure, closers);
     const { tickMs, electionTicks } = resolveLimits(options.limits);
     const electionMs = tickMs * electionTicks;
-    const groups = new ServedGroups({
-      settings,
-      disk,
-      scheduler,
-      logger,
-      log,
-      farewellMs: electionMs,
-      onFatal: fatal,
-    });
+    const groups = new ServedGroups({ settings, disk, scheduler, logger, log, farewellMs: electionMs, onFatal });
     const host = createRaftHost({
-      clusterId: settings.clusterId,
+      clusterId,
       storeId,
       incarnation,
       address,
@@ -93,24 +51,17 @@ export async function openRaftServer(
       logger,
       bootNonce: rng.bytes(16),
       featureLevel: FEATURE_LEVEL,
-      snapshotDirectory: `${dataDirectory}/staging`,
-      ...(options.limits === undefined ? {} : { limits: options.limits }),
-      ...(options.readOnly === undefined ? {} : { readOnly: options.readOnly }),
-      onUnknownPeer: (message) => {
-        groups.onUnknownPeer(message);
-      },
+      snapshotDirectory: `${settings.dataDirectory}/staging`,
+      limits: options.limits,
+      readOnly: options.readOnly,
+      onUnknownPeer: (message) => groups.onUnknownPeer(message),
       // Somebody has a newer peer on this store in its configuration: the one here missed its own removal.
-      onNewerPeer: ({ groupId }) => {
-        groups.onRemoved(groupId);
-      },
-      onRemoved: (groupId) => {
-        groups.onRemoved(groupId);
-      },
+      onNewerPeer: ({ groupId }) => groups.onRemoved(groupId),
+      onRemoved: (groupId) => groups.onRemoved(groupId),
       onReplicatorStateChange: (change) => options.onReplicatorStateChange?.(change),
-      onFatal: fatal,
+      onFatal,
     });
-    closers.push(() => host.close());
-    await groups.start(host);
+    await groups.start(closers.keep(host));
 
     const server: RpcServer = options.server ?? net.createServer();
     const raft: RaftServer = {
@@ -121,24 +72,73 @@ export async function openRaftServer(
       logStats: () => log.stats(),
       describe: () => host.describe(),
       close: async () => {
-        if (failure === undefined) await host.transferAllLeaders(2 * electionMs);
-        await closeAll();
+        if (failure.error === undefined) await host.transferAllLeaders(2 * electionMs);
+        await closers.close();
       },
     };
     host.addServices(server, { cli: options.disableCli !== true });
     options.addServices?.(server, raft);
     host.start();
     if (options.server === undefined) {
-      closers.push(() => server.close(SERVER_GRACE_MS));
+      closers.add(() => server.close(SERVER_GRACE_MS));
       await server.listen(settings.listen);
     }
     // What a group fails with is the group's: its node says so.
     await Promise.allSettled([...host.groups()].map((node) => node.started()));
     return raft;
-  } catch (error) {
-    await closeAll();
-    throw error;
+  });
+}
+
+/** The first error that stops the server. */
+interface Failure {
+  error: RheaError | undefined;
+  readonly onFatal: (error: RheaError) => void;
+}
+
+/** Without the user's `onFatal` the error is thrown where nothing catches it. */
+function watchFailure(options: RaftServerOptions, { logger, scheduler }: RaftServerEnvironment): Failure {
+  const failure: Failure = {
+    error: undefined,
+    onFatal: (error) => {
+      if (failure.error !== undefined) return;
+      failure.error = error;
+      logger.log("error", "the raft server stops", { code: error.code, why: error.message });
+      if (options.onFatal !== undefined) options.onFatal(error);
+      else {
+        scheduler.nextTurn(() => {
+          throw error;
+        });
+      }
+    },
+  };
+  return failure;
+}
+
+/** Claims the directories and opens the log, which must belong with the data. */
+async function openStorage(
+  settings: Settings,
+  { sync, segmentBytes, cacheBytes }: RaftServerOptions,
+  env: RaftServerEnvironment,
+  failure: Failure,
+  closers: Closers,
+) {
+  const { clusterId, storeId, address, dataDirectory, logDirectory } = settings;
+  const { disk, clock, scheduler, logger } = env;
+  const places: IdentityDirectories = { disk, dataDirectory, logDirectory };
+  const { incarnation, previousIncarnation, uuid } = await claim(places, settings, env);
+  const identity = { clusterId, storeId, name: address, uuid, incarnation };
+  closers.keep(watchIdentity(() => verifyIdentity(places, identity), scheduler, failure.onFatal));
+  const place = { disk, directory: logDirectory, clock, logger };
+  const log = await openLog({ ...place, incarnation, sync, segmentBytes, cacheBytes, onFailed: failure.onFatal });
+  // A disk that failed is not written again, not even to say that the log was closed.
+  closers.add(async () => {
+    if (failure.error?.code !== "DISK_FAILED") await log.close();
+  });
+  if (log.newestIncarnation > previousIncarnation) {
+    const lives = `incarnation ${log.newestIncarnation}, the data know only ${previousIncarnation}`;
+    throw new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${lives}: one of them is an older image`);
   }
+  return { log, incarnation };
 }
 
 async function claim(places: IdentityDirectories, settings: Settings, { rng }: RaftServerEnvironment) {
@@ -162,10 +162,4 @@ async function claim(places: IdentityDirectories, settings: Settings, { rng }: R
     throw new RheaError("INVALID_CONFIG", `${dataDirectory} is of ${identity.name}, not ${address}: ${advice}`);
   }
   return identity;
-}
-
-function whyForeign(logKnows: number, dataKnow: number, logDirectory: string): RheaError | undefined {
-  if (logKnows <= dataKnow) return undefined;
-  const lives = `incarnation ${logKnows}, the data know only ${dataKnow}`;
-  return new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${lives}: one of them is an older image`);
 }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RheaError } from "@rhea/common";
 import { parseConfiguration, parsePeer, type Configuration, type PeerInfo } from "@rhea/raft";
+import { createRandom } from "@rhea/testkit";
 import { CounterClient } from "../examples/counter/client.js";
 import { COUNTER_GROUP } from "../examples/counter/counter-methods.js";
 import { killAll, launch, run, until, type Running } from "./harness/process.js";
@@ -19,15 +20,6 @@ const WRITERS = 8;
 /** Acknowledged increments between two kills, and after the last. */
 const BETWEEN_KILLS = 100;
 const KILLS = 3;
-
-/** A cheap, replayable choice: the moments of the kills are not replayable anyway. */
-function createChoice(seed: number): (bound: number) => number {
-  let state = seed >>> 0;
-  return (bound) => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return Math.floor((state / 0x1_0000_0000) * bound);
-  };
-}
 
 async function freeAddress(): Promise<string> {
   const server = createServer();
@@ -81,7 +73,7 @@ describe("examples/counter", function () {
   const addressOf = ({ address }: PeerInfo): string => address ?? assert.fail("a peer without an address");
 
   it("loses no acknowledged increment and counts none twice, however often its leader is killed", async () => {
-    const choose = createChoice(Number(process.env["SEED"] ?? 1));
+    const choose = createRandom(Number(process.env["SEED"] ?? 1)).int;
     const acknowledged: number[] = [];
     const unknown: RheaError[] = [];
     let isDone = false;

@@ -5,9 +5,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Admin } from "@rhea/client";
+import { createRandom } from "@rhea/testkit";
 import { startCounters } from "./judge/counters.js";
 import { findStrayCommands } from "./judge/ranges.js";
-import { chooseSplitKey, startWorkload, type Choice } from "./judge/workload.js";
+import { chooseSplitKey, startWorkload } from "./judge/workload.js";
 import { busiestStore, createScene, storesOf } from "./smoke/scene.js";
 
 const COUNTERS = 200;
@@ -16,20 +17,11 @@ const CLIENTS = 24;
 const STIRS = 30;
 const READY_MS = 60_000;
 
-/** A cheap choice from the run's seed; what the timing of processes makes of it is not replayable. */
-function createChoice(seed: number): Choice {
-  let state = seed >>> 0;
-  return (bound) => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return Math.floor((state / 0x1_0000_0000) * bound);
-  };
-}
-
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 describe("clients of a cluster that is split, moved, stopped and killed", function () {
   this.timeout(300_000);
-  const choose = createChoice(Number(process.env["RHEA_TEST_SEED"] ?? 1));
+  const choose = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1)).int;
   const scene = createScene({ stores: 3 });
   before(async () => {
     await scene.start();

@@ -3,7 +3,15 @@
  * injected environment (clock, timers, randomness, disk, network, logging). Imports nothing of ours.
  * The Node implementations are a separate entry, `@rhea/common/env-node`, used by process mains and tests only.
  */
-export { ERROR_CODES, InvariantError, RheaError, invariant, isErrorCode, isUnknownCall } from "./errors.js";
+export {
+  ERROR_CODES,
+  InvariantError,
+  RheaError,
+  UNKNOWN_CALL,
+  invariant,
+  isErrorCode,
+  isUnknownCall,
+} from "./errors.js";
 export type { ErrorCode, ErrorCodeRow, ErrorDetails, RegionDetail } from "./errors.js";
 export {
   EMPTY_BYTES,

@@ -5,11 +5,13 @@ import { drainMicrotasks } from "./env-node/drain.js";
 /** A class, as its handle and without closures: tens of thousands are made per virtual second. */
 class Event implements TimerHandle {
   readonly atMs: number;
+  readonly delayMs: number;
   readonly order: number;
   run: (() => void) | undefined;
 
-  constructor(atMs: number, order: number, run: () => void) {
-    this.atMs = atMs;
+  constructor(nowMs: number, delayMs: number, order: number, run: () => void) {
+    this.atMs = nowMs + delayMs;
+    this.delayMs = delayMs;
     this.order = order;
     this.run = run;
   }
@@ -19,26 +21,33 @@ class Event implements TimerHandle {
   }
 }
 
-/** The queue of all events. */
-export interface EventQueue {
-  readonly nowMs: number;
+const isBefore = (a: Event, b: Event): boolean => a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
+
+/** The queue of all events. Time begins at 0. */
+export class EventQueue {
+  readonly #heap: Event[] = [];
+  #nowMs = 0;
+  #order = 0;
+  #count = 0;
+
+  get nowMs(): number {
+    return this.#nowMs;
+  }
+
   /** How many events have run. */
-  readonly count: number;
+  get count(): number {
+    return this.#count;
+  }
+
+  /** The delays with which the events that are still to come were planned, shortest first. */
+  get delays(): number[] {
+    return this.#heap.flatMap(({ run, delayMs }) => (run === undefined ? [] : [delayMs])).sort((a, b) => a - b);
+  }
+
   /** Plans `run` in `delayMs` (>= 0) virtual ms. */
-  plan(delayMs: number, run: () => void): TimerHandle;
-  /** Runs events until the given time or until none is left; after each one promises settle, then `afterEach` runs. */
-  runUntil(untilMs: number, afterEach?: () => void): Promise<void>;
-}
-
-/** Makes an empty queue at time 0. */
-export function createEventQueue(): EventQueue {
-  const heap: Event[] = [];
-  let nowMs = 0;
-  let order = 0;
-  let count = 0;
-  const isBefore = (a: Event, b: Event): boolean => a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
-
-  const push = (event: Event): void => {
+  plan(delayMs: number, run: () => void): TimerHandle {
+    const heap = this.#heap;
+    const event = new Event(this.#nowMs, Math.max(0, delayMs), this.#order++, run);
     let at = heap.push(event) - 1;
     while (at > 0) {
       const parent = (at - 1) >> 1;
@@ -48,11 +57,41 @@ export function createEventQueue(): EventQueue {
       at = parent;
     }
     heap[at] = event;
-  };
-  const pop = (): Event | undefined => {
-    const first = heap[0];
+    return event;
+  }
+
+  /** Runs events until the given time; after each one promises settle, then `afterEach` runs. */
+  async runUntil(untilMs: number, afterEach?: () => void): Promise<void> {
+    await drainMicrotasks();
+    while (this.runNext(untilMs)) {
+      await drainMicrotasks();
+      afterEach?.();
+    }
+    this.#nowMs = Math.max(this.#nowMs, untilMs);
+  }
+
+  /** Runs the next event; false if none is due by `untilMs`. */
+  runNext(untilMs = Infinity): boolean {
+    for (let next = this.#heap[0]; next !== undefined && next.atMs <= untilMs; next = this.#heap[0]) {
+      this.#dropFirst();
+      if (next.run === undefined) continue;
+      this.#nowMs = Math.max(this.#nowMs, next.atMs);
+      this.#count++;
+      next.run();
+      return true;
+    }
+    return false;
+  }
+
+  /** Lets `ms` pass in which nothing runs: what was due meanwhile comes late, in its order. */
+  stall(ms: number): void {
+    this.#nowMs += ms;
+  }
+
+  #dropFirst(): void {
+    const heap = this.#heap;
     const last = heap.pop();
-    if (first === undefined || last === undefined || heap.length === 0) return first;
+    if (last === undefined || heap.length === 0) return;
     let at = 0;
     for (;;) {
       let child = 2 * at + 1;
@@ -68,35 +107,9 @@ export function createEventQueue(): EventQueue {
       at = child;
     }
     heap[at] = last;
-    return first;
-  };
+  }
+}
 
-  return {
-    get nowMs() {
-      return nowMs;
-    },
-    get count() {
-      return count;
-    },
-    plan(delayMs, run) {
-      const event = new Event(nowMs + Math.max(0, delayMs), order++, run);
-      push(event);
-      return event;
-    },
-    async runUntil(untilMs, afterEach) {
-      await drainMicrotasks();
-      for (;;) {
-        const next = heap[0];
-        if (next === undefined || next.atMs > untilMs) break;
-        pop();
-        if (next.run === undefined) continue;
-        nowMs = next.atMs;
-        count++;
-        next.run();
-        await drainMicrotasks();
-        afterEach?.();
-      }
-      nowMs = Math.max(nowMs, untilMs);
-    },
-  };
+export function createEventQueue(): EventQueue {
+  return new EventQueue();
 }

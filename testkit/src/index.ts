@@ -7,4 +7,7 @@ export { createProcessTime, pickPace, type ProcessTime } from "./process-time.js
 export { createRandom, type SimRandom } from "./random.js";
 export { createSimDisk, type SimDisk } from "./sim-disk.js";
 export { createSimNet, type SimNet } from "./sim-net.js";
+export { TestDisk, type DiskCall } from "./test-disk.js";
+export { TestNet } from "./test-net.js";
+export { settle, VirtualTime } from "./virtual-time.js";
 export { createWalls, type Link, type Walls } from "./walls.js";

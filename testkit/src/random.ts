@@ -3,6 +3,8 @@ import type { Rng } from "@rhea/common";
 
 /** A replayable random source. */
 export interface SimRandom extends Rng {
+  /** Needs no `this`. */
+  readonly int: (bound: number) => number;
   /** A fraction in [0, 1). */
   fraction(): number;
   /** True with the given probability (0..1). */

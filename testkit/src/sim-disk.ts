@@ -4,12 +4,10 @@
  * journaling file system does.
  */
 import { posix } from "node:path";
-import type { Disk, DiskFile } from "@rhea/common";
+import type { Disk, DiskFile, DiskStat } from "@rhea/common";
 import type { EventQueue } from "./event-queue.js";
 import type { ProcessTime } from "./process-time.js";
 import type { SimRandom } from "./random.js";
-
-const SECTOR_BYTES = 512;
 
 interface Inode {
   readonly id: number;
@@ -26,43 +24,9 @@ interface DirectoryChange {
   readonly apply: (names: Map<string, Inode>) => void;
 }
 
-/** What a nemesis can do to a disk. */
-export interface SimDisk extends Disk {
-  /**
-   * The disk as the process sees it that runs now: once that has ended, every call through this view hangs. Operations end in any order;
-   * the process hears of it when it can.
-   */
-  readonly view: (process?: Pick<ProcessTime, "arrive">) => Disk;
-  /** The process dies and the machine lives: what was written stays, what was not yet is lost. */
-  detach(): void;
-  /** Power loss: forgets what was not durable, with luck of the draw. */
-  crash(): void;
-  /** Forgets everything. */
-  wipe(): void;
-  /**
-   * Copies what is durable now; the returned call brings it back over whatever the disk holds then, as an older image. Only while nobody runs.
-   * Copied `files` are new files; of `blocks` nobody can tell.
-   */
-  image(of?: "files" | "blocks"): () => void;
-  /** Makes the next `count` operations of the kind fail with `code`. */
-  failNext(kind: "write" | "datasync", code: "EIO" | "ENOSPC", count: number): void;
-  /** Adds to each write's and sync's time. */
-  slowByMs: number;
-  /** Flips one bit of a file's durable and volatile content. */
-  flipBit(path: string, offset: number): void;
-  /** Paths of all files, sorted. */
-  files(): string[];
-  /** Present size of a file, in bytes; 0 where there is none. */
-  sizeOf(path: string): number;
-  /** Skips the durability of datasync (a lying disk). */
-  ignoresSync: boolean;
-}
-
-/** Who uses the disk: a process, and its time. */
-interface Access {
-  readonly bornAt: number;
-  readonly process: Pick<ProcessTime, "arrive"> | undefined;
-}
+/** Has `act` take effect after a while, and tells the caller its outcome. */
+type Later = <T>(delayMs: number, act: () => T) => Promise<T>;
+type Directories = Map<string, Map<string, Inode>>;
 
 class DiskError extends Error {
   readonly code: string;
@@ -72,6 +36,10 @@ class DiskError extends Error {
   }
 }
 
+function absent(path: string): never {
+  throw new DiskError("ENOENT", path);
+}
+
 function ensureCapacity(buffer: Buffer, size: number): Buffer {
   if (buffer.length >= size) return buffer;
   const larger = Buffer.alloc(Math.max(size, buffer.length * 2, 4096));
@@ -79,61 +47,269 @@ function ensureCapacity(buffer: Buffer, size: number): Buffer {
   return larger;
 }
 
-export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
-  let nextInode = 1;
-  let generation = 0;
-  let directories = new Map<string, Map<string, Inode>>([["/", new Map()]]);
-  let durableDirectories = new Map<string, Map<string, Inode>>([["/", new Map()]]);
-  let changes: DirectoryChange[] = [];
-  const failures = { write: { code: "EIO", count: 0 }, datasync: { code: "EIO", count: 0 } };
-  const inodes = new Set<Inode>();
+const normal = (path: string): string => posix.resolve("/", path);
+const parentOf = (path: string): string => posix.dirname(normal(path));
+const nameOf = (path: string): string => posix.basename(normal(path));
+const copyOf = (directories: Directories, copy = (inode: Inode) => inode): Directories =>
+  new Map(
+    [...directories].map(([path, names]) => [path, new Map([...names].map(([name, inode]) => [name, copy(inode)]))]),
+  );
 
-  const normal = (path: string): string => posix.resolve("/", path);
-  const parentOf = (path: string): string => posix.dirname(normal(path));
-  const nameOf = (path: string): string => posix.basename(normal(path));
-  const lookup = (path: string): Inode | undefined => directories.get(parentOf(path))?.get(nameOf(path));
-  const change = (directory: string, apply: (names: Map<string, Inode>) => void): void => {
-    const names = directories.get(directory);
-    if (names === undefined) throw new DiskError("ENOENT", directory);
-    apply(names);
-    changes.push({ directory, apply });
-  };
-  const later = <T>({ bornAt, process }: Access, delayMs: number, act: () => T): Promise<T> =>
-    new Promise((resolve, reject) => {
-      queue.plan(delayMs, () => {
-        if (bornAt !== generation) return;
-        let tell: () => void;
-        try {
-          const result = act();
-          tell = () => {
-            resolve(result);
-          };
-        } catch (error) {
-          tell = () => {
-            reject(error instanceof Error ? error : new Error(String(error)));
-          };
-        }
-        if (process === undefined) tell();
-        else process.arrive(tell, tell);
+function createInode(id: number, bytes: Uint8Array): Inode {
+  const size = bytes.length;
+  return { id, data: Buffer.from(bytes), size, durable: Buffer.from(bytes), durableSize: size, pending: [] };
+}
+
+/** Makes the first `length` bytes of a change durable. */
+function store(inode: Inode, write: Inode["pending"][number], length: number): void {
+  if (write.bytes === undefined) {
+    inode.durable = ensureCapacity(inode.durable, write.size);
+    inode.durable.fill(0, Math.min(write.size, inode.durableSize), Math.max(write.size, inode.durableSize));
+    inode.durableSize = write.size;
+    return;
+  }
+  inode.durable = ensureCapacity(inode.durable, write.offset + length);
+  write.bytes.copy(inode.durable, write.offset, 0, length);
+  inode.durableSize = Math.max(inode.durableSize, write.offset + length);
+}
+
+/** A disk, and what a nemesis can do to it. */
+export type SimDisk = Disk & Drive;
+
+/** Makes an empty disk. `sectorBytes`: writes are torn at multiples of this. */
+export function createSimDisk(queue: EventQueue, random: SimRandom, sectorBytes = 512): SimDisk {
+  const drive = new Drive(queue, random, sectorBytes);
+  return Object.assign(drive, drive.view());
+}
+
+class Drive {
+  /** Adds to each write's and sync's time. */
+  slowByMs = 0;
+  /** Skips the durability of datasync (a lying disk). */
+  ignoresSync = false;
+  readonly #queue: EventQueue;
+  readonly #random: SimRandom;
+  readonly #sectorBytes: number;
+  readonly #failures = { write: { code: "EIO", count: 0 }, datasync: { code: "EIO", count: 0 } };
+  readonly #inodes = new Set<Inode>();
+  #nextInode = 1;
+  /** Rises when the disk's user ends. */
+  #generation = 0;
+  #directories: Directories = new Map([["/", new Map<string, Inode>()]]);
+  #durableDirectories = copyOf(this.#directories);
+  #changes: DirectoryChange[] = [];
+
+  constructor(queue: EventQueue, random: SimRandom, sectorBytes: number) {
+    this.#queue = queue;
+    this.#random = random;
+    this.#sectorBytes = sectorBytes;
+  }
+
+  /**
+   * The disk as the process sees it that runs now: once that has ended, every call through this view hangs. Operations end in any order;
+   * the process hears of it when it can.
+   */
+  view(process?: Pick<ProcessTime, "arrive">): Disk {
+    const bornAt = this.#generation;
+    const later: Later = (delayMs, act) =>
+      new Promise((resolve, reject) => {
+        this.#queue.plan(delayMs, () => {
+          if (bornAt !== this.#generation) return;
+          let tell: () => void;
+          try {
+            const result = act();
+            tell = () => resolve(result);
+          } catch (error) {
+            tell = () => reject(error instanceof Error ? error : new Error(String(error)));
+          }
+          if (process === undefined) tell();
+          else process.arrive(tell, tell);
+        });
       });
+    return {
+      open: (path, options) => later(0.02, () => this.#file(later, path, this.#open(path, options))),
+      stat: (path) => later(0.01, () => this.#stat(path)),
+      list: (path) => later(0.01, () => this.#list(normal(path))),
+      mkdir: (path) => later(0.01, () => this.#mkdir(normal(path))),
+      rename: (from, to) => later(0.02, () => this.#rename(from, to)),
+      remove: (path) => later(0.02, () => this.#remove(path)),
+      removeTree: (path) => later(0.05, () => this.#removeTree(normal(path))),
+      syncDir: (path) => later(this.slowByMs + 0.1, () => this.#syncDir(normal(path))),
+      space: () => Promise.resolve({ freeBytes: 64 * 2 ** 30, totalBytes: 128 * 2 ** 30 }),
+    };
+  }
+
+  /** The process dies and the machine lives: what was written stays, what was not yet is lost. */
+  detach(): void {
+    this.#generation++;
+  }
+
+  /** Power loss: forgets what was not durable, with luck of the draw. */
+  crash(): void {
+    const random = this.#random;
+    const sector = this.#sectorBytes;
+    for (const { directory, apply } of this.#changes.slice(0, random.int(this.#changes.length + 1))) {
+      const names = this.#durableDirectories.get(directory);
+      if (names !== undefined) apply(names);
+    }
+    this.#restart(this.#durableDirectories);
+    const named = new Set([...this.#directories.values()].flatMap((names) => [...names.values()]));
+    for (const inode of this.#inodes) {
+      for (const write of inode.pending.splice(0)) {
+        const length = write.bytes?.length ?? 0;
+        const luck = random.int(4);
+        if (luck === 0) store(inode, write, length);
+        else if (luck === 1 && length > 0)
+          store(inode, write, Math.min(length, random.int(Math.ceil(length / sector) + 1) * sector));
+      }
+      inode.data = Buffer.from(inode.durable);
+      inode.size = inode.durableSize;
+      if (!named.has(inode)) this.#inodes.delete(inode);
+    }
+  }
+
+  /** Forgets everything. */
+  wipe(): void {
+    this.#inodes.clear();
+    this.#restart(new Map([["/", new Map<string, Inode>()]]));
+  }
+
+  /**
+   * Copies what is durable now; the returned call brings it back over whatever the disk holds then, as an older image. Only while nobody runs.
+   * Copied `files` are new files; of `blocks` nobody can tell.
+   */
+  image(of: "files" | "blocks" = "blocks"): () => void {
+    const image = copyOf(this.#durableDirectories, (inode) =>
+      createInode(inode.id, inode.durable.subarray(0, inode.durableSize)),
+    );
+    return () => {
+      this.#inodes.clear();
+      this.#restart(copyOf(image, ({ id, data }) => this.#addInode(of === "files" ? this.#nextInode++ : id, data)));
+    };
+  }
+
+  /** Makes the next `count` operations of the kind fail with `code`. */
+  failNext(kind: "write" | "datasync", code: "EIO" | "ENOSPC", count: number): void {
+    this.#failures[kind] = { code, count };
+  }
+
+  /** Flips one bit of a file's durable and volatile content. */
+  flipBit(path: string, offset: number): void {
+    const { data, durable } = this.#lookup(path) ?? absent(path);
+    for (const buffer of [data, durable]) buffer[offset] = (buffer[offset] ?? 0) ^ 1;
+  }
+
+  /** Paths of all files, sorted. */
+  files(): string[] {
+    return [...this.#directories]
+      .flatMap(([path, names]) => [...names.keys()].map((name) => posix.join(path, name)))
+      .sort();
+  }
+
+  /** Present size of a file, in bytes; 0 where there is none. */
+  sizeOf(path: string): number {
+    return this.#lookup(path)?.size ?? 0;
+  }
+
+  #restart(durable: Directories): void {
+    this.#generation++;
+    this.#changes = [];
+    this.#durableDirectories = durable;
+    this.#directories = copyOf(durable);
+  }
+
+  #addInode(id: number, bytes: Uint8Array): Inode {
+    const inode = createInode(id, bytes);
+    this.#inodes.add(inode);
+    return inode;
+  }
+
+  #lookup(path: string): Inode | undefined {
+    return this.#directories.get(parentOf(path))?.get(nameOf(path));
+  }
+
+  /** Changes the names in the directory of `path`. */
+  #change(path: string, apply: DirectoryChange["apply"]): void {
+    const directory = parentOf(path);
+    apply(this.#directories.get(directory) ?? absent(directory));
+    this.#changes.push({ directory, apply });
+  }
+
+  #open(path: string, options: Parameters<Disk["open"]>[1]): Inode {
+    const found = this.#lookup(path);
+    if (found !== undefined && options.exclusive === true) throw new DiskError("EEXIST", path);
+    if (found !== undefined || !options.create) return found ?? absent(path);
+    const inode = this.#addInode(this.#nextInode++, Buffer.alloc(0));
+    this.#change(path, (names) => names.set(nameOf(path), inode));
+    return inode;
+  }
+
+  #stat(path: string): DiskStat | undefined {
+    if (this.#directories.has(normal(path))) return { kind: "directory", size: 0, inode: 0 };
+    const found = this.#lookup(path);
+    return found && { kind: "file", size: found.size, inode: found.id, bornMs: found.id };
+  }
+
+  #list(path: string): string[] {
+    const names = this.#directories.get(path) ?? absent(path);
+    const children = [...this.#directories.keys()].filter((other) => other !== "/" && posix.dirname(other) === path);
+    return [...names.keys(), ...children.map(nameOf)].sort();
+  }
+
+  /** Directories themselves are durable at once: losing one would only look like a lost file in it. */
+  #mkdir(path: string): void {
+    for (let at = path; !this.#directories.has(at); at = posix.dirname(at)) {
+      this.#directories.set(at, new Map());
+      this.#durableDirectories.set(at, new Map());
+    }
+  }
+
+  #rename(from: string, to: string): void {
+    const inode = this.#lookup(from) ?? absent(from);
+    if (parentOf(from) !== parentOf(to)) throw new DiskError("EXDEV", "renames stay in one directory here");
+    this.#change(from, (names) => {
+      names.delete(nameOf(from));
+      names.set(nameOf(to), inode);
     });
-  const failIfDue = (kind: "write" | "datasync", path: string): void => {
-    const failure = failures[kind];
+  }
+
+  #remove(path: string): void {
+    if (this.#lookup(path) !== undefined) this.#change(path, (names) => names.delete(nameOf(path)));
+  }
+
+  #removeTree(root: string): void {
+    for (const directory of [...this.#directories.keys()]) {
+      if (directory !== root && !directory.startsWith(`${root}/`)) continue;
+      this.#directories.delete(directory);
+      this.#durableDirectories.delete(directory);
+      this.#changes = this.#changes.filter((other) => other.directory !== directory);
+    }
+    this.#remove(root);
+  }
+
+  #syncDir(path: string): void {
+    const names = this.#durableDirectories.get(path) ?? absent(path);
+    for (const { directory, apply } of this.#changes) if (directory === path) apply(names);
+    this.#changes = this.#changes.filter(({ directory }) => directory !== path);
+  }
+
+  #failIfDue(kind: "write" | "datasync", path: string): void {
+    const failure = this.#failures[kind];
     if (failure.count === 0) return;
     failure.count--;
     throw new DiskError(failure.code, `${kind} of ${path}`);
-  };
+  }
 
-  const openFile = (access: Access, path: string, inode: Inode): DiskFile => {
+  #file(later: Later, path: string, inode: Inode): DiskFile {
     const read = (offset: number, length: number): Buffer =>
       Buffer.from(inode.data.subarray(Math.min(offset, inode.size), Math.min(offset + length, inode.size)));
     return {
-      read: (offset, length) => later(access, 0.02, () => read(offset, length)),
+      read: (offset, length) => later(0.02, () => read(offset, length)),
       readSync: read,
       write: (offset, chunks) => {
         const bytes = Buffer.concat(chunks);
-        return later(access, disk.slowByMs + 0.02 + random.fraction() * 0.1, () => {
-          failIfDue("write", path);
+        return later(this.slowByMs + 0.02 + this.#random.fraction() * 0.1, () => {
+          this.#failIfDue("write", path);
           const end = offset + bytes.length;
           inode.data = ensureCapacity(inode.data, end);
           bytes.copy(inode.data, offset);
@@ -143,21 +319,21 @@ export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
       },
       datasync: () => {
         const upTo = inode.pending.length;
-        return later(access, disk.slowByMs + 0.1 + random.fraction() ** 4 * 4, () => {
+        return later(this.slowByMs + 0.1 + this.#random.fraction() ** 4 * 4, () => {
           try {
-            failIfDue("datasync", path);
+            this.#failIfDue("datasync", path);
           } catch (error) {
             // The bytes stay readable, but no later sync stores them: a kernel takes such pages for clean.
             inode.pending = inode.pending.filter(({ bytes }, i) => bytes === undefined || i >= upTo);
             throw error;
           }
-          if (disk.ignoresSync) return;
-          for (const write of inode.pending.splice(0, upTo)) applyWrite(inode, write, write.bytes?.length ?? 0);
+          if (this.ignoresSync) return;
+          for (const write of inode.pending.splice(0, upTo)) store(inode, write, write.bytes?.length ?? 0);
         });
       },
       size: () => Promise.resolve(inode.size),
       truncate: (length) =>
-        later(access, 0.02, () => {
+        later(0.02, () => {
           inode.data = ensureCapacity(inode.data, length);
           inode.data.fill(0, Math.min(length, inode.size), Math.max(length, inode.size));
           inode.size = length;
@@ -165,202 +341,5 @@ export function createSimDisk(queue: EventQueue, random: SimRandom): SimDisk {
         }),
       close: () => Promise.resolve(),
     };
-  };
-
-  const applyWrite = (inode: Inode, write: Inode["pending"][number], length: number): void => {
-    if (write.bytes === undefined) {
-      inode.durable = ensureCapacity(inode.durable, write.size);
-      inode.durable.fill(0, Math.min(write.size, inode.durableSize), Math.max(write.size, inode.durableSize));
-      inode.durableSize = write.size;
-      return;
-    }
-    inode.durable = ensureCapacity(inode.durable, write.offset + length);
-    write.bytes.copy(inode.durable, write.offset, 0, length);
-    inode.durableSize = Math.max(inode.durableSize, write.offset + length);
-  };
-
-  /** Lets go of files that no directory names any more. */
-  const forgetUnnamed = (): void => {
-    const named = new Set([...directories.values()].flatMap((names) => [...names.values()]));
-    for (const inode of inodes) if (!named.has(inode)) inodes.delete(inode);
-  };
-
-  const viewAt = (access: Access): Disk => ({
-    open: (path, options) =>
-      later(access, 0.02, () => {
-        const found = lookup(path);
-        if (found !== undefined) {
-          if (options.exclusive === true) throw new DiskError("EEXIST", path);
-          return openFile(access, path, found);
-        }
-        if (!options.create) throw new DiskError("ENOENT", path);
-        const inode: Inode = {
-          id: nextInode++,
-          data: Buffer.alloc(0),
-          size: 0,
-          durable: Buffer.alloc(0),
-          durableSize: 0,
-          pending: [],
-        };
-        inodes.add(inode);
-        const name = nameOf(path);
-        change(parentOf(path), (names) => names.set(name, inode));
-        return openFile(access, path, inode);
-      }),
-    stat: (path) =>
-      later(access, 0.01, () => {
-        if (directories.has(normal(path))) return { kind: "directory" as const, size: 0, inode: 0 };
-        const found = lookup(path);
-        return found === undefined
-          ? undefined
-          : { kind: "file" as const, size: found.size, inode: found.id, bornMs: found.id };
-      }),
-    list: (path) =>
-      later(access, 0.01, () => {
-        const at = normal(path);
-        const names = directories.get(at);
-        if (names === undefined) throw new DiskError("ENOENT", path);
-        const children = [...directories.keys()]
-          .filter((other) => other !== "/" && posix.dirname(other) === at)
-          .map((other) => posix.basename(other));
-        return [...names.keys(), ...children].sort();
-      }),
-    mkdir: (path) =>
-      later(access, 0.01, () => {
-        // Directories themselves are durable at once: losing one would only look like a lost file in it.
-        for (let at = normal(path); !directories.has(at); at = posix.dirname(at)) {
-          directories.set(at, new Map());
-          durableDirectories.set(at, new Map());
-        }
-      }),
-    rename: (from, to) =>
-      later(access, 0.02, () => {
-        const inode = lookup(from);
-        if (inode === undefined) throw new DiskError("ENOENT", from);
-        if (parentOf(from) !== parentOf(to)) throw new DiskError("EXDEV", "renames stay in one directory here");
-        const [oldName, newName] = [nameOf(from), nameOf(to)];
-        change(parentOf(from), (names) => {
-          names.delete(oldName);
-          names.set(newName, inode);
-        });
-      }),
-    remove: (path) =>
-      later(access, 0.02, () => {
-        if (lookup(path) === undefined) return;
-        const name = nameOf(path);
-        change(parentOf(path), (names) => names.delete(name));
-      }),
-    removeTree: (path) =>
-      later(access, 0.05, () => {
-        const root = normal(path);
-        for (const directory of [...directories.keys()]) {
-          if (directory !== root && !directory.startsWith(`${root}/`)) continue;
-          directories.delete(directory);
-          durableDirectories.delete(directory);
-          changes = changes.filter((other) => other.directory !== directory);
-        }
-        if (lookup(path) !== undefined) {
-          const name = nameOf(path);
-          change(parentOf(path), (names) => names.delete(name));
-        }
-      }),
-    syncDir: (path) =>
-      later(access, disk.slowByMs + 0.1, () => {
-        const at = normal(path);
-        const names = durableDirectories.get(at);
-        if (names === undefined) throw new DiskError("ENOENT", path);
-        changes = changes.filter((other) => {
-          if (other.directory !== at) return true;
-          other.apply(names);
-          return false;
-        });
-      }),
-    space: () => Promise.resolve({ freeBytes: 64 * 2 ** 30, totalBytes: 128 * 2 ** 30 }),
-  });
-
-  const disk: SimDisk = {
-    ...viewAt({ bornAt: 0, process: undefined }),
-    slowByMs: 0,
-    ignoresSync: false,
-    view: (process) => viewAt({ bornAt: generation, process }),
-    detach: () => {
-      generation++;
-    },
-    crash: () => {
-      generation++;
-      const kept = random.int(changes.length + 1);
-      for (const { directory, apply } of changes.slice(0, kept)) {
-        const names = durableDirectories.get(directory);
-        if (names !== undefined) apply(names);
-      }
-      changes = [];
-      directories = new Map([...durableDirectories].map(([path, names]) => [path, new Map(names)]));
-      for (const inode of inodes) {
-        for (const write of inode.pending) {
-          const length = write.bytes?.length ?? 0;
-          const luck = random.int(4);
-          if (luck === 0) applyWrite(inode, write, length);
-          else if (luck === 1 && length > 0)
-            applyWrite(inode, write, Math.min(length, random.int(Math.ceil(length / SECTOR_BYTES) + 1) * SECTOR_BYTES));
-        }
-        inode.pending = [];
-        inode.data = Buffer.from(inode.durable);
-        inode.size = inode.durableSize;
-      }
-      forgetUnnamed();
-    },
-    image: (of = "blocks") => {
-      const names = [...durableDirectories].map(([path, files]) => [path, [...files]] as const);
-      const contents = new Map<Inode, Buffer>();
-      for (const [, files] of names)
-        for (const [, inode] of files) contents.set(inode, Buffer.from(inode.durable.subarray(0, inode.durableSize)));
-      return () => {
-        generation++;
-        inodes.clear();
-        changes = [];
-        const copies = new Map<Inode, Inode>();
-        for (const [inode, bytes] of contents) {
-          const [data, durable] = [Buffer.from(bytes), Buffer.from(bytes)];
-          const copy: Inode = {
-            id: of === "files" ? nextInode++ : inode.id,
-            data,
-            size: bytes.length,
-            durable,
-            durableSize: bytes.length,
-            pending: [],
-          };
-          copies.set(inode, copy);
-          inodes.add(copy);
-        }
-        const rebuilt = (): Map<string, Map<string, Inode>> =>
-          new Map(
-            names.map(([path, files]) => [
-              path,
-              new Map(files.map(([name, inode]) => [name, copies.get(inode) ?? inode])),
-            ]),
-          );
-        directories = rebuilt();
-        durableDirectories = rebuilt();
-      };
-    },
-    wipe: () => {
-      generation++;
-      directories = new Map([["/", new Map<string, Inode>()]]);
-      durableDirectories = new Map([["/", new Map<string, Inode>()]]);
-      changes = [];
-      inodes.clear();
-    },
-    failNext: (kind, code, count) => {
-      failures[kind] = { code, count };
-    },
-    flipBit: (path, offset) => {
-      const inode = lookup(path);
-      if (inode === undefined) throw new DiskError("ENOENT", path);
-      for (const buffer of [inode.data, inode.durable]) buffer[offset] = (buffer[offset] ?? 0) ^ 1;
-    },
-    sizeOf: (path) => lookup(path)?.size ?? 0,
-    files: () =>
-      [...directories].flatMap(([path, names]) => [...names.keys()].map((name) => posix.join(path, name))).sort(),
-  };
-  return disk;
+  }
 }

@@ -1,6 +1,6 @@
 /** The table of the rotation cell by cell, and the property that no two sides ever refuse each other. */
 import assert from "node:assert/strict";
-import type { Rng } from "@rhea/common";
+import { createRandom } from "@rhea/testkit";
 import { describe as describeCertificate, isSignedBy, splitPem } from "./facts.js";
 import {
   DEFAULT_CERTIFICATE_POLICY,
@@ -19,18 +19,7 @@ const DAY_MS = 86_400_000;
 const NOW_MS = Date.UTC(2030, 0, 10);
 const POLICY = DEFAULT_CERTIFICATE_POLICY;
 
-function createRng(seed: number): Rng {
-  let state = seed >>> 0;
-  const next = (): number => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return state / 0x1_0000_0000;
-  };
-  return {
-    int: (bound) => Math.floor(next() * bound),
-    bytes: (length) => Buffer.from(Array.from({ length }, () => Math.floor(next() * 256))),
-  };
-}
-const rng = createRng(1);
+const rng = createRandom(1);
 
 const leafNamed = (name: string, more: Partial<WantedLeaf> = {}): WantedLeaf => ({
   name,
@@ -332,7 +321,7 @@ describe("the plan of certificates", function () {
   it("never makes two sides refuse each other, whatever is killed, late or asked for", async function () {
     this.timeout(60_000);
     const seed = Number(process.env["SEED"] ?? 11);
-    const choice = createRng(seed);
+    const choice = createRandom(seed);
     const policy = {
       caValidMs: 40 * 3_600_000,
       leafValidMs: 8 * 3_600_000,

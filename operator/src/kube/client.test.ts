@@ -3,11 +3,12 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { RheaError } from "@rhea/common";
 import nock from "nock";
+import { createRandom, VirtualTime } from "@rhea/testkit";
 import type { RequestReport } from "./call.js";
 import { createKubeClient, type KubeClient } from "./client.js";
 import type { ConfigMap } from "./objects.js";
 import { RESOURCES } from "./resources.js";
-import { endpointAt, until, VirtualTime } from "./virtual-time.js";
+import { endpointAt, until } from "./testing/real-io.js";
 
 const SERVER = "https://kube.test";
 const PATH = "/api/v1/namespaces/ns/configmaps";
@@ -47,7 +48,7 @@ describe("kube client", () => {
     return createKubeClient(endpointAt(server, tokens), {
       clock: time.clock,
       scheduler: time.scheduler,
-      rng: time.rng,
+      rng: createRandom(1),
       fieldManager: "rhea-operator",
       onRequest: (report) => reports.push(report),
       ...(maxResponseBytes === undefined ? {} : { maxResponseBytes }),

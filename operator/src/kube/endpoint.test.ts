@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import nock from "nock";
+import { createRandom, VirtualTime } from "@rhea/testkit";
 import { createKubeClient } from "./client.js";
 import { loadKubeConfig } from "./endpoint.js";
 import { RESOURCES } from "./resources.js";
-import { VirtualTime } from "./virtual-time.js";
 
 const KEY = { namespace: "ns", name: "a" };
 
@@ -52,7 +52,7 @@ describe("kube endpoint", () => {
     const client = createKubeClient(endpoint, {
       clock: time.clock,
       scheduler: time.scheduler,
-      rng: time.rng,
+      rng: createRandom(1),
       fieldManager: "t",
     });
     const seen: unknown[] = [];

@@ -4,11 +4,12 @@ import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import { RheaError, silentLogger } from "@rhea/common";
 import nock from "nock";
+import { createRandom, VirtualTime } from "@rhea/testkit";
 import { createKubeClient } from "./client.js";
 import { Informer } from "./informer.js";
 import type { ConfigMap } from "./objects.js";
 import { RESOURCES } from "./resources.js";
-import { endpointAt, until, VirtualTime } from "./virtual-time.js";
+import { endpointAt, until } from "./testing/real-io.js";
 
 const SERVER = "https://kube.test";
 const PATH = "/api/v1/namespaces/ns/configmaps";
@@ -29,7 +30,8 @@ describe("informer", () => {
   let changes: string[];
 
   function start(server: string): void {
-    const { clock, scheduler, rng } = time;
+    const { clock, scheduler } = time;
+    const rng = createRandom(1);
     const client = createKubeClient(endpointAt(server), { clock, scheduler, rng, fieldManager: "t" });
     informer = new Informer({
       client,

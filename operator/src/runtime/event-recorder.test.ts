@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
 import type { KubeEvent, KubeObject } from "../kube/index.js";
-import { VirtualTime } from "../kube/virtual-time.js";
 import { EventRecorder, type EventInput } from "./event-recorder.js";
 
 const CLUSTER: KubeObject = {
@@ -24,6 +24,7 @@ describe("event recorder", () => {
 
   beforeEach(() => {
     time = new VirtualTime();
+    time.wallOffsetMs = Date.UTC(2026, 0, 1);
     created = [];
     patched = [];
     failure = undefined;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
+import { settle, VirtualTime } from "@rhea/testkit";
 import { RESOURCES, type InformerView, type KubeObject } from "../kube/index.js";
-import { turn, VirtualTime } from "../kube/virtual-time.js";
 import { createExpectations, type Expectations } from "./expectations.js";
 
 const POD = { resource: RESOURCES.pods, namespace: "ns", name: "demo-store-0", uid: "u1" };
@@ -95,7 +95,7 @@ describe("expectations", () => {
     assert.equal(kind(), "waiting");
     assert.equal(relists.length, 1);
     relists[0]?.resolve();
-    await turn();
+    await settle();
     assert.equal(kind(), "satisfied");
   });
 
@@ -105,12 +105,12 @@ describe("expectations", () => {
     assert.equal(kind(), "waiting");
     expectations.observeWrite("ns/demo", POD, { resourceVersion: "110" });
     relists[0]?.resolve();
-    await turn();
+    await settle();
     assert.equal(kind(), "waiting");
     await time.advance(10_000);
     assert.equal(kind(), "waiting");
     relists[1]?.reject(new RheaError("SHUTTING_DOWN", "closed"));
-    await turn();
+    await settle();
     assert.equal(kind(), "waiting");
     assert.equal(relists.length, 3);
     expectations.forget("ns/demo");

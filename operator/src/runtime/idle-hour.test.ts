@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { silentLogger, type Scheduler } from "@rhea/common";
+import { createRandom, VirtualTime } from "@rhea/testkit";
 import { Informer, RESOURCES, type KubeClient, type KubeObject } from "../kube/index.js";
-import { VirtualTime } from "../kube/virtual-time.js";
 import { createController } from "./controller.js";
 import { EventRecorder } from "./event-recorder.js";
 import { createExpectations } from "./expectations.js";
@@ -51,7 +51,8 @@ function idleApiServer(scheduler: Scheduler) {
 describe("an idle hour", () => {
   it("makes no write, one list per kind, and a watch per kind every five to ten minutes", async () => {
     const time = new VirtualTime();
-    const { clock, scheduler, rng } = time;
+    const { clock, scheduler } = time;
+    const rng = createRandom(1);
     const { client, calls } = idleApiServer(scheduler);
     const queue = new WorkQueue({ clock, scheduler });
     const kinds = [RESOURCES.rheaClusters, RESOURCES.rheaStores, RESOURCES.pods, RESOURCES.nodes, RESOURCES.services];

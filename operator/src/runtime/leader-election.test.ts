@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
-import { VirtualTime } from "../kube/virtual-time.js";
-import { FakeLeases } from "./fake-leases.js";
+import { createRandom, VirtualTime } from "@rhea/testkit";
+import { FakeLeases } from "../kube/testing/fake-leases.js";
 import { LeaderElection, type LeaderElectionOptions } from "./leader-election.js";
 
 type Fault = "none" | "down" | "hang" | "lost";
@@ -25,7 +25,7 @@ describe("leader election", () => {
         client: leases.client(() => made.fault),
         clock: time.clock,
         scheduler: time.scheduler,
-        rng: time.rng,
+        rng: createRandom(identity.charCodeAt(0)),
         logger: silentLogger,
         namespace: "ns",
         name: "rhea-operator",
@@ -69,7 +69,7 @@ describe("leader election", () => {
     assert.equal(b.election.leader, "a");
     assert.equal(leases.writes, 31);
     assert.equal(leases.lease?.spec?.leaseDurationSeconds, 15);
-    assert.match(leases.lease.spec.renewTime ?? "", /^2026-01-01T00:01:00\.000000Z$/);
+    assert.match(leases.lease.spec.renewTime ?? "", /^2023-11-14T22:14:20\.000000Z$/);
   });
 
   it("takes over 15 s after it last saw the record change, whatever the clocks say", async () => {
@@ -109,10 +109,11 @@ describe("leader election", () => {
     const faults: Fault[] = ["none", "none", "none", "down", "lost"];
     const all = ["a", "b", "c"].map((identity) => candidate(identity));
     for (const { election } of all) election.start();
+    const random = createRandom(1);
     let reigns = 0;
     for (let step = 0; step < 3_000; step += 1) {
-      if (step % 20 === 0) for (const one of all) one.fault = faults[time.rng.int(faults.length)] ?? "none";
-      await time.advance(100 + time.rng.int(400));
+      if (step % 20 === 0) for (const one of all) one.fault = faults[random.int(faults.length)] ?? "none";
+      await time.advance(100 + random.int(400));
       const leaders = all.filter(({ election }) => election.isLeader());
       assert(leaders.length <= 1, `step ${step}: ${leaders.length} leaders`);
       reigns += leaders.length;

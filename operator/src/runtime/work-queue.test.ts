@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { InvariantError, RheaError, silentLogger } from "@rhea/common";
-import { turn, VirtualTime } from "../kube/virtual-time.js";
+import { settle, VirtualTime } from "@rhea/testkit";
 import { createController } from "./controller.js";
 import { createRuntimeMetrics } from "./metrics.js";
 import { WorkQueue } from "./work-queue.js";
@@ -38,7 +38,7 @@ describe("work queue", () => {
     const taken: (string | undefined)[] = [];
     const takers = [1, 2].map(async () => taken.push(await queue.take()));
     queue.add("a");
-    await turn();
+    await settle();
     assert.deepEqual(taken, ["a"]);
     queue.close();
     await Promise.all(takers);
@@ -162,7 +162,7 @@ describe("controller", () => {
     }
     assert.equal(most, 3);
     queue.add("last");
-    await turn();
+    await settle();
     const before = ended;
     const closing = controller.close();
     await time.advance(100);

@@ -16,7 +16,7 @@ describe("cost of a region heartbeat", () => {
     await world.bootstrap(first);
     await world.addStore();
     await world.addStore();
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.presplit(REGIONS, 1000);
     await world.time.settle();
     const bytes = [...world.regions.values()].map((region) => {

@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
-import { silentLogger, type Disk, type DiskFile } from "@rhea/common";
+import { silentLogger } from "@rhea/common";
+import { TestDisk } from "@rhea/testkit";
 import { MemberBook } from "./member-book.js";
 import type { MemberView } from "./member.js";
 
@@ -13,26 +14,6 @@ const told = (incarnation: number, address: string, over: Partial<MemberView> = 
   state: "member",
   ...over,
 });
-
-/** The little of a disk that a book uses. */
-function tinyDisk(): Disk {
-  const files = new Map<string, Buffer>();
-  const file = (path: string): Partial<DiskFile> => ({
-    read: async (offset, length) => (files.get(path) ?? Buffer.alloc(0)).subarray(offset, offset + length),
-    size: async () => files.get(path)?.length ?? 0,
-    write: async (_offset, chunks) => void files.set(path, Buffer.concat([...chunks])),
-    datasync: async () => undefined,
-    close: async () => undefined,
-  });
-  const disk: Partial<Disk> = {
-    open: async (path) => file(path) as DiskFile,
-    stat: async (path) => (files.has(path) ? { kind: "file", size: 1, inode: 1 } : undefined),
-    rename: async (from, to) => void files.set(to, files.get(from) ?? Buffer.alloc(0)),
-    remove: async (path) => void files.delete(path),
-    syncDir: async () => undefined,
-  };
-  return disk as Disk;
-}
 
 describe("MemberBook", () => {
   it("believes the word of a member's later start, and keeps an address over a word without one", () => {
@@ -56,7 +37,7 @@ describe("MemberBook", () => {
   });
 
   it("knows everything again after a restart", async () => {
-    const place = { disk: tinyDisk(), directory: "/pd" };
+    const place = { disk: new TestDisk(), directory: "/pd" };
     const book = new MemberBook(silentLogger, place);
     book.learn([told(1, "x:1"), told(1, "y:1", { memberId: 6 })]);
     book.learn([told(2, "z:1")]);

@@ -14,7 +14,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
       { leaderBalanceLimit: 0, regionBalanceLimit: 0, repair },
       20 * MIB,
     );
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     assert.ok(world.isHealthy());
     return { world, stores };
   }
@@ -32,15 +32,15 @@ describe("a store that asks to begin anew because its disk is an older image", (
     world.kill(old);
     world.kill(other);
     assert.match(await ask(world, old), /PD has heard store \d+ a moment ago/);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.match(await ask(world, old), /region \d+.* (1 of 2 voters are live, 2 needed|no live leader)/);
     assert.equal(world.leading.cluster.stores.get(old.storeId)?.diskLost, false);
     await world.restart(other);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.equal(await ask(world, old), "");
     assert.equal(await ask(world, old), "", "asked again after a crash");
     const fresh = await world.addStore();
-    await world.time.pass(20_000);
+    await world.time.advance(20_000);
     assert.ok(world.isHealthy());
     assert.equal(world.peersOn(fresh.storeId), 1);
     assert.equal(world.leading.cluster.stores.get(old.storeId)?.lifecycle, "tombstone");
@@ -50,7 +50,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const { world, stores } = await startCluster();
     for (const store of stores) world.kill(store);
     await world.restartPd();
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.match(await ask(world, stores[0]!), /have not been reported since this PD leads/);
   });
 
@@ -59,7 +59,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const [store] = stores as [VirtualStore];
     world.leading.onMessage(store.storeId, StoreToPd.decode(StoreToPd.encode({ stats: { logFrame: 70 } }).finish()));
     world.kill(store);
-    await world.time.pass(4_000);
+    await world.time.advance(4_000);
     await world.restartPd();
     const next = { ...identityFromProto(registered(world, store)), incarnation: store.incarnation + 1 };
     await assert.rejects(world.leading.putStore({ ...next, bootNonce: "aa" }, true, 70), { code: "STALE_IDENTITY" });
@@ -70,10 +70,10 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const { world, stores } = await startCluster();
     const [old, other] = stores as [VirtualStore, VirtualStore];
     world.kill(old);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.equal(await ask(world, old), "");
     world.kill(other);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.notEqual(await ask(world, old), "");
   });
 
@@ -82,7 +82,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const [store] = stores as [VirtualStore];
     const known = () => world.leading.cluster.stores.get(store.storeId)!;
     world.kill(store);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.equal(await ask(world, store), "");
     const { lifecycle, diskLost } = known();
     assert.deepEqual([lifecycle, diskLost], ["draining", true]);

@@ -59,17 +59,17 @@ describe("virtual cluster under disturbance", () => {
     await fc.assert(
       fc.asyncProperty(fc.array(event, { minLength: 5, maxLength: 25 }), async (events) => {
         const { world, stores } = await VirtualCluster.of(STORES, { maxDownTimeMs: 30_000 });
-        await world.time.pass(3000);
+        await world.time.advance(3000);
         await world.presplit(8, 20 * MIB);
         for (const [kind, pick, ms] of events) {
           await disturb(world, stores, kind, pick);
-          await world.time.pass(ms);
+          await world.time.advance(ms);
         }
         const states = () => world.leading.cluster.stores;
         for (const store of stores) {
           if (!store.isAlive && states().get(store.storeId)!.lifecycle !== "tombstone") await world.restart(store);
         }
-        await world.time.pass(400_000);
+        await world.time.advance(400_000);
         assert.ok(world.isHealthy(REPLICAS), "full health");
         assert.equal(world.leading.cluster.regions.size, world.regions.size);
         assert.equal(world.leading.cluster.regions.findHole(), undefined);
@@ -79,7 +79,7 @@ describe("virtual cluster under disturbance", () => {
           if (lifecycle === "tombstone") assert.equal(world.peersOn(store.storeId), 0);
         }
         const before = world.stepCount;
-        await world.time.pass(120_000);
+        await world.time.advance(120_000);
         assert.equal(world.stepCount - before, 0, "steps at rest");
       }),
       { numRuns: 12 },

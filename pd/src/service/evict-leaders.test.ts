@@ -8,9 +8,9 @@ const REGIONS = 12;
 async function startCluster(): Promise<{ world: VirtualCluster; store: VirtualStore }> {
   const { world, stores } = await VirtualCluster.of(3);
   const store = stores[0]!;
-  await world.time.pass(3000);
+  await world.time.advance(3000);
   await world.presplit(REGIONS, MIB);
-  await world.time.pass(60_000);
+  await world.time.advance(60_000);
   assert.ok(world.leadersOn(store.storeId) > 0);
   return { world, store };
 }
@@ -25,13 +25,13 @@ describe("a lease under which leaders leave a store", () => {
   it("empties the store of leaders, keeps its followers, and ends by itself", async () => {
     const { world, store } = await startCluster();
     evict(world, store, 30_000);
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     assert.equal(world.leadersOn(store.storeId), 0);
     assert.equal(world.peersOn(store.storeId), REGIONS);
     assert.equal(msLeft(world, store), 20_000);
-    await world.time.pass(19_000);
+    await world.time.advance(19_000);
     assert.equal(world.leadersOn(store.storeId), 0, "no leader comes while it holds");
-    await world.time.pass(31_000);
+    await world.time.advance(31_000);
     assert.equal(msLeft(world, store), 0);
     assert.ok(world.leadersOn(store.storeId) > 0, "leaders come back when it is over");
     assert.equal(world.peersOn(store.storeId), REGIONS);
@@ -41,7 +41,7 @@ describe("a lease under which leaders leave a store", () => {
     const { world, store } = await startCluster();
     for (let i = 0; i < 12; i++) {
       evict(world, store, 30_000);
-      await world.time.pass(10_000);
+      await world.time.advance(10_000);
       assert.equal(world.leadersOn(store.storeId), 0);
     }
   });
@@ -49,29 +49,29 @@ describe("a lease under which leaders leave a store", () => {
   it("ends at once when it is released", async () => {
     const { world, store } = await startCluster();
     evict(world, store, 3_600_000);
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     assert.equal(world.leadersOn(store.storeId), 0);
     evict(world, store, 0, true);
     assert.equal(msLeft(world, store), 0);
-    await world.time.pass(30_000);
+    await world.time.advance(30_000);
     assert.ok(world.leadersOn(store.storeId) > 0);
   });
 
   it("takes a leader away again that an election brought there, also of a store that restarts", async () => {
     const { world, store } = await startCluster();
     evict(world, store, 3_600_000);
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     const [other] = [...world.stores.values()].filter((one) => one !== store);
     assert.ok(other !== undefined);
     world.kill(other);
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.restart(other);
-    await world.time.pass(20_000);
+    await world.time.advance(20_000);
     assert.equal(world.leadersOn(store.storeId), 0);
     world.kill(store);
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.restart(store);
-    await world.time.pass(20_000);
+    await world.time.advance(20_000);
     assert.equal(world.leadersOn(store.storeId), 0, "it is the store's, not the process's");
     assert.equal(world.peersOn(store.storeId), REGIONS);
   });
@@ -79,11 +79,11 @@ describe("a lease under which leaders leave a store", () => {
   it("is forgotten by the next leader of PD until its holder renews it", async () => {
     const { world, store } = await startCluster();
     evict(world, store, 3_600_000);
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     await world.restartPd();
     assert.equal(msLeft(world, store), 0);
     evict(world, store, 30_000);
-    await world.time.pass(5_000);
+    await world.time.advance(5_000);
     assert.equal(world.leadersOn(store.storeId), 0);
   });
 

@@ -20,9 +20,9 @@ const ask = (more: { preview?: boolean; incomplete?: boolean; since?: number } =
 
 async function startCluster(count: number, regions: number, settings: Partial<ClusterSettings> = {}) {
   const { world, stores } = await VirtualCluster.of(count, settings);
-  await world.time.pass(5000);
+  await world.time.advance(5000);
   await world.presplit(regions, 20 * MIB);
-  await world.time.pass(60_000);
+  await world.time.advance(60_000);
   return { world, stores };
 }
 
@@ -79,7 +79,7 @@ describe("PD that lost its records", () => {
     for (let round = 0; round < 2; round++) {
       assert.equal(world.leading.loss.isOpen, true);
       const steps = world.stepCount;
-      await world.time.pass(120_000);
+      await world.time.advance(120_000);
       assert.equal(world.stepCount, steps);
       await world.restartPd();
     }
@@ -101,7 +101,7 @@ describe("PD that lost its records", () => {
     await assert.rejects(rebuildRecords(world.leading, ask()), /PD has its records \(4 stores and 8 regions\)/);
     assert.equal((await rebuildRecords(world.leading, ask({ since: survey?.loss?.since ?? 0 }))).alreadyDone, true);
 
-    await world.time.pass(2000);
+    await world.time.advance(2000);
     assert.equal(world.leading.loss.holdsScheduling, false);
     const highest = Math.max(
       ...before,
@@ -109,7 +109,7 @@ describe("PD that lost its records", () => {
     );
     assert.ok((await allocId(world.leading, { header, count: 1 })).firstId! > highest + 100_000);
     stores.push(await world.addStore());
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.ok(world.peersOn(stores[4]!.storeId) >= 3);
     assert.ok(world.isHealthy());
   });
@@ -120,7 +120,7 @@ describe("PD that lost its records", () => {
     await wipe(world, others); // the regions that `away` led have not elected anybody yet
     await assert.rejects(rebuildRecords(world.leading, ask()), /key ranges have no leader, silent stores/);
     await rebuild(world, { incomplete: true });
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.equal(world.leading.loss.holdsScheduling, true);
     const request = {
       header,
@@ -135,7 +135,7 @@ describe("PD that lost its records", () => {
       (error: RheaError) => error.code === "OPERATION_REFUSED" && /not been reported/.test(error.message),
     );
     await world.restart(away!);
-    await world.time.pass(40_000);
+    await world.time.advance(40_000);
     assert.equal(world.leading.loss.holdsScheduling, false);
     assert.equal(world.leading.cluster.regions.size, 6);
     assert.ok(world.isHealthy());
@@ -147,10 +147,10 @@ describe("PD that lost its records", () => {
     world.kill(older);
     const anew = await world.addStore();
     anew.name = `s${older.storeId}`;
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     await world.wipePd();
     await rebuild(world, { incomplete: true });
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.equal(world.peersOn(anew.storeId), 4);
     assert.equal(world.leading.cluster.stores.get(older.storeId)?.lifecycle, "tombstone");
   });
@@ -158,7 +158,7 @@ describe("PD that lost its records", () => {
   it("repairs what is left though ranges are lost for good", async () => {
     const { world, stores } = await startCluster(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) world.kill(store);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     await world.wipePd();
     await rebuildRecords(world.leading, ask({ incomplete: true }));
     await world.reconnect();
@@ -169,9 +169,9 @@ describe("PD that lost its records", () => {
     const repairable = all.filter((region) => liveVoters(region) >= 2);
     assert.ok(repairable.length > 0 && repairable.length < all.length);
     const steps = world.stepCount;
-    await world.time.pass(59_000);
+    await world.time.advance(59_000);
     assert.equal(world.stepCount, steps);
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.deepEqual(new Set(repairable.map(liveVoters)), new Set([3]));
     assert.equal(world.leading.loss.state?.whole, false);
   });
@@ -179,7 +179,7 @@ describe("PD that lost its records", () => {
   it("lets empty stores go though ranges are lost for good, but none with a peer of what is lost", async () => {
     const { world, stores } = await startCluster(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) world.kill(store);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     await world.wipePd();
     await rebuild(world, { incomplete: true });
     const requestFor = ({ storeId }: VirtualStore) => ({ header, storeId, force: true, origin: "user" });
@@ -188,12 +188,12 @@ describe("PD that lost its records", () => {
     last.held.set(999, new Set([9990])); // nobody else has it any more
     keeping.keepsData = true; // of a peer that was moved away, and is lost there
     for (const store of [drained, last, keeping]) await drainStore(world.leading, requestFor(store));
-    await world.time.pass(59_000);
+    await world.time.advance(59_000);
     await assert.rejects(removeStore(world.leading, requestFor(removed)), /no leader has reported the range/);
-    await world.time.pass(1_100);
+    await world.time.advance(1_100);
     await removeStore(world.leading, requestFor(removed));
     await assert.rejects(removeStore(world.leading, requestFor(last)), /no leader has reported the range/);
-    await world.time.pass(1000);
+    await world.time.advance(1000);
     assert.deepEqual(
       [drained, removed, last, keeping].map(({ storeId }) => world.leading.cluster.stores.get(storeId)?.lifecycle),
       ["tombstone", "tombstone", "draining", "draining"],
@@ -205,7 +205,7 @@ describe("PD that lost its records", () => {
     const waiting = stores.filter(({ storeId }) => world.leadersOn(storeId) === 0);
     await wipe(world, waiting);
     await rebuild(world, { incomplete: true });
-    await world.time.pass(1000);
+    await world.time.advance(1000);
     assert.deepEqual(
       [world.leading.isBootstrapped, world.leading.loss.isOpen, world.leading.loss.holdsScheduling],
       [true, false, true],
@@ -220,7 +220,7 @@ describe("PD that lost its records", () => {
     const [drained, removed] = waiting.map(({ storeId }) => ({ header, storeId, force: true, origin: "operator" }));
     await drainStore(world.leading, drained!);
     await assert.rejects(removeStore(world.leading, removed!), /no region has been reported yet/);
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     const { stores: known } = world.leading.cluster;
     assert.deepEqual(
       waiting.map(({ storeId }) => known.get(storeId)?.lifecycle),
@@ -261,16 +261,16 @@ describe("PD that lost its records", () => {
     const copy = new Map(world.metadata);
     await world.leading.ids.allocate(5000);
     const late = await world.addStore();
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.ok(world.peersOn(late.storeId) > 0);
     const steps = world.stepCount;
     await world.wipePd(copy);
     assert.match(world.leading.loss.state?.evidence ?? "", /reports peer \d+ of region/);
     await world.reconnect();
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.deepEqual([world.leading.loss.isOpen, world.stepCount], [true, steps]);
     await rebuild(world);
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.ok(world.isHealthy());
   });
 
@@ -279,16 +279,16 @@ describe("PD that lost its records", () => {
     await world.leading.ids.allocate(1); // what follows comes from the block of ids that is set aside by now
     const copy = new Map(world.metadata);
     const late = await world.addStore();
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.ok(world.peersOn(late.storeId) > 0);
     const steps = world.stepCount;
     await world.wipePd(copy);
     await world.reconnect();
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.match(world.leading.loss.state?.evidence ?? "", /on store \d+, and PD has never known that store/);
     assert.deepEqual([world.leading.loss.isOpen, world.stepCount], [true, steps]);
     await rebuild(world);
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.ok(world.isHealthy());
   });
 
@@ -311,12 +311,12 @@ describe("PD that lost its records", () => {
       header,
       config: ClusterConfig.decode(ClusterConfig.encode({ replicas: 5 }).finish()),
     });
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.ok(world.isHealthy(5));
     await world.wipePd();
     await world.reconnect();
     await rebuild(world);
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.ok(world.isHealthy(5));
   });
 

@@ -55,12 +55,12 @@ describe("labels set through PD", () => {
 
   it("move replicas to where they belong by them", async () => {
     const { world, stores } = await VirtualCluster.of(4);
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.presplit(4, MIB);
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     const zones = ["a", "a", "b", "c"];
     for (const [i, { storeId }] of stores.entries()) await setLabels(world, storeId, { zone: zones[i] ?? "" });
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     const zoneOf = new Map(stores.map(({ storeId }, i) => [storeId, zones[i]]));
     for (const { peers } of world.regions.values())
       assert.equal(new Set(peers.map(({ storeId }) => zoneOf.get(storeId))).size, 3);

@@ -11,14 +11,14 @@ const lifecycleOf = (world: VirtualCluster, { storeId }: VirtualStore) =>
 
 async function startCluster(count: number) {
   const { world, stores } = await VirtualCluster.of(count, { leaderBalanceLimit: 0, regionBalanceLimit: 0 }, 20 * MIB);
-  await world.time.pass(10_000);
+  await world.time.advance(10_000);
   return { world, stores };
 }
 
 /** Brings time to where the step that adds the first peer on a new store is on its way. */
 async function addWhileJoining(world: VirtualCluster): Promise<VirtualStore> {
   const store = await world.addStore();
-  await world.time.pass(1);
+  await world.time.advance(1);
   assert.equal(world.leading.operations.influence(store.storeId).incoming, 1);
   return store;
 }
@@ -49,7 +49,7 @@ describe("the life of a store", () => {
     world.leading.tick();
     await world.time.settle();
     assert.equal(lifecycleOf(world, store), "draining");
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.equal(lifecycleOf(world, store), "tombstone");
     assert.equal(world.peersOn(store.storeId), 0);
   });
@@ -83,9 +83,9 @@ describe("the life of a store", () => {
       .sort((a, b) => world.leadersOn(a.storeId) - world.leadersOn(b.storeId));
     for (const store of gone) world.kill(store);
     await world.restartPd();
-    await world.time.pass(1_800_000);
+    await world.time.advance(1_800_000);
     await assert.rejects(removeStore(world.leading, requestFor(empty, true)), /1 of 1 regions have not been reported/);
-    await world.time.pass(1000);
+    await world.time.advance(1000);
     await assert.rejects(removeStore(world.leading, requestFor(empty)), /1 of 1 regions have not been reported/);
     await assert.rejects(removeStore(world.leading, requestFor(left!, true)), /has peers of 1 regions/);
     await removeStore(world.leading, requestFor(empty, true));
@@ -98,17 +98,17 @@ describe("the life of a store", () => {
     const store = stores.find(({ storeId }) => world.peersOn(storeId) === 1 && world.leadersOn(storeId) === 0)!;
     store.keepsVotes = true;
     await drainStore(world.leading, requestFor(store));
-    while (world.peersOn(store.storeId) > 0) await world.time.pass(100);
+    while (world.peersOn(store.storeId) > 0) await world.time.advance(100);
     return { world, store };
   }
 
   it("does not end while a removed peer there may still be needed for its vote", async () => {
     const { world, store } = await keepsVote();
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.equal(lifecycleOf(world, store), "draining");
     await assert.rejects(removeStore(world.leading, requestFor(store, true)), /1 removed peer .* vote/);
     store.held.clear();
-    await world.time.pass(1600);
+    await world.time.advance(1600);
     assert.equal(lifecycleOf(world, store), "tombstone");
   });
 
@@ -116,9 +116,9 @@ describe("the life of a store", () => {
     const { world, store } = await keepsVote();
     world.kill(store);
     await world.restartPd();
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     assert.equal(lifecycleOf(world, store), "draining");
-    await world.time.pass(11_000);
+    await world.time.advance(11_000);
     assert.equal(lifecycleOf(world, store), "tombstone");
   });
 
@@ -136,11 +136,11 @@ describe("the life of a store", () => {
   it("ends as ever where its version does not count its peers", async () => {
     const { world, stores } = await startCluster(4);
     for (const store of stores) store.countsPeers = false;
-    await world.time.pass(1000);
+    await world.time.advance(1000);
     const store = stores.find(({ storeId }) => world.peersOn(storeId) === 1 && world.leadersOn(storeId) === 0)!;
     store.keepsVotes = true;
     await drainStore(world.leading, requestFor(store));
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     assert.equal(lifecycleOf(world, store), "tombstone");
   });
 
@@ -166,7 +166,7 @@ describe("the life of a store", () => {
     const cancelled = cancelDrain(world.leading, requestFor(empty));
     world.leading.tick();
     await cancelled;
-    await world.time.pass(5000);
+    await world.time.advance(5000);
     assert.equal(lifecycleOf(world, empty), "up");
     await world.restartPd();
     assert.equal(lifecycleOf(world, empty), "up");

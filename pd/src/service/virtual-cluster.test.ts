@@ -14,9 +14,9 @@ async function startCluster(options: {
   settings?: ConstructorParameters<typeof VirtualCluster>[0];
 }) {
   const { world, stores } = await VirtualCluster.of(options.stores, options.settings);
-  await world.time.pass(5000);
+  await world.time.advance(5000);
   if (options.regions !== undefined) await world.presplit(options.regions, options.size ?? 20 * MIB);
-  await world.time.pass(60_000);
+  await world.time.advance(60_000);
   return { world, stores };
 }
 
@@ -28,7 +28,7 @@ const info = (world: VirtualCluster, store: VirtualStore) =>
 
 async function assertQuiet(world: VirtualCluster): Promise<void> {
   const before = world.stepCount;
-  await world.time.pass(300_000);
+  await world.time.advance(300_000);
   assert.equal(world.stepCount - before, 0, "steps in five quiet minutes");
   assert.equal(world.leading.operations.runningCount, 0);
 }
@@ -39,7 +39,7 @@ describe("virtual cluster", () => {
     await world.bootstrap(await world.addStore());
     await world.addStore();
     await world.addStore();
-    await world.time.pass(2000);
+    await world.time.advance(2000);
     assert.ok(world.isHealthy());
     assert.equal(world.stepCount, 4);
   });
@@ -50,7 +50,7 @@ describe("virtual cluster", () => {
     assert.ok(spread(stores.map((s) => world.leadersOn(s.storeId))) <= 2);
     const before = world.executed.get(1) ?? 0;
     stores.push(await world.addStore(), await world.addStore());
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     const peers = stores.map((s) => world.peersOn(s.storeId));
     assert.ok(spread(peers) <= 2, `peers per store: ${peers.join(", ")}`);
     assert.ok(spread(stores.map((s) => world.leadersOn(s.storeId))) <= 2);
@@ -63,7 +63,7 @@ describe("virtual cluster", () => {
   it("gives each of two new stores a peer even with four regions", async () => {
     const { world, stores } = await startCluster({ stores: 3, regions: 4, size: 1000 });
     stores.push(await world.addStore(), await world.addStore());
-    await world.time.pass(30_000);
+    await world.time.advance(30_000);
     for (const { storeId } of stores) assert.ok(world.peersOn(storeId) >= 1);
     await assertQuiet(world);
   });
@@ -72,9 +72,9 @@ describe("virtual cluster", () => {
     const { world, stores } = await startCluster({ stores: 4, regions: 20 });
     const leaving = stores[1]!;
     await drainStore(world.leading, storeRequest(leaving));
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     assert.equal(world.leadersOn(leaving.storeId), 0);
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.equal(world.peersOn(leaving.storeId), 0);
     assert.equal(info(world, leaving).store!.state, 4);
     assert.equal(info(world, leaving).drainedRatio, 1);
@@ -86,10 +86,10 @@ describe("virtual cluster", () => {
   it("says why a drain cannot make progress, and goes on when a store comes", async () => {
     const { world, stores } = await startCluster({ stores: 3, regions: 4 });
     await drainStore(world.leading, storeRequest(stores[0]!));
-    await world.time.pass(30_000);
+    await world.time.advance(30_000);
     assert.match(info(world, stores[0]!).drainBlocked!, /2 other live stores < 3 replicas/);
     await world.addStore();
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.equal(info(world, stores[0]!).store!.state, 4);
   });
 
@@ -102,10 +102,10 @@ describe("virtual cluster", () => {
     const leaving = stores[2]!;
     await drainStore(world.leading, storeRequest(leaving));
     const total = info(world, leaving).drainTotal!;
-    while (world.peersOn(leaving.storeId) >= total) await world.time.pass(50);
+    while (world.peersOn(leaving.storeId) >= total) await world.time.advance(50);
     await cancelDrain(world.leading, storeRequest(leaving));
     const left = world.peersOn(leaving.storeId);
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.ok(left > 0 && left < total);
     assert.ok(world.peersOn(leaving.storeId) >= left - 1);
     assert.equal(info(world, leaving).store!.state, 0);
@@ -116,9 +116,9 @@ describe("virtual cluster", () => {
   it("heals a dead store by itself after max_down_time where PD repairs", async () => {
     const { world, stores } = await startCluster({ stores: 4, regions: 20, settings: { maxDownTimeMs: 60_000 } });
     world.kill(stores[0]!);
-    await world.time.pass(55_000);
+    await world.time.advance(55_000);
     assert.ok(world.peersOn(stores[0]!.storeId) > 0);
-    await world.time.pass(40_000);
+    await world.time.advance(40_000);
     assert.equal(world.peersOn(stores[0]!.storeId), 0);
     assert.ok(world.isHealthy());
     await assertQuiet(world);
@@ -134,7 +134,7 @@ describe("virtual cluster", () => {
     const dead = stores[0]!.storeId;
     await reportDiskLost(world.leading, { header, storeId: dead, origin: "operator", reason: "volume gone" });
     const spare = await world.addStore();
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.equal(world.peersOn(dead), 4);
     assert.equal(info(world, stores[0]!).diskLost, true);
     await assert.rejects(removeStore(world.leading, storeRequest(stores[0]!)), /peers of 4 regions/);
@@ -154,10 +154,10 @@ describe("virtual cluster", () => {
       const again = await addOperation(world.leading, request(regionId));
       assert.equal(again.operation!.operationId, first.operation!.operationId);
     }
-    await world.time.pass(1);
+    await world.time.advance(1);
     await world.restartPd();
     for (const regionId of world.regions.keys()) await addOperation(world.leading, request(regionId));
-    await world.time.pass(30_000);
+    await world.time.advance(30_000);
     assert.equal(world.peersOn(dead), 0);
     assert.ok(world.isHealthy());
     for (const regionId of world.regions.keys()) {
@@ -181,10 +181,10 @@ describe("virtual cluster", () => {
   it("destroys the peers of a store that was cut off while they were replaced", async () => {
     const { world, stores } = await startCluster({ stores: 4, regions: 8, settings: { maxDownTimeMs: 30_000 } });
     world.kill(stores[0]!);
-    await world.time.pass(90_000);
+    await world.time.advance(90_000);
     assert.ok(stores[0]!.held.size > 0);
     await world.restart(stores[0]!);
-    await world.time.pass(65_000);
+    await world.time.advance(65_000);
     for (const regionId of stores[0]!.held.keys()) {
       assert.ok(world.regions.get(regionId)!.peers.some((peer) => peer.storeId === stores[0]!.storeId));
     }
@@ -198,7 +198,7 @@ describe("virtual cluster", () => {
     stores.find((s) => s.storeId === peer.storeId)!.faults = [
       { regionId: region!.regionId, peerId: peer.peerId, code: "CORRUPTION", message: "flipped bit" },
     ];
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     assert.ok(!region!.peers.some((p) => p.peerId === peer.peerId));
     assert.ok(region!.peers.some((p) => p.storeId === peer.storeId));
     assert.ok(world.isHealthy());
@@ -210,7 +210,7 @@ describe("virtual cluster", () => {
     const [region] = world.regions.values();
     region!.size = 700 * MIB;
     world.report(region!);
-    await world.time.pass(300_000);
+    await world.time.advance(300_000);
     assert.ok([...world.regions.values()].every((r) => r.size <= 96 * MIB));
     assert.equal(world.regions.size, 8);
     assert.ok(spread(stores.map((s) => world.leadersOn(s.storeId))) <= 1);
@@ -224,9 +224,9 @@ describe("virtual cluster", () => {
       const store = await world.addStore({ zone });
       if (world.regions.size === 0) await world.bootstrap(store);
     }
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.presplit(18, 20 * MIB);
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     for (const { peers } of world.regions.values()) {
       assert.equal(new Set(peers.map((peer) => world.stores.get(peer.storeId)!.labels["zone"])).size, 3);
     }
@@ -239,9 +239,9 @@ describe("virtual cluster", () => {
       const store = await world.addStore({ zone });
       if (world.regions.size === 0) await world.bootstrap(store);
     }
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.presplit(60, 20 * MIB);
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     const { regions } = world.leading.cluster;
     const get = regions.get.bind(regions);
     let looks = 0;
@@ -249,7 +249,7 @@ describe("virtual cluster", () => {
       looks++;
       return get(regionId);
     };
-    await world.time.pass(60_000);
+    await world.time.advance(60_000);
     assert.ok(looks < 5000, `${looks} looks at ${world.regions.size} regions in a minute of rest`);
   });
 
@@ -258,13 +258,13 @@ describe("virtual cluster", () => {
     await world.bootstrap(await world.addStore({ zone: "a", host: "1" }));
     await world.addStore({ zone: "a", host: "2" });
     await world.addStore({ zone: "a", host: "3" });
-    await world.time.pass(3000);
+    await world.time.advance(3000);
     await world.presplit(9, MIB);
-    await world.time.pass(10_000);
+    await world.time.advance(10_000);
     await world.addStore({ zone: "b", host: "4" });
     await world.addStore({ zone: "c", host: "5" });
     const before = world.executed.get(1) ?? 0;
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     for (const { peers } of world.regions.values()) {
       assert.equal(new Set(peers.map((peer) => world.stores.get(peer.storeId)!.labels["zone"])).size, 3);
     }
@@ -279,7 +279,7 @@ describe("virtual cluster", () => {
     for (const replicas of [5, 1, 3]) {
       const config = { ...emptyConfig, replicas };
       await world.leading.setConfig(config);
-      await world.time.pass(120_000);
+      await world.time.advance(120_000);
       assert.ok(world.isHealthy(replicas), `${replicas} replicas`);
     }
     await assertQuiet(world);
@@ -330,11 +330,11 @@ describe("virtual cluster", () => {
   it("knows everything again after a restart of PD", async () => {
     const { world, stores } = await startCluster({ stores: 4, regions: 12, settings: { operationLimit: 1 } });
     await drainStore(world.leading, storeRequest(stores[3]!));
-    await world.time.pass(500);
+    await world.time.advance(500);
     await world.restartPd();
     assert.equal(world.leading.cluster.regions.size, 12);
     assert.equal(info(world, stores[3]!).store!.state, 3);
-    await world.time.pass(120_000);
+    await world.time.advance(120_000);
     assert.equal(info(world, stores[3]!).store!.state, 4);
     assert.ok(world.isHealthy());
   });

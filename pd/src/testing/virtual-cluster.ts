@@ -13,6 +13,7 @@ import {
   type StoreStatsInit,
   type StoreToPdInit,
 } from "@rhea/proto";
+import { VirtualTime } from "@rhea/testkit";
 import {
   DEFAULT_SETTINGS,
   identityFromProto,
@@ -26,7 +27,6 @@ import { bootstrap } from "../service/cluster-api.js";
 import { createPd, type Coordinator, type Pd } from "../service/index.js";
 import type { Listener } from "../service/sessions.js";
 import { executeStep, firstRegion, reportOf, type VirtualRegion } from "./virtual-region.js";
-import { VirtualTime } from "./virtual-time.js";
 
 const STEP_MS = 20;
 const CATCH_UP_MS = 200;
@@ -219,10 +219,10 @@ export class VirtualCluster {
   /** kill -9: the stream breaks, other voters elect leaders. */
   kill(store: VirtualStore): void {
     store.isAlive = false;
-    this.#lastKillMs = this.time.monotonicMs();
+    this.#lastKillMs = this.time.nowMs;
     this.leading.closeSession(store.storeId, store.stream);
     for (const region of this.regions.values()) {
-      if (this.#leaderStore(region) === store.storeId) this.time.setTimer(ELECTION_MS, () => this.#elect(region));
+      if (this.#leaderStore(region) === store.storeId) this.time.plan(ELECTION_MS, () => this.#elect(region));
     }
   }
 
@@ -259,7 +259,7 @@ export class VirtualCluster {
     const peer = followers[pick % Math.max(1, followers.length)];
     const { regionId } = region;
     if (peer === undefined) return;
-    this.#lastKillMs = this.time.monotonicMs() + HEARTBEAT_MS;
+    this.#lastKillMs = this.time.nowMs + HEARTBEAT_MS;
     this.stores
       .get(peer.storeId)
       ?.faults.push({ regionId, peerId: peer.peerId, code: "CORRUPTION", message: "flipped bit" });
@@ -279,8 +279,8 @@ export class VirtualCluster {
       book: new MemberBook(silentLogger),
       settings: this.#settings,
       metadata: new MemoryMetadata(this.metadata),
-      clock: this.time,
-      scheduler: this.time,
+      clock: this.time.clock,
+      scheduler: this.time.scheduler,
       logger: silentLogger,
     });
   }
@@ -315,7 +315,7 @@ export class VirtualCluster {
 
   #beatLater(store: VirtualStore): void {
     const { incarnation } = store;
-    this.time.setTimer(HEARTBEAT_MS, () => {
+    this.time.plan(HEARTBEAT_MS, () => {
       if (!store.isAlive || store.incarnation !== incarnation) return;
       this.#beat(store, ++store.beats % FULL_ROUND_EVERY === 0);
       this.#beatLater(store);
@@ -357,10 +357,10 @@ export class VirtualCluster {
       if (peers?.size === 0) store.held.delete(region?.regionId ?? 0);
       store.faults = store.faults.filter((fault) => fault.peerId !== peerId);
       this.#requireNoMember(region?.regionId ?? 0, peerId);
-      if (store.held.size === 0) this.time.setTimer(STEP_MS, () => store.isAlive && this.#beat(store, false));
+      if (store.held.size === 0) this.time.plan(STEP_MS, () => store.isAlive && this.#beat(store, false));
     }
     for (const step of message.steps) {
-      this.time.setTimer(STEP_MS, () => {
+      this.time.plan(STEP_MS, () => {
         const region = this.regions.get(step.regionId);
         if (region !== undefined && store.isAlive && this.#leaderStore(region) === store.storeId)
           this.#run(store, region, step);
@@ -398,7 +398,7 @@ export class VirtualCluster {
     if (outcome.child !== undefined) this.#addChild(outcome.child);
     for (const { peerId } of region.peers) {
       if (region.caughtUp.has(peerId)) continue;
-      this.time.setTimer(CATCH_UP_MS, () => this.#catchUp(region, peerId));
+      this.time.plan(CATCH_UP_MS, () => this.#catchUp(region, peerId));
     }
     this.report(region);
     return null;
@@ -414,7 +414,7 @@ export class VirtualCluster {
     const peer = region.peers.find((member) => member.peerId === peerId);
     if (peer === undefined || region.caughtUp.has(peerId)) return;
     if (!this.#isLive(peer.storeId)) {
-      this.time.setTimer(ELECTION_MS, () => this.#catchUp(region, peerId));
+      this.time.plan(ELECTION_MS, () => this.#catchUp(region, peerId));
       return;
     }
     region.caughtUp.add(peerId);
@@ -422,7 +422,7 @@ export class VirtualCluster {
   }
 
   #requireLiveQuorum(region: VirtualRegion, step: OperationStep): void {
-    if (this.time.monotonicMs() - this.#lastKillMs <= STEP_MS) return;
+    if (this.time.nowMs - this.#lastKillMs <= STEP_MS) return;
     const voters = region.peers.filter(isVoter);
     const live = voters.filter((peer) => this.#works(region, peer)).length;
     if (live <= voters.length / 2)
@@ -435,7 +435,7 @@ export class VirtualCluster {
     const live = voters.filter((peer) => this.#works(region, peer));
     const [winner] = live;
     if (winner === undefined || live.length <= voters.length / 2) {
-      this.time.setTimer(ELECTION_MS, () => this.#elect(region));
+      this.time.plan(ELECTION_MS, () => this.#elect(region));
       return;
     }
     region.leaderPeerId = winner.peerId;

@@ -1,6 +1,6 @@
 import { equal, match, notEqual, rejects } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { TestDisk } from "../log/test-disk.js";
+import { settle, TestDisk } from "@rhea/testkit";
 import { LifeBook } from "./life-book.js";
 
 describe("life book", () => {
@@ -30,7 +30,7 @@ describe("life book", () => {
     first.hearOfLog(3, life(4), 90);
     first.keepLogs();
     await first.whenDurable(3);
-    for (let i = 0; i < 50; i++) await Promise.resolve();
+    await settle();
     for (const book of [first, await open(disk)]) {
       equal(book.meet(3, life(6)), undefined);
       match(book.meet(3, { ...life(6), logEnd: 40 })?.message ?? "", /ends before frame 40 after 40 was durable/);
@@ -51,7 +51,7 @@ describe("life book", () => {
     book.hearOfLog(3, boot("c"), 40);
     book.keepLogs();
     await book.whenDurable(3);
-    for (let i = 0; i < 50; i++) await Promise.resolve();
+    await settle();
     for (const each of [book, await open(disk)]) {
       match(each.meet(3, { ...boot("e", "c"), logEnd: 40 })?.message ?? "", /ends before frame 40/);
       equal(each.meet(3, { ...boot("c", "a", "b"), logEnd: 20 }), undefined);
@@ -100,7 +100,7 @@ describe("life book", () => {
     book.meet(1, life(1));
     let isDurable = false;
     void book.whenDurable(1)?.then(() => (isDurable = true));
-    for (let i = 0; i < 50; i++) await Promise.resolve();
+    await settle();
     equal(failures.pop()?.code, "DISK_FAILED");
     equal(isDurable, false);
   });

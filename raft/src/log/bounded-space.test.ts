@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
+import { createRandom, settle, TestDisk } from "@rhea/testkit";
 import type { LogRecord, RaftLog } from "./api.js";
-import { TestDisk } from "./test-disk.js";
-import { created, dumpLog, entries, hardState, openTestLog } from "./test-log.js";
+import { created, dumpLog, entries, hardState, openTestLog } from "./testing/test-log.js";
 
 const SEGMENT_BYTES = 8_000;
 const GROUPS = [1, 2, 3, 4, 5, 6, 7, 8];
@@ -9,15 +9,6 @@ const STEPS = 3_000;
 
 /** What docs/design/0001-formats.md promises, with room for the segment in hand and the rewriting under way. */
 const bound = (liveBytes: number): number => 2 * liveBytes + 8 * SEGMENT_BYTES;
-
-/** A small generator of numbers: the lives differ by their seed only. */
-function random(seed: number): (limit: number) => number {
-  let state = seed;
-  return (limit) => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-    return (state >>> 8) % limit;
-  };
-}
 
 /**
  * One turn of a store: groups that are written to and cut behind their followers, one that is never cut for a long time (a follower is down), some that wrote
@@ -42,16 +33,12 @@ function turn(log: RaftLog, next: (limit: number) => number, lagging: number): L
   return records;
 }
 
-async function settle(): Promise<void> {
-  for (let i = 0; i < 300; i++) await Promise.resolve();
-}
-
 describe("the space that a log takes", function () {
   this.timeout(60_000);
 
   for (const seed of [1, 2, 3]) {
     it(`stays below twice its live bytes plus eight segments over a long life with restarts (seed ${seed})`, async () => {
-      const next = random(seed);
+      const next = createRandom(seed).int;
       let disk = new TestDisk();
       const options = { segmentBytes: SEGMENT_BYTES, cacheBytes: seed === 1 ? 0 : 1 << 20 };
       let { log } = await openTestLog(disk, options);

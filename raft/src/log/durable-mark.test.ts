@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import { settle, TestDisk, type DiskCall } from "@rhea/testkit";
 import { markPath, readMark } from "./durable-mark.js";
-import { TestDisk, type DiskCall } from "./test-disk.js";
 import {
   created,
   DIRECTORY,
@@ -10,7 +10,7 @@ import {
   forgetDurableSince,
   openTestLog,
   segmentFile,
-} from "./test-log.js";
+} from "./testing/test-log.js";
 
 const MARK = markPath(DIRECTORY);
 
@@ -22,10 +22,6 @@ async function crashedLog(): Promise<TestDisk> {
   for (let index = 1; index <= 3; index++) await log.append([entries(1, index, index)]);
   await settle();
   return disk.clone();
-}
-
-async function settle(): Promise<void> {
-  for (let i = 0; i < 50; i++) await Promise.resolve();
 }
 
 describe("the durable mark", () => {

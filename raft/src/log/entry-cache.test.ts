@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CachedTail, EntryCache } from "./entry-cache.js";
-import { entry } from "./test-log.js";
+import { entry } from "./testing/test-log.js";
 
 const run = (first: number, last: number, term = 1) =>
   Array.from({ length: last - first + 1 }, (_, i) => entry(first + i, term, 100));

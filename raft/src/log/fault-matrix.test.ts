@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { RheaError } from "@rhea/common";
+import type { TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import {
   DIRECTORY_FAULTS,
@@ -17,10 +18,9 @@ import {
   SEGMENT_FAULTS,
   type Target,
   type World,
-} from "./fault-matrix.js";
+} from "./testing/fault-matrix.js";
 import { frameEnd } from "./frame-codec.js";
-import type { TestDisk } from "./test-disk.js";
-import { dumpGroup, entries, openTestLog, segmentFile } from "./test-log.js";
+import { dumpGroup, entries, openTestLog, segmentFile } from "./testing/test-log.js";
 
 const DOCUMENT = fileURLToPath(new URL("../../../docs/design/0005-log-faults.md", import.meta.url));
 const BEGIN = "<!-- matrix -->";

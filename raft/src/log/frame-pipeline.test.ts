@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { TestDisk } from "./test-disk.js";
-import { created, entries, openTestLog } from "./test-log.js";
+import { settle, TestDisk } from "@rhea/testkit";
+import { created, entries, openTestLog } from "./testing/test-log.js";
 
 /** Holds fsyncs back until they are let go, one by one. */
 class Gate {
@@ -9,11 +9,6 @@ class Gate {
   wait(): Promise<void> {
     return new Promise((resolve, reject) => this.held.push({ release: resolve, fail: reject }));
   }
-}
-
-/** Lets everything that can run without the disk run. */
-async function settle(): Promise<void> {
-  for (let i = 0; i < 50; i++) await Promise.resolve();
 }
 
 /** A log with group 7, whose fsyncs wait at a gate from now on. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
+import { TestDisk } from "@rhea/testkit";
 import { markPath } from "./durable-mark.js";
 import { inspectLog } from "./inspect-log.js";
 import { readLog, type ReadItem } from "./read-log.js";
-import { TestDisk } from "./test-disk.js";
-import { created, DIRECTORY, entries, flipBit, openTestLog, segmentFile } from "./test-log.js";
+import { created, DIRECTORY, entries, flipBit, openTestLog, segmentFile } from "./testing/test-log.js";
 
 async function closedLog(): Promise<TestDisk> {
   const disk = new TestDisk();

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import fc from "fast-check";
+import { TestDisk } from "@rhea/testkit";
 import type { LogRecord, RaftLog } from "./api.js";
-import { TestDisk } from "./test-disk.js";
-import { dumpGroup, dumpLog, entries, hardState, openTestLog } from "./test-log.js";
+import { dumpGroup, dumpLog, entries, hardState, openTestLog } from "./testing/test-log.js";
 
 const GROUPS = [1, 2, 3, 4];
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
+import { TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { describeRaftLog, type LogSuiteSubject } from "./log-suite.js";
 import { openMemoryLog } from "./memory-log.js";
-import { TestDisk } from "./test-disk.js";
-import { openTestLog } from "./test-log.js";
+import { openTestLog } from "./testing/test-log.js";
 
 /** Logs on a disk in memory; an open while one is open goes on from a copy of its files, as after a crash. */
 function fileLogs(overrides: {

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { StorageCompactedError, StorageUnavailableError } from "../core/errors.js";
 import type { ConfState } from "../core/types.js";
 import type { GroupLog, LogRecord, RaftLog } from "./api.js";
-import { created, dumpLog, entries, entry, hardState } from "./test-log.js";
+import { created, dumpLog, entries, entry, hardState } from "./testing/test-log.js";
 
 /** How the suite gets a log: a place that can be opened again, after a close or without one as after a crash of the process. */
 export interface LogSuiteSubject {

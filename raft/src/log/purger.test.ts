@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { settle, TestDisk } from "@rhea/testkit";
 import type { LogRecord, RaftLog } from "./api.js";
 import { markPath } from "./durable-mark.js";
-import { TestDisk } from "./test-disk.js";
-import { created, dumpLog, entries, hardState, openTestLog, segmentFile } from "./test-log.js";
+import { created, dumpLog, entries, hardState, openTestLog, segmentFile } from "./testing/test-log.js";
 
 const SEGMENT_BYTES = 4000;
 
@@ -16,11 +16,6 @@ async function churn(log: RaftLog, groupId: number, first: number, last: number,
       ...(index > keep ? [truncate(groupId, index - keep)] : []),
     ]);
   }
-}
-
-/** Lets everything that can run without the disk run. */
-async function settle(): Promise<void> {
-  for (let i = 0; i < 200; i++) await Promise.resolve();
 }
 
 function segmentsOf(disk: TestDisk): string[] {

@@ -6,7 +6,7 @@ import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import type { LogOptions } from "./api.js";
 import { openLog } from "./open-log.js";
-import { created, dumpLog, entries } from "./test-log.js";
+import { created, dumpLog, entries } from "./testing/test-log.js";
 
 describe("the log on a real disk", () => {
   let directory: string;

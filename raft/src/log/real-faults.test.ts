@@ -11,7 +11,7 @@ import { silentLogger, type Disk, type DiskFile, type RheaError } from "@rhea/co
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import type { RaftLog } from "./api.js";
 import { openLog } from "./open-log.js";
-import { created, entries } from "./test-log.js";
+import { created, entries } from "./testing/test-log.js";
 
 const MIB = 1024 * 1024;
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
+import { TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { viewOf } from "./byte-io.js";
 import { markPath } from "./durable-mark.js";
 import { findFrameHeaders, frameEnd, type FrameHeader } from "./frame-codec.js";
 import { readSegmentHead, segmentSalt } from "./segment-head.js";
-import { TestDisk } from "./test-disk.js";
 import {
   created,
   DIRECTORY,
@@ -16,7 +16,7 @@ import {
   hardState,
   openTestLog,
   segmentFile,
-} from "./test-log.js";
+} from "./testing/test-log.js";
 
 /** Frames of a segment, in order. */
 function framesOf(disk: TestDisk, sequence: number): FrameHeader[] {

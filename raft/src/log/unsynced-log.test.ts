@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Logger } from "@rhea/common";
+import { settle, TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
-import { TestDisk } from "./test-disk.js";
-import { created, dumpLog, entries, openTestLog, segmentFile } from "./test-log.js";
+import { created, dumpLog, entries, openTestLog, segmentFile } from "./testing/test-log.js";
 
 /** A log that does not sync, with what its disk was asked to sync since it was opened. */
 async function unsyncedLog(disk: TestDisk, segmentBytes = 1 << 20): Promise<{ log: RaftLog; synced: string[] }> {
@@ -84,10 +84,10 @@ describe("a log with sync: false", () => {
     for (let index = 1; index <= 12; index++) await log.append([entries(1, index, index, 1, 500)]);
     assert.ok(disk.files.has(segmentFile(3)));
     await log.append([{ kind: "truncate", groupId: 1, index: 12, term: 1 }]);
-    for (let i = 0; i < 100; i++) await Promise.resolve();
+    await settle();
     assert.ok(disk.files.has(segmentFile(1)));
     for (let index = 13; index <= 24; index++) await log.append([entries(1, index, index, 1, 500)]);
-    for (let i = 0; i < 100; i++) await Promise.resolve();
+    await settle();
     assert.ok(!disk.files.has(segmentFile(1)));
   });
 });

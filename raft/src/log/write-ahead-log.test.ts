@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { TestDisk } from "./test-disk.js";
-import { created, dumpLog, entries, entry, hardState, openTestLog, segmentFile } from "./test-log.js";
+import { TestDisk } from "@rhea/testkit";
+import { created, dumpLog, entries, entry, hardState, openTestLog, segmentFile } from "./testing/test-log.js";
 
 /** Asserts that what was written is what another process reads. */
 async function assertSurvives(disk: TestDisk, before: unknown): Promise<void> {

@@ -1,7 +1,6 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import { readIdentity } from "../identity/identity.js";
-import { settle } from "./testing/test-settle.js";
 import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 describe("raft host: a restarted store proves that its disk is no older image", () => {
@@ -11,7 +10,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   let c: TestStore;
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     world.admission = "pd";
     await world.start(3);
     [a, b, c] = [world.store(1), world.store(2), world.store(3)];
@@ -40,7 +39,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of world.stores) await store.open();
     notEqual(waitsFor(c), undefined);
     await rejects(c.node().readIndex(), { code: "LEADER_NOT_AVAILABLE" });
-    await world.time.run(200);
+    await world.time.advance(200);
     for (const store of world.stores) deepEqual(store.host.waitingGroups(), []);
     await world.write("second");
     for (const store of world.stores) deepEqual(store.texts(), ["first", "second"]);
@@ -50,7 +49,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await bringBackOldDisk();
     await a.open();
     await c.open();
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     equal(world.leader(), undefined);
     await b.open();
     await world.time.until("it is refused", () => a.fatal.length > 0);
@@ -65,7 +64,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await bringBackOldDisk();
     for (let starts = 0; starts < 3; starts++) {
       await a.open();
-      await world.time.run(1_000);
+      await world.time.advance(1_000);
       a.kill();
     }
     await a.open();
@@ -100,7 +99,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
         a.kill();
       }
       for (const store of world.stores) await store.open();
-      await world.time.run(1_000);
+      await world.time.advance(1_000);
       equal(a.fatal[0]?.code, disk === "older" ? "STALE_IDENTITY" : undefined);
     });
   }
@@ -113,7 +112,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await world.write("without PD");
     equal((await unproven())?.to, a.incarnation);
     a.host.admit();
-    await world.time.run(100);
+    await world.time.advance(100);
     equal(await unproven(), undefined);
   });
 
@@ -122,18 +121,18 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (let starts = 0; starts < 3; starts++) {
       await a.open();
       await b.open();
-      await world.time.run(1_000);
+      await world.time.advance(1_000);
       a.kill();
       b.kill();
     }
     for (const store of world.stores) await store.open();
-    await world.time.run(200);
+    await world.time.advance(200);
     for (const store of world.stores) deepEqual([store.host.waitingGroups(), store.fatal], [[], []]);
     await world.write("second");
   });
 
   it("is given leaderships also where it has stopped once while it waited", async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     world.admission = "pd";
     await world.start(5);
     for (const store of world.stores) store.host.admit();
@@ -143,14 +142,14 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     gone.kill();
     waiting.kill();
     await waiting.open();
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     deepEqual(waitsFor(waiting), [gone.storeId]);
-    await Promise.all([waiting.host.transferAllLeaders(1_000), world.time.run(1_000)]);
+    await Promise.all([waiting.host.transferAllLeaders(1_000), world.time.advance(1_000)]);
     waiting.kill();
     await waiting.open();
     waiting.host.admit();
     await world.write("second");
-    await Promise.all([leader.node().transferLeadershipTo(10 + waiting.storeId), world.time.run(1_000)]);
+    await Promise.all([leader.node().transferLeadershipTo(10 + waiting.storeId), world.time.advance(1_000)]);
     ok(waiting.node().isLeader);
   });
 
@@ -158,7 +157,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await bringBackOldDisk();
     await a.open();
     a.host.admit();
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     deepEqual(waitsFor(a), [2, 3]);
     await b.open();
     await world.time.until("it is refused", () => a.fatal.length > 0);
@@ -168,7 +167,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     const bringBack = a.image();
     c.kill();
     await world.write("acknowledged", [a, b]);
-    await world.time.run(4_000);
+    await world.time.advance(4_000);
     a.kill();
     b.kill();
     bringBack();
@@ -186,7 +185,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     const [older, other] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
     const bringBack = older.image();
     await world.write("later");
-    await world.time.run(8_000);
+    await world.time.advance(8_000);
     world.net.cut(leader.name, other.name);
     await world.write("acknowledged", [leader, older]);
     leader.kill();
@@ -219,7 +218,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await world.elected();
     const bringBack = a.image();
     await world.write("acknowledged", [a, b]);
-    await world.time.run(ms);
+    await world.time.advance(ms);
     a.kill();
     b.kill();
     bringBack();
@@ -230,11 +229,11 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     it(`takes neither PD's word nor that of a store that was away for an image of its ${how}, however often it starts`, async () => {
       c.kill();
       world.isPdAway = true;
-      if (how === "blocks") await world.time.run(3_000);
+      if (how === "blocks") await world.time.advance(3_000);
       await setBack(how, 4_000);
       for (let starts = 0; starts < 2; starts++) {
         await openWithPd(a, c);
-        await world.time.run(8_000);
+        await world.time.advance(8_000);
         deepEqual(waitsFor(a), [2]);
         for (const store of [a, c]) store.kill();
       }
@@ -248,10 +247,10 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     c.kill();
     await setBack("files", 0);
     await openWithPd(b, a);
-    await world.time.run(50);
+    await world.time.advance(50);
     b.kill();
     await openWithPd(c);
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     deepEqual([a.fatal, world.leader()?.name, waitsFor(a)], [[], undefined, [2]]);
     await openWithPd(b);
     await world.write("later");
@@ -264,7 +263,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of [a, b]) store.kill();
     a.disk.bornMs++;
     await openWithPd(a);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     deepEqual(a.host.waitingGroups().find(({ groupId }) => groupId === 8)?.stores, [2]);
     await openWithPd(b);
     await world.write("again", [a], 8);
@@ -273,9 +272,9 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   it("says so too when a group that comes later has to wait", async () => {
     a.kill();
     await a.open();
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     equal(a.lines.filter((line) => line.includes("groups wait until")).length, 1);
   });
 
@@ -284,7 +283,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     a.disk.bornMs++;
     await openWithPd(a);
     await world.write("second");
-    await world.time.run(1_500);
+    await world.time.advance(1_500);
     for (const store of world.stores) store.kill();
     await openWithPd(a, c);
     await world.write("third", [a, c]);
@@ -293,7 +292,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   it("goes on without a store that was lost while PD was away, once PD is back", async () => {
     world.isPdAway = true;
     for (const store of [b, c, a]) {
-      await world.time.run(5_000);
+      await world.time.advance(5_000);
       store.kill();
     }
     await openWithPd(a, c);
@@ -302,7 +301,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
 
   it("stops a peer, and says why, whose leader lacks what it has committed", async () => {
     const leader = await world.elected();
-    await Promise.all([leader === b || leader.node().transferLeadershipTo(12), world.time.run(1_000)]);
+    await Promise.all([leader === b || leader.node().transferLeadershipTo(12), world.time.advance(1_000)]);
     c.kill();
     await setBack("blocks", 1_000);
     await openWithPd(a, c);
@@ -316,7 +315,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of world.stores) store.kill();
     await b.open();
     await c.open();
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     equal(world.leader(), undefined);
     deepEqual([waitsFor(b), waitsFor(c)], [[1], [1]]);
     const lines = b.lines.filter((line) => line.includes("groups wait until"));
@@ -331,12 +330,14 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of world.stores) store.kill();
     await b.open();
     await c.open();
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const ask = (store: TestStore, storeId: number) =>
-      world.net
-        .of("person")
-        .connect(store.name)
-        .unary(RaftMethods.EndWait, { clusterId: 1, storeId, origin: "ann" }, { timeoutMs: 1_000 });
+      world.time.finish(
+        world.net
+          .of("person")
+          .connect(store.name)
+          .unary(RaftMethods.EndWait, { clusterId: 1, storeId, origin: "ann" }, { timeoutMs: 1_000 }),
+      );
     await rejects(ask(b, 3), { code: "NOT_FOUND" });
     for (const store of [b, c]) equal((await ask(store, store.storeId)).regions, 1);
     ok(b.lines.some((line) => line.includes("ann")));
@@ -344,7 +345,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   });
 
   it("counts nothing of a life before it is noted durably", async () => {
-    await world.time.run(100);
+    await world.time.advance(100);
     c.kill();
     const [leader] = [await world.elected()];
     let release: () => void = () => undefined;
@@ -352,7 +353,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     leader.disk.intercept = (call, path) => (call === "datasync" && path.includes("lives") ? gate : undefined);
     await c.open();
     c.host.admit();
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     const silentMs = () =>
       leader
         .node()
@@ -360,7 +361,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
         .progress.find(({ storeId }) => storeId === 3)?.lastActiveMs ?? 0;
     ok(silentMs() >= 3_000, String(silentMs()));
     release();
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     ok(silentMs() < 1_000);
   });
 
@@ -370,7 +371,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     world.admission = undefined;
     await b.open();
     await c.open();
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     deepEqual(waitsFor(a), [2, 3]);
     a.host.admit();
     await world.write("second");
@@ -381,12 +382,12 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of world.stores) store.kill();
     await a.open();
     await b.open();
-    await world.time.run(2_500);
+    await world.time.advance(2_500);
     deepEqual(waitsFor(a), [3]);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     await world.write("second", [a, b]);
     await c.open();
-    await world.time.run(100);
+    await world.time.advance(100);
     equal(waitsFor(c), undefined);
     await world.write("third");
   });

@@ -1,7 +1,6 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import type { PeerInfo, UnknownPeerMessage } from "./api.js";
-import { settle } from "./testing/test-settle.js";
 import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 const BATCHES = RaftMethods.Messages.path;
@@ -11,7 +10,7 @@ describe("raft host: reads by lease", () => {
   const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     world.hostOptions = { readOnly: "leaseBased" };
     await world.start(3);
     await world.write("one");
@@ -40,7 +39,7 @@ describe("raft host: reads by lease", () => {
 
   it("ask nobody once a quorum has answered a heartbeat", async () => {
     const leader = world.leader() as TestStore;
-    await world.time.run(430);
+    await world.time.advance(430);
     equal(await read(leader), false);
   });
 
@@ -48,17 +47,17 @@ describe("raft host: reads by lease", () => {
     const leader = world.leader() as TestStore;
     await world.time.until("it rests", () => leader.host.stats().quietGroups === 1);
     equal(await read(leader), true);
-    await world.time.run(430);
+    await world.time.advance(430);
     equal(await read(leader), false);
     // The leader's timers do not fire for 300 ms: its next turn comes before its next tick.
-    world.time.pause(300);
+    world.time.stall(300);
     equal(await read(leader), true);
   });
 
   it("are never older than what another leader wrote, though a voter was restarted meanwhile and is asked by one that lacks entries", async () => {
     for (let seed = 1; seed <= 12; seed++) {
       for (const store of world.stores) await store.host.close();
-      world = new TestWorld(settle, seed);
+      world = new TestWorld(seed);
       world.hostOptions = { readOnly: "leaseBased" };
       await world.start(3);
       await world.write("one");
@@ -66,7 +65,7 @@ describe("raft host: reads by lease", () => {
       const [restarted, behind] = others(old) as [TestStore, TestStore];
       world.net.cut(old.name, behind.name);
       await world.write("two", [old, restarted]);
-      await world.time.run(1_000 + 40 * seed);
+      await world.time.advance(1_000 + 40 * seed);
       restarted.kill();
       world.net.cut(old.name, restarted.name);
       await restarted.open();
@@ -79,7 +78,7 @@ describe("raft host: reads by lease", () => {
           () => (answered = true),
           () => undefined,
         );
-      await world.time.run(10);
+      await world.time.advance(10);
       equal(answered, false, `seed ${seed}: the old leader still answers by its lease`);
     }
   });
@@ -98,7 +97,7 @@ describe("raft host: reads by lease", () => {
         },
         () => undefined,
       );
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     equal(done, false);
   });
 });
@@ -115,7 +114,7 @@ describe("raft host: who leads, who is told", () => {
     }));
 
   beforeEach(() => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
   });
 
   afterEach(() => {
@@ -150,12 +149,12 @@ describe("raft host: who leads, who is told", () => {
     stalled.disk.intercept = (call, path) =>
       call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
     stalled.node(8).apply({ data: Buffer.from("two") });
-    const since = world.time.monotonicMs();
+    const since = world.time.nowMs;
     await world.time.until("others lead both", () =>
       [7, 8].every((groupId) => others(stalled).some((store) => store.node(groupId).isLeader)),
     );
     // An election timeout until the stall counts as one, and no other after it.
-    ok(world.time.monotonicMs() - since < 1_500, `took ${world.time.monotonicMs() - since} ms`);
+    ok(world.time.nowMs - since < 1_500, `took ${world.time.nowMs - since} ms`);
     ok(stalled.host.stats().isDiskStalled);
     stalled.disk.intercept = undefined;
     for (const release of waiting) release();
@@ -210,7 +209,7 @@ describe("raft host: who leads, who is told", () => {
     };
     moved.kill();
     world.addresses.set(moved.storeId, "nowhere");
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     ok(asked.includes(moved.storeId));
     await moved.open();
     world.addresses.delete(moved.storeId);
@@ -224,7 +223,7 @@ describe("raft host: who leads, who is told", () => {
     const leader = world.leader() as TestStore;
     const [gone, left] = others(leader) as [TestStore, TestStore];
     gone.kill();
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const text = leader.host.describe();
     match(text, new RegExp(`^raft host of store ${leader.storeId}, cluster 1, incarnation 1$`, "m"));
     match(text, new RegExp(`^link to store ${gone.storeId}: waiting, .* [1-9]\\d* failures$`, "m"));

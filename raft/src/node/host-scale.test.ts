@@ -1,12 +1,11 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { settle } from "./testing/test-settle.js";
 import { TestWorld } from "./testing/test-store.js";
 
 const COUNT = 1_000;
 
 describe("raft host: a thousand groups in one process", () => {
   it("elect, write, survive the restart of a process and of all, and rest", async () => {
-    const world = new TestWorld(settle);
+    const world = new TestWorld();
     const groups = Array.from({ length: COUNT }, (_, i) => 1_000 + i);
     await world.start(3, groups);
 
@@ -14,7 +13,7 @@ describe("raft host: a thousand groups in one process", () => {
     const until = async (what: string, condition: () => boolean): Promise<void> => {
       for (let waitedMs = 0; !condition(); waitedMs += 100) {
         ok(waitedMs < 30_000, `${what}: not within 30 s`);
-        await world.time.run(100);
+        await world.time.advance(100);
       }
     };
     const open = () => world.stores.filter(({ isOpen }) => isOpen);

@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { settle } from "./testing/test-settle.js";
 import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 /** Whether an error has this code. */
@@ -14,7 +13,7 @@ describe("raft host: proposals, failures and restarts", () => {
   const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3);
   });
 
@@ -88,10 +87,10 @@ describe("raft host: proposals, failures and restarts", () => {
   it("elects another leader when the leader's process is killed, sooner than an election timeout", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const before = world.time.monotonicMs();
+    const before = world.time.nowMs;
     leader.kill();
     const next = await world.elected(7, leader);
-    ok(world.time.monotonicMs() - before < 800, `took ${world.time.monotonicMs() - before} ms`);
+    ok(world.time.nowMs - before < 800, `took ${world.time.nowMs - before} ms`);
     await world.write("two");
     await leader.open();
     await world.time.until("the restarted store caught up", () => leader.texts().includes("two"));
@@ -177,9 +176,9 @@ describe("raft host: proposals, failures and restarts", () => {
         fail = reject;
       });
     old.node().apply({ data: Buffer.from("two"), context: "two" });
-    await world.time.run(50);
+    await world.time.advance(50);
     old.node().apply({ data: Buffer.from("three"), context: "three" });
-    await world.time.run(50);
+    await world.time.advance(50);
     old.node().apply({ data: Buffer.from("four"), context: "four" });
     fail(new Error("disk on fire"));
     await world.time.until("error", () => old.node().status().state === "error");
@@ -276,7 +275,7 @@ describe("raft host: proposals, failures and restarts", () => {
     const leader = world.leader() as TestStore;
     const [gone] = others(leader) as [TestStore];
     await gone.host.destroyGroup(7, { confVer: 2, version: 1 });
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     equal(gone.host.group(7), undefined);
     deepEqual(gone.unknown, []);
     throws(() => gone.addGroup(7, 10 + gone.storeId, []), code("OPERATION_REFUSED"));

@@ -1,7 +1,6 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import type { ReplicatorChange } from "./api.js";
-import { settle } from "./testing/test-settle.js";
 import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 describe("raft node: what its user sees", () => {
@@ -11,7 +10,7 @@ describe("raft node: what its user sees", () => {
     changes.map(({ peer, state }) => `${peer.peerId} ${state}`);
 
   beforeEach(() => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
   });
 
   it("tells proposers of the commit before the entry is applied, on the proposer only", async () => {
@@ -64,7 +63,7 @@ describe("raft node: what its user sees", () => {
       { code: "SERVER_BUSY" },
     );
     equal(node.metrics().proposals.waitingForRoom, 2);
-    await world.time.run(400);
+    await world.time.advance(400);
     deepEqual(
       leader.machine().dropped.map(({ context, code }) => `${String(context)} ${code}`),
       ["late SERVER_BUSY"],
@@ -117,17 +116,17 @@ describe("raft node: what its user sees", () => {
     await world.start(3);
     const leader = await world.elected();
     await world.write("one");
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     const [a, b] = others(leader).map((store) => 10 + store.storeId) as [number, number];
     deepEqual(new Set(events(changes)), new Set([`${a} created`, `${a} online`, `${b} created`, `${b} online`]));
     changes.length = 0;
     const away = world.store(a - 10);
     world.net.isolate(away.name, world.names);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     deepEqual(events(changes), [`${a} offline`]);
     world.net.heal();
     await world.time.until("back", () => events(changes).includes(`${a} online`));
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     changes.length = 0;
     let isRemoved = false;
     void leader
@@ -137,7 +136,7 @@ describe("raft node: what its user sees", () => {
         isRemoved = true;
       });
     await world.time.until("removed", () => isRemoved);
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     deepEqual(events(changes), [`${b} destroyed`]);
     changes.length = 0;
     leader.node().shutdown();
@@ -199,7 +198,7 @@ describe("raft node: what its user sees", () => {
     });
     follower.disk.intercept = (call) => (call === "datasync" ? gate : undefined);
     await world.write("two", [leader]);
-    await world.time.run(100);
+    await world.time.advance(100);
     const { lastIndex } = leader.log.group(7) ?? { lastIndex: 0 };
     equal(follower.log.group(7)?.lastIndex, lastIndex);
     const node = follower.node();
@@ -212,7 +211,7 @@ describe("raft node: what its user sees", () => {
         .node()
         .status()
         .progress.find((peer) => peer.peerId === peerId)?.match ?? 0;
-    await world.time.run(500);
+    await world.time.advance(500);
     ok(match() < lastIndex, `${match()} of ${lastIndex} is acknowledged`);
     release();
     await world.time.until("the entry is acknowledged", () => match() >= lastIndex);
@@ -230,7 +229,7 @@ describe("raft node: what its user sees", () => {
       });
     const node = store.node();
     node.apply({ data: Buffer.from("two"), context: "two" });
-    await world.time.run(100);
+    await world.time.advance(100);
     let stops = 0;
     Object.assign(store.machine(), { onShutdown: () => stops++ });
     const read = node.readIndex();
@@ -273,7 +272,7 @@ describe("raft node: what its user sees", () => {
         };
         const at = leader.node().applied + 1;
         await world.write("two", others(broken));
-        await world.time.run(500);
+        await world.time.advance(500);
         const { state, error } = broken.node().status();
         equal(state, "error");
         match(error?.message ?? "", new RegExp(`applying entries ${at} to ${at} failed: cannot`));
@@ -334,13 +333,13 @@ describe("raft node: what its user sees", () => {
         release = resolve;
       });
     await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(50);
+    await world.time.advance(50);
     equal((await behind.disk.list("snapshots")).length, 1);
     behind.createsPeers = false;
     void behind.host.destroyGroup(7, { confVer: 9, version: 1 });
-    await world.time.run(100);
+    await world.time.advance(100);
     release();
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
     deepEqual(behind.fatal, []);
   });
@@ -365,11 +364,11 @@ describe("raft node: what its user sees", () => {
     leader.disk.intercept = (call, path) => {
       if (call === "write" && path.startsWith("snapshots/send")) saved++;
     };
-    await world.time.run(20_000);
+    await world.time.advance(20_000);
     ok(saved <= 5, `the leader wrote ${saved} snapshots for a store that has no room`);
     isFull = false;
     await world.time.until("caught up", () => behind.texts().length === 30);
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
 
@@ -383,12 +382,12 @@ describe("raft node: what its user sees", () => {
     await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
     await behind.open(limits);
     let startMs = 0;
-    world.net.intercept = (path, _from, to, bytes) => {
-      if (path === RaftMethods.Snapshot.path && to === behind.name && startMs === 0) startMs = world.time.monotonicMs();
+    world.net.sim.intercept = (path, _from, to, bytes) => {
+      if (path === RaftMethods.Snapshot.path && to === behind.name && startMs === 0) startMs = world.time.nowMs;
       return bytes;
     };
     await world.time.until("caught up", () => behind.texts().length === 30);
-    const tookMs = world.time.monotonicMs() - startMs;
+    const tookMs = world.time.nowMs - startMs;
     ok(tookMs > 1_500 && tookMs < 6_000, `${tookMs} ms for 300,000 bytes at 100,000 per second`);
   });
 });

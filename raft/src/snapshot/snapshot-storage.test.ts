@@ -1,10 +1,9 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { Disk } from "@rhea/common";
-import { TestDisk } from "../log/test-disk.js";
+import { createRandom, createSimDisk, TestDisk, VirtualTime } from "@rhea/testkit";
 import { fileSnapshotStorage } from "./file-snapshots.js";
 import { memorySnapshotStorage } from "./memory-snapshots.js";
 import { describeSnapshotStorage, readSnapshot, saveSnapshot } from "./snapshot-storage-suite.js";
-import { CrashDisk, Crashed } from "./test-crash-disk.js";
 
 const OWNER = { groupId: 7, peerId: 11 };
 
@@ -31,34 +30,34 @@ describeSnapshotStorage("memory", () => {
 describe("snapshot storage: crashes", () => {
   const SEED = Number(process.env["SEED"] ?? 5);
 
-  /** Whole numbers below a bound, from a seed. */
-  function chanceOf(seed: number): (bound: number) => number {
-    let state = (seed * 2_654_435_761) >>> 0;
-    return (bound) => {
-      state = (Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 0x9e3779b9) >>> 0;
-      return ((state ^ (state >>> 13)) >>> 0) % bound;
-    };
-  }
+  /** Removes a tree file by file, so that a crash can come between. */
+  const stepwise = (disk: Disk): Disk => ({
+    ...disk,
+    async removeTree(path) {
+      for (const name of await disk.list(path).catch(() => [])) await disk.remove(`${path}/${name}`);
+      await disk.removeTree(path);
+    },
+  });
 
-  /** Runs `act` with a crash after its k-th change, for all k, and looks with several draws of luck at what is left. */
+  /** Runs `act` with a crash after its k-th call to the disk, for all k, and looks with several draws of luck at what is left. */
   async function everyCrash(
-    prepare: (disk: CrashDisk) => Promise<void>,
-    act: (disk: CrashDisk) => Promise<void>,
-    check: (disk: CrashDisk, hasCrashed: boolean, label: string) => Promise<void>,
+    act: (disk: Disk) => Promise<void>,
+    check: (disk: Disk, hasCrashed: boolean, label: string) => Promise<void>,
   ): Promise<number> {
     for (let k = 0; ; k++) {
-      const disk = new CrashDisk();
-      await prepare(disk);
-      disk.crashAfter(k);
-      await act(disk).catch((error: unknown) => {
-        if (!disk.hasCrashed) throw error;
-      });
-      const { hasCrashed } = disk;
+      const run = { hasEnded: false };
       for (let draw = 0; draw < 12; draw++) {
-        const found = disk.afterCrash(chanceOf(SEED + k * 100 + draw));
-        await check(found, hasCrashed, `SEED=${SEED}: crash after change ${k}, draw ${draw}`);
+        const time = new VirtualTime();
+        const disk = createSimDisk(time, createRandom(SEED + k * 100 + draw), 1);
+        await time.finish(prepare(disk));
+        const lastCall = time.count + k;
+        run.hasEnded = false;
+        void act(stepwise(disk.view())).then(() => (run.hasEnded = true));
+        await time.until("the crash", () => run.hasEnded || time.count === lastCall);
+        disk.crash();
+        await time.finish(check(disk.view(), !run.hasEnded, `SEED=${SEED}: crash after call ${k}, draw ${draw}`));
       }
-      if (!hasCrashed) return k;
+      if (run.hasEnded) return k;
     }
   }
 
@@ -66,7 +65,7 @@ describe("snapshot storage: crashes", () => {
   const OLD = { a: "old state", b: "1" };
   const NEW = { a: "new state ".repeat(100), c: "2" };
 
-  async function prepare(disk: CrashDisk): Promise<void> {
+  async function prepare(disk: Disk): Promise<void> {
     const storage = storageOn(disk);
     await storage.open(OWNER);
     await saveSnapshot(storage, 5, OLD);
@@ -76,7 +75,6 @@ describe("snapshot storage: crashes", () => {
     let sawOldOnly = 0;
     let sawNew = 0;
     const calls = await everyCrash(
-      prepare,
       async (disk) => {
         const storage = storageOn(disk);
         const { snapshots } = await storage.open(OWNER);
@@ -102,12 +100,11 @@ describe("snapshot storage: crashes", () => {
         equal((await storageOn(disk).open(OWNER)).snapshots[0]?.saved.index, 11, label);
       },
     );
-    ok(calls > 10 && sawOldOnly > 0 && sawNew > 0, `${calls} changes, ${sawOldOnly} old, ${sawNew} new`);
+    ok(calls > 10 && sawOldOnly > 0 && sawNew > 0, `${calls} calls, ${sawOldOnly} old, ${sawNew} new`);
   });
 
   it("never shows a snapshot that is being removed as a damaged one", async () => {
     await everyCrash(
-      prepare,
       async (disk) => {
         const storage = storageOn(disk);
         const { snapshots } = await storage.open(OWNER);
@@ -119,25 +116,6 @@ describe("snapshot storage: crashes", () => {
         deepEqual(damaged, [], label);
         for (const stored of snapshots) await storage.verify(stored);
       },
-    );
-  });
-
-  it("models a crash: what was not synced may be lost, and only that", async () => {
-    const disk = new CrashDisk();
-    await disk.mkdir("d");
-    const file = await disk.open("d/f", { create: true });
-    await file.write(0, [Buffer.from("unsynced")]);
-    const outcomes = new Set<string>();
-    for (let i = 0; i < 40; i++) {
-      const found = disk.afterCrash(chanceOf(i));
-      const stat = await found.stat("d/f");
-      outcomes.add(stat === undefined ? "no name" : stat.size === 8 ? "whole" : "torn");
-    }
-    deepEqual([...outcomes].sort(), ["no name", "torn", "whole"]);
-    disk.crashAfter(0);
-    await file.datasync().then(
-      () => ok(false, "a call after the crash went through"),
-      (error: unknown) => ok(error instanceof Crashed),
     );
   });
 });

@@ -53,7 +53,7 @@ describe("a peer that missed a split, and keeps the child out", () => {
       for (const storeId of [2, 3])
         answers.set(storeId, [{ regionId: REGION, start: "", end: "m", epoch, peers: voters(...members) }]);
       assert.equal(tell(subject, 50, 51), undefined);
-      await subject.env.advance(1_000);
+      await subject.env.time.advance(1_000);
       assert.equal(tell(subject, 50, 51), state);
     });
   }
@@ -91,9 +91,9 @@ describe("a peer that a message made and nothing followed", () => {
       const subject = isRestarted ? await restart(before) : before;
       const { engine, env, raft } = subject;
       answer(4, 52, 53);
-      await env.advance(9_000);
+      await env.time.advance(9_000);
       assert.equal(engine.region(50)?.state, "awaiting");
-      await env.advance(2_000);
+      await env.time.advance(2_000);
       assert.equal(engine.region(50), undefined);
       assert.equal(raft.lifecycle(50), "destroyed");
       assert.equal(tell(subject, 50, 51), undefined, "it may have voted: it never begins anew");
@@ -104,7 +104,7 @@ describe("a peer that a message made and nothing followed", () => {
   it("stays, with its claim, while it is a member: its snapshot takes its time", async () => {
     const subject = await claimed();
     answer(4, 51, 52, 53);
-    await subject.env.advance(600_000);
+    await subject.env.time.advance(600_000);
     assert.equal(subject.engine.region(50)?.state, "awaiting");
     assert.equal(tell(subject, 60, 61), undefined);
   });
@@ -113,7 +113,7 @@ describe("a peer that a message made and nothing followed", () => {
     const subject = await claimed();
     answer(3, 52, 53); // they may not have heard of the membership that the message was of
     assert.equal(tell(subject, 60, 61), undefined);
-    await subject.env.advance(11_000);
+    await subject.env.time.advance(11_000);
     assert.equal(tell(subject, 60, 61), "awaiting");
     assert.equal(subject.engine.region(50)?.state, "awaiting");
     assert.equal(subject.raft.lifecycle(50), "live", "its vote is not forgotten");
@@ -123,7 +123,7 @@ describe("a peer that a message made and nothing followed", () => {
   async function overtaken(): Promise<Subject> {
     const subject = await claimed();
     const { engine, env, raft } = subject;
-    await env.advance(11_000);
+    await env.time.advance(11_000);
     const voters = [{ peerId: 61, storeId: 1 }];
     const region = await settled(
       env,
@@ -150,7 +150,7 @@ describe("a peer that a message made and nothing followed", () => {
     const log = await subject.raft.openLog({} as Parameters<typeof subject.raft.openLog>[0]);
     await log.append([{ kind: "destroyed", groupId: 50, peerId: 51, confVer: 4, version: 5 }]);
     const { env, engine, kv } = await restart(subject);
-    await env.advance(1_000);
+    await env.time.advance(1_000);
     assert.deepEqual([engine.region(50), engine.pendingClears], [undefined, 0]);
     assert.notEqual(kv.get("dx"), undefined, "the row of region 60");
   });
@@ -175,7 +175,7 @@ describe("a peer that has applied its own removal", () => {
     await put(subject, "a", "1");
     const { after } = leave(subject);
     answers.set(2, [after]);
-    await subject.env.advance(1_100);
+    await subject.env.time.advance(1_100);
     assert.equal(subject.engine.region(REGION), undefined);
     assert.equal(subject.raft.lifecycle(REGION), "destroyed");
     assert.equal(subject.engine.kept.list().length, 1);
@@ -186,7 +186,7 @@ describe("a peer that has applied its own removal", () => {
     const { after } = leave(subject);
     answers.set(2, []);
     answers.set(3, [{ ...after, epoch: { confVer: 5, version: 1 }, peers: voters(13) }]);
-    await subject.env.advance(1_100);
+    await subject.env.time.advance(1_100);
     assert.equal(subject.raft.lifecycle(REGION), "destroyed");
   });
 
@@ -194,16 +194,16 @@ describe("a peer that has applied its own removal", () => {
     const subject = await openBeside();
     const { env, raft, region } = subject;
     const { before, after } = leave(subject);
-    await env.advance(60_000);
+    await env.time.advance(60_000);
     assert.equal(raft.lifecycle(REGION), "live", "store 2 is away");
     const read = region.read({ kind: ReadKind.READ_GET, key: bytes("a"), stale: true });
     await refused(settled(env, read), "REGION_NOT_FOUND");
     await restart(subject);
     answers.set(2, [before]);
-    await env.advance(600_000);
+    await env.time.advance(600_000);
     assert.equal(raft.lifecycle(REGION), "live", "store 2 came back in the old membership");
     answers.set(2, [after]);
-    await env.advance(61_000);
+    await env.time.advance(61_000);
     assert.equal(raft.lifecycle(REGION), "destroyed");
   });
 
@@ -211,9 +211,9 @@ describe("a peer that has applied its own removal", () => {
     const subject = await openBeside();
     await put(subject, "a", "1");
     leave(subject);
-    await subject.env.advance(3_500_000);
+    await subject.env.time.advance(3_500_000);
     assert.equal(subject.raft.lifecycle(REGION), "live");
-    await subject.env.advance(200_000);
+    await subject.env.time.advance(200_000);
     assert.equal(subject.raft.lifecycle(REGION), "destroyed");
     assert.equal(subject.engine.kept.list().length, 1);
   });
@@ -227,12 +227,12 @@ describe("a peer that has applied its own removal", () => {
       const { before } = leave(subject);
       answers.set(2, [before]);
       if (isWaiting) unsureRegions.push(REGION);
-      await env.advance(4_000_000);
+      await env.time.advance(4_000_000);
       assert.equal(raft.lifecycle(REGION), "live", "store 2 needs the vote");
       answers.clear();
-      await env.advance(3_500_000);
+      await env.time.advance(3_500_000);
       assert.equal(raft.lifecycle(REGION), "live", "store 2 may only have restarted");
-      await env.advance(200_000);
+      await env.time.advance(200_000);
       assert.equal(raft.lifecycle(REGION), "destroyed");
     });
   }
@@ -240,7 +240,7 @@ describe("a peer that has applied its own removal", () => {
   it("ends at once where no other store is known, as in PD", async () => {
     const subject = await open();
     leave(subject);
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(subject.raft.lifecycle(REGION), "destroyed");
   });
 
@@ -250,15 +250,15 @@ describe("a peer that has applied its own removal", () => {
       const everything = { startKey: bytes(""), endKey: bytes(""), clusterId: 1, limit: 0 };
       return listRoutes(engine, { clusterId: 1, storeId: 1 } as StoreEngineOptions, everything).unsureRegions;
     };
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(unsure(), []);
     kv.hold();
     raft.changeMembers(REGION, { action: "addVoter", peer: other }, [self, other]);
     raft.options?.onTurnApplied?.();
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(unsure(), [REGION]);
     kv.release();
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(unsure(), []);
   });
 });

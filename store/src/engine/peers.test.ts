@@ -6,10 +6,11 @@ import { RheaError, silentLogger, type Logger } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { PeerRole, ReadKind } from "@rhea/proto";
 import type { SnapshotWriter } from "@rhea/raft";
+import { over } from "../env-node/testing/crash-states.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { createFakeKv } from "../testing/fake-kv.js";
 import { storesThatHold } from "../testing/fake-stores.js";
-import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
+import { createVirtualEnv } from "../testing/virtual-env.js";
 import { createRegionMachine } from "../region/region-machine.js";
 import type { Region } from "../region/region.js";
 import { REGION, bytes, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
@@ -32,7 +33,7 @@ describe("peers that come and go", () => {
     assert.ok(self !== undefined && other !== undefined);
     raft.changeMembers(REGION, { action: "addVoter", peer: other }, [self, other]);
     raft.changeMembers(REGION, { action: "remove", peer: self }, [other]);
-    await env.settle();
+    await env.time.settle();
   }
 
   /** Splits the region at "m"; this store's peer of the right half is removed, and peer 51 of region 50 has claimed its range. */
@@ -42,9 +43,9 @@ describe("peers that come and go", () => {
     assert.ok(self !== undefined && other !== undefined);
     raft.changeMembers(20, { action: "addVoter", peer: other }, [self, other]);
     raft.changeMembers(20, { action: "remove", peer: self }, [other]);
-    await env.settle();
+    await env.time.settle();
     raft.options?.onUnknownPeer?.(message(50, 51, "m", ""));
-    await env.settle();
+    await env.time.settle();
   }
 
   it("are made by a message only over a free range and above the tombstone", async () => {
@@ -71,7 +72,7 @@ describe("peers that come and go", () => {
     assert.deepEqual([kept?.descriptor.epoch.confVer, kept?.peerId, kept?.leftMs], [3, 11, 600_000]);
     assert.notEqual(subject.kv.get("da"), undefined);
     await settled(subject.env, subject.engine.kept.drop(1));
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(subject.kv.get("da"), undefined);
   });
 
@@ -152,11 +153,11 @@ describe("peers that come and go", () => {
       createVirtualEnv(undefined, storesThatHold(answers)),
     );
     raft.options?.onNewerPeer?.(message(REGION, 12, "", ""));
-    await env.advance(1_000);
+    await env.time.advance(1_000);
     assert.equal(engine.region(REGION)?.state, "live");
     const peers = [{ peerId: 1, storeId: 2, role: PeerRole.VOTER }];
     answers.set(2, [{ ...region.descriptor, epoch: { confVer: 3, version: 1 }, peers }]);
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.equal(engine.region(REGION), undefined);
   });
 
@@ -173,7 +174,7 @@ describe("peers that come and go", () => {
     raft.options?.onUnknownPeer?.(message(REGION, 12, "", ""));
     assert.equal(engine.region(REGION), undefined);
     finish();
-    await env.settle();
+    await env.time.settle();
     raft.options?.onUnknownPeer?.(message(REGION, 12, "", ""));
     assert.equal(engine.region(REGION)?.peerId, 12);
   });
@@ -202,7 +203,7 @@ describe("peers that come and go", () => {
         for (const key of ["a", "x"]) for (const store of [source, subject]) await put(store, key, "1");
         await settled(source.env, source.region.split(bytes("m"), 20, [21]));
         const saving = machineOf(source).onSnapshotSave?.(directory, { directory } as SnapshotWriter);
-        const saved = await overDisk(source.env, saving);
+        const saved = await over(source.env, saving);
         assert.ok(saved);
         const peers = [{ peerId: 12, storeId: 2, role: PeerRole.VOTER }];
         const later = { ...source.region.descriptor, epoch: { confVer: 9, version: 2 }, peers };
@@ -221,8 +222,8 @@ describe("peers that come and go", () => {
           names: saved.names,
           read: () => Promise.reject(new Error("the store reads by itself")),
         };
-        await overDisk(env, machineOf(subject).onSnapshotLoad?.(files, saved));
-        if (isRemoved) assert.equal(await overDisk(env, removed), true);
+        await over(env, machineOf(subject).onSnapshotLoad?.(files, saved));
+        if (isRemoved) assert.equal(await over(env, removed), true);
         else assert.equal(subject.region.descriptor.end, "m");
         const kept = engine.kept.list().map(({ descriptor: { start, end } }) => [start, end]);
         assert.deepEqual(
@@ -260,7 +261,7 @@ describe("peers that come and go", () => {
     const log = await raft.openLog({} as Parameters<typeof raft.openLog>[0]);
     await log.append([{ kind: "destroyed", groupId: 50, peerId: 51, confVer: 9, version: 5 }]);
     const restarted = await open(kv, env, raft);
-    await env.settle();
+    await env.time.settle();
     assert.equal(restarted.engine.region(50), undefined);
     assert.deepEqual(
       restarted.engine.kept.list().map(({ place }) => place),
@@ -284,7 +285,7 @@ describe("peers that come and go", () => {
     const proof = { regionId: 50, start: "m", end: "", epoch: { confVer: 9, version: 5 }, peers };
     answers.set(2, [proof]);
     assert.equal(await settled(env, engine.destroyPeer(50, 51, proof)), true);
-    await env.settle();
+    await env.time.settle();
     assert.equal(kv.get("dx"), undefined);
   });
 
@@ -296,7 +297,7 @@ describe("peers that come and go", () => {
     for (const isDamaged of [true, false]) {
       internal.fault = isDamaged ? new RheaError("CORRUPTION", "a bad block") : undefined;
       subject.engine.kept.tick(true);
-      await subject.env.advance(60_000);
+      await subject.env.time.advance(60_000);
       assert.equal(subject.engine.kept.list().length, isDamaged ? 1 : 0);
     }
   });
@@ -313,10 +314,10 @@ describe("peers that come and go", () => {
     raft.installing = 50;
     const proof = { ...later, peers: [{ peerId: 1, storeId: 2, role: PeerRole.VOTER }] };
     const ended = engine.destroyPeer(50, 52, proof);
-    await env.advance(1_000);
+    await env.time.advance(1_000);
     assert.equal(engine.region(50)?.state, "awaiting");
     answers.set(2, [proof]);
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.equal(await ended, true);
   });
 
@@ -327,7 +328,7 @@ describe("peers that come and go", () => {
         const source = await open(createFakeKv({}), createVirtualEnv(nodeDisk));
         await put(source, "a", "1");
         const machineOf = ({ engine }: Subject) => createRegionMachine(engine.internal(REGION) as Region);
-        const saved = await overDisk(
+        const saved = await over(
           source.env,
           machineOf(source).onSnapshotSave?.(directory, { directory } as SnapshotWriter),
         );
@@ -336,7 +337,7 @@ describe("peers that come and go", () => {
         const { engine, env, kv } = subject;
         await leave(subject);
         subject.raft.options?.onUnknownPeer?.(message(REGION, 12, "", ""));
-        await env.settle();
+        await env.time.settle();
         const later = { regionId: REGION, start: "", end: "", epoch: { confVer: 99, version: 5 }, peers: [] };
         const order = (): Promise<boolean> => engine.destroyPeer(REGION, 12, later);
         let destroyed: Promise<boolean> | undefined;
@@ -351,12 +352,12 @@ describe("peers that come and go", () => {
           saved,
         );
         if (moment.startsWith("before")) destroyed = order();
-        await overDisk(
+        await over(
           env,
           load?.catch(() => undefined),
         );
-        await overDisk(env, destroyed);
-        await env.settle();
+        await over(env, destroyed);
+        await env.time.settle();
         assert.deepEqual(engine.regions(), []);
         const rows = await kv.iterate({ start: "", end: "" }).next(100);
         assert.deepEqual(
@@ -371,16 +372,3 @@ describe("peers that come and go", () => {
     });
   }
 });
-
-/** Lets virtual time and the real disk take turns until `promise` has ended. */
-async function overDisk<T>(env: VirtualEnv, promise: Promise<T> | undefined): Promise<T | undefined> {
-  const state = { isDone: false };
-  const done = (): boolean => (state.isDone = true);
-  if (promise === undefined) return undefined;
-  promise.then(done, done);
-  while (!state.isDone) {
-    await env.settle();
-    await nodeDisk.stat(tmpdir());
-  }
-  return promise;
-}

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, ReadKind } from "@rhea/proto";
 import { createCliService } from "@rhea/raft";
-import { TestCluster } from "../env-node/test-cluster.js";
+import { TestCluster } from "../env-node/testing/test-cluster.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const FIRST = {

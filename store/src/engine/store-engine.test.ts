@@ -24,7 +24,7 @@ describe("store engine", () => {
     assert.equal(await get(subject, "a"), "1");
     subject.raft.forgetContexts = true;
     void subject.region.execute({ kind: CommandKind.CMD_PUT, key: bytes("b"), value: bytes("2") });
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(await get(subject, "b"), "2");
   });
 
@@ -65,13 +65,13 @@ describe("store engine", () => {
   it("replays what the engine had not made durable before a crash", async () => {
     const subject = await open();
     await put(subject, "a", "1");
-    await subject.env.settle();
+    await subject.env.time.settle();
     subject.kv.hold();
     await put(subject, "b", "2");
     await put(subject, "a", "3");
     assert.ok(subject.region.appliedIndex > 6);
     const reopened = await open(await durable(subject), subject.env, subject.raft);
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(await get(reopened, "a"), "3");
     assert.equal(await get(reopened, "b"), "2");
     assert.equal(reopened.region.appliedIndex, subject.region.appliedIndex);
@@ -81,7 +81,7 @@ describe("store engine", () => {
     const subject = await open();
     for (const key of ["a", "b", "c"]) {
       await put(subject, key, "1");
-      await subject.env.settle();
+      await subject.env.time.settle();
     }
     subject.kv.lose("Lm\0\0\0\0\0\0\0\x02");
     const reopened = await open(subject.kv, subject.env, subject.raft);
@@ -97,7 +97,7 @@ describe("store engine", () => {
     const subject = await open();
     for (const key of ["a", "x", "b"]) {
       await put(subject, key, "1");
-      await subject.env.settle();
+      await subject.env.time.settle();
     }
     await settled(subject.env, subject.region.split(bytes("m"), 20, [21]));
     subject.kv.lose("Lm\0\0\0\0\0\0\0\x02");
@@ -145,14 +145,14 @@ describe("store engine", () => {
   it("shows nobody half of a deletion that a crash cut short", async () => {
     const subject = await open();
     for (const key of ["a1", "a2", "b"]) await put(subject, key, "1");
-    await subject.env.settle();
+    await subject.env.time.settle();
     subject.kv.write = () => {
       subject.kv.lose("da1");
       return new Promise(() => undefined);
     };
     const range = { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("a"), endKey: bytes("b") };
     void subject.region.execute(range);
-    await subject.env.settle();
+    await subject.env.time.settle();
     subject.raft.isCutOff = true;
     const reopened = await open(await durable(subject), subject.env, subject.raft);
     const stale = (key: string) =>
@@ -191,7 +191,7 @@ describe("store engine", () => {
   it("takes a peer with a damaged value out and never answers a wrong value", async () => {
     const subject = await open();
     await put(subject, "a", "1");
-    await subject.env.settle();
+    await subject.env.time.settle();
     const stored = subject.kv.get("da");
     assert.ok(stored);
     stored[stored.length - 1] = 0;
@@ -217,12 +217,12 @@ describe("store engine", () => {
     const subject = await open(createFakeKv({}), createVirtualEnv(disk));
     await put(subject, "a", "1");
     free.bytes = 1 << 20;
-    await subject.env.advance(1_000);
+    await subject.env.time.advance(1_000);
     await refused(put(subject, "a", "2"), "DISK_FULL");
     await execute(subject, { kind: CommandKind.CMD_DELETE, key: bytes("a") });
     assert.equal(await get(subject, "a"), undefined);
     free.bytes = 1 << 30;
-    await subject.env.advance(1_000);
+    await subject.env.time.advance(1_000);
     await put(subject, "a", "3");
   });
 
@@ -231,7 +231,7 @@ describe("store engine", () => {
     assert.equal(subject.engine.featureLevel, 1);
     const data = encodeEntry({ stamp: 1, version: 1, confVer: 1, featureLevel: 2 });
     subject.engine.internal(REGION)?.node?.apply({ data });
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(subject.engine.featureLevel, 2);
     await settled(subject.env, subject.engine.close());
     const again = await open(subject.kv, subject.env, subject.raft);
@@ -242,7 +242,7 @@ describe("store engine", () => {
     const subject = await open();
     const region = subject.engine.internal(REGION);
     region?.node?.apply({ data: Buffer.from([99, 1, 2]) });
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(subject.engine.faults()[0]?.error.code, "VERSION_UNSUPPORTED");
     await refused(put(subject, "a", "1"), "NOT_LEADER");
   });
@@ -256,7 +256,7 @@ describe("a peer that cannot go on", () => {
     const commands = [encode(take), encode({ kind: CommandKind.CMD_LOCK, key: bytes("s") })];
     const data = encodeEntry({ stamp: 1, version: 1, confVer: 1, featureLevel: 1, commands });
     subject.engine.internal(REGION)?.node?.apply({ data });
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.equal(subject.engine.faults()[0]?.error.code, "VERSION_UNSUPPORTED");
     await settled(subject.env, subject.engine.close());
     assert.equal(subject.kv.get("ss"), undefined, "the new version replays the entry from its start");
@@ -266,7 +266,7 @@ describe("a peer that cannot go on", () => {
     const subject = await open();
     const { region } = subject;
     await put(subject, "a", "1");
-    await subject.env.settle();
+    await subject.env.time.settle();
     const batch = subject.kv.batch();
     batch.put("da", Buffer.from([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]));
     await subject.kv.write(batch);

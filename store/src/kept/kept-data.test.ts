@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { DiskRoom } from "../engine/disk-room.js";
-import { freezeEachStep, keptRows, over } from "../env-node/crash-states.js";
+import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
@@ -100,9 +100,9 @@ describe("kept data", () => {
   }
 
   async function pass(subject: Subject, ms: number, isShort = false): Promise<void> {
-    await subject.env.advance(ms);
+    await subject.env.time.advance(ms);
     subject.kept.tick(isShort);
-    for (let i = 0; i < 10; i++) await over(subject, nodeDisk.stat(root));
+    for (let i = 0; i < 10; i++) await over(subject.env, nodeDisk.stat(root));
   }
 
   async function userKeys(kv: FakeKv): Promise<string> {
@@ -114,10 +114,10 @@ describe("kept data", () => {
     first.kept.keep(region, "it was removed");
     await pass(first, KEEP_MS - 100_000);
     assert.equal(first.kept.list()[0]?.leftMs, 100_000);
-    await over(first, first.kept.close());
+    await over(first.env, first.kept.close());
     const second = await open(first.kv, first.env);
     // The process did not run meanwhile, or a clock jumped.
-    await second.env.advance(0);
+    await second.env.time.advance(0);
     assert.ok((second.kept.list()[0]?.leftMs ?? 0) >= 100_000);
     await pass(second, 99_000);
     assert.deepEqual(await keptRows(second.kept, 1), KEPT);
@@ -152,7 +152,7 @@ describe("kept data", () => {
     subject.kv.reclaim = async (start) => void reclaimed.push(start);
     subject.kept.keep(region, "it was removed");
     subject.kept.keep(elsewhere, "it was removed");
-    await over(subject, subject.kept.keepFor(2, null));
+    await over(subject.env, subject.kept.keepFor(2, null));
     await pass(subject, 1_000, true);
     await pass(subject, 1_000, true);
     assert.deepEqual(
@@ -160,21 +160,21 @@ describe("kept data", () => {
       [[2, null]],
     );
     assert.deepEqual(reclaimed, ["db", "kb", "sb"], "the disk gets the space of what was cleared");
-    await over(subject, subject.kept.drop(2));
+    await over(subject.env, subject.kept.drop(2));
     await assert.rejects(subject.kept.drop(2), { code: "NOT_FOUND" });
   });
 
   it("go to files when their range is needed, where they last for the rest of their time", async () => {
     const subject = await open(createFakeKv(ROWS));
     subject.kept.keep(region, "it was removed");
-    await over(subject, subject.kept.vacate({ start: "m", end: "" }));
+    await over(subject.env, subject.kept.vacate({ start: "m", end: "" }));
     assert.equal(subject.kept.list()[0]?.place, "engine", "the range beside it was needed");
-    await over(subject, subject.kept.vacate({ start: "c", end: "d" }));
+    await over(subject.env, subject.kept.vacate({ start: "c", end: "d" }));
     assert.equal(await userKeys(subject.kv), "da,dz");
     const restarted = await open(subject.kv, subject.env);
-    assert.deepEqual(await over(restarted, keptRows(restarted.kept, 1)), KEPT);
+    assert.deepEqual(await over(restarted.env, keptRows(restarted.kept, 1)), KEPT);
     await pass(restarted, KEEP_MS);
-    await over(restarted, restarted.kept.close());
+    await over(restarted.env, restarted.kept.close());
     assert.deepEqual(restarted.kept.list(), []);
     assert.deepEqual(readdirSync(join(root, "kept")), []);
   });
@@ -183,8 +183,8 @@ describe("kept data", () => {
     const subject = await open(createFakeKv(ROWS));
     subject.kept.keep({ ...region, applied: { ...region.applied, approximateSize: 2 ** 60 } }, "it was removed");
     subject.isHeldElsewhere = false;
-    await over(subject, subject.kept.vacate({ start: "c", end: "d" }));
-    assert.deepEqual(await over(subject, keptRows(subject.kept, 1)), KEPT);
+    await over(subject.env, subject.kept.vacate({ start: "c", end: "d" }));
+    assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
   });
 
   it("are cleared, not written to files, where the disk is short of space and others hold them", async () => {
@@ -193,7 +193,7 @@ describe("kept data", () => {
     subject.isHeldElsewhere = false;
     await pass(subject, 1_000, true);
     subject.isHeldElsewhere = true;
-    await over(subject, subject.kept.vacate({ start: "", end: "" }));
+    await over(subject.env, subject.kept.vacate({ start: "", end: "" }));
     assert.deepEqual(
       [subject.kept.list(), await userKeys(subject.kv), existsSync(join(root, "kept"))],
       [[], "da,dz", false],
@@ -209,18 +209,18 @@ describe("kept data", () => {
     subject.answer = new Promise((resolve) => (answer = resolve));
     const late = subject.kept.vacate({ start: "b", end: "m" });
     delete subject.answer;
-    await over(subject, subject.kept.vacate({ start: "b", end: "m" }));
+    await over(subject.env, subject.kept.vacate({ start: "b", end: "m" }));
     answer();
-    await over(subject, late);
-    assert.deepEqual(await over(subject, keptRows(subject.kept, 1)), KEPT);
+    await over(subject.env, late);
+    assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
   });
 
   it("are not taken away by a clear of their range that was not theirs", async () => {
     const subject = await open(createFakeKv(ROWS));
     subject.kept.keep(region, "it was removed");
     subject.clears.add({ start: "a", end: "d" });
-    await over(subject, subject.clears.finish({ start: "", end: "" }));
-    assert.deepEqual(await over(subject, keptRows(subject.kept, 1)), KEPT);
+    await over(subject.env, subject.clears.finish({ start: "", end: "" }));
+    assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
     assert.equal(await userKeys(subject.kv), "db,dc,dz");
   });
 
@@ -239,7 +239,7 @@ describe("kept data", () => {
       await wish;
     };
     await pass(subject, KEEP_MS);
-    await over(subject, subject.kept.close());
+    await over(subject.env, subject.kept.close());
     assert.ok(wish);
     assert.equal(await wish, subject.kept.list().length === 1 ? "kept" : "gone");
   });
@@ -253,10 +253,10 @@ describe("kept data", () => {
     let answer: () => void = () => undefined;
     subject.answer = new Promise((resolve) => (answer = resolve));
     const vacated = subject.kept.vacate({ start: "", end: "" });
-    await over(subject, subject.kept.keepFor(1, null));
+    await over(subject.env, subject.kept.keepFor(1, null));
     answer();
-    await over(subject, vacated);
-    assert.deepEqual(await over(subject, keptRows(subject.kept, 1)), KEPT);
+    await over(subject.env, vacated);
+    assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
   });
 
   for (const [why, disk] of [
@@ -267,8 +267,8 @@ describe("kept data", () => {
       const subject = await open(createFakeKv(ROWS), createVirtualEnv({ ...nodeDisk, ...disk }));
       subject.kept.keep(region, "it was removed");
       subject.isHeldElsewhere = false;
-      await assert.rejects(over(subject, subject.kept.vacate({ start: "", end: "" })));
-      assert.deepEqual(await over(subject, keptRows(subject.kept, 1)), KEPT);
+      await assert.rejects(over(subject.env, subject.kept.vacate({ start: "", end: "" })));
+      assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
       assert.deepEqual(existsSync(join(root, "kept")) ? readdirSync(join(root, "kept")) : [], []);
     });
   }
@@ -292,14 +292,14 @@ describe("kept data", () => {
     subject.kept.keep(region, "it was removed");
     subject.kept.tick(false);
     const states = freezeEachStep(kv, join(root, "kept"));
-    await over(subject, subject.kept.vacate({ start: "a", end: "z" }));
+    await over(subject.env, subject.kept.vacate({ start: "a", end: "z" }));
     assert.ok(states.length >= 6, String(states.length));
     for (const [step, state] of states.entries()) {
-      const crashed = await over(subject, open(state.kv, createVirtualEnv(nodeDisk), state.directory));
-      assert.deepEqual(await over(crashed, keptRows(crashed.kept, 1)), KEPT, `step ${step}`);
-      await over(crashed, crashed.kept.vacate({ start: "b", end: "m" }));
+      const crashed = await over(subject.env, open(state.kv, createVirtualEnv(nodeDisk), state.directory));
+      assert.deepEqual(await over(crashed.env, keptRows(crashed.kept, 1)), KEPT, `step ${step}`);
+      await over(crashed.env, crashed.kept.vacate({ start: "b", end: "m" }));
       assert.equal(await userKeys(state.kv), "da,dz", `step ${step}`);
-      assert.deepEqual(await over(crashed, keptRows(crashed.kept, 1)), KEPT, `step ${step}, freed`);
+      assert.deepEqual(await over(crashed.env, keptRows(crashed.kept, 1)), KEPT, `step ${step}, freed`);
     }
   });
 });

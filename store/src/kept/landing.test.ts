@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Disk } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
-import { freezeEachStep, keptRows, over } from "../env-node/crash-states.js";
+import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
 import type { Region } from "../region/region.js";
 import { loadSnapshot } from "../region/snapshot-load.js";
 import { saveSnapshot } from "../region/snapshot-save.js";
@@ -57,7 +57,7 @@ describe("a snapshot that lands over older data", () => {
     assert.ok(self !== undefined && other !== undefined);
     raft.changeMembers(CHILD, { action: "addVoter", peer: other }, [self, other]);
     raft.changeMembers(CHILD, { action: "remove", peer: self }, [other]);
-    await env.settle();
+    await env.time.settle();
   }
 
   /** A leader's message makes a new one. */
@@ -68,20 +68,20 @@ describe("a snapshot that lands over older data", () => {
 
   async function land(subject: Subject, saved: SavedSnapshot, regionId = CHILD): Promise<void> {
     const files = { directory: join(root, "sent") } as SnapshotFiles;
-    await over(subject, loadSnapshot(subject.engine.internal(regionId) as Region, files, saved));
+    await over(subject.env, loadSnapshot(subject.engine.internal(regionId) as Region, files, saved));
   }
 
   async function check(subject: Subject, step: string): Promise<void> {
     const { kept } = subject.engine;
     const found: string[] = [];
-    for (const { id } of kept.list()) found.push(...(await over(subject, keptRows(kept, id))));
+    for (const { id } of kept.list()) found.push(...(await over(subject.env, keptRows(kept, id))));
     assert.deepEqual(found, ["x=old"], step);
   }
 
   it("leaves what is kept of a former replica whole after a crash at any step, and lands all the same", async () => {
     const source = await openSplit("source", "new");
     mkdirSync(join(root, "sent"));
-    const saved = await over(source, saveSnapshot(childOf(source), join(root, "sent")));
+    const saved = await over(source.env, saveSnapshot(childOf(source), join(root, "sent")));
 
     const subject = await openSplit("subject", "old");
     const { kv, raft } = subject;
@@ -97,7 +97,7 @@ describe("a snapshot that lands over older data", () => {
     raft.installing = CHILD;
     for (const [step, state] of states.entries()) {
       const name = `step ${step}`;
-      const restarted = await over(subject, open(state.kv, createVirtualEnv(diskAt(state.directory)), raft));
+      const restarted = await over(subject.env, open(state.kv, createVirtualEnv(diskAt(state.directory)), raft));
       await check(restarted, name);
       await land(restarted, saved);
       await check(restarted, `${name}, landed`);
@@ -109,7 +109,7 @@ describe("a snapshot that lands over older data", () => {
   it("leaves what is kept whole whenever its own peer is removed", async () => {
     const source = await openSplit("source", "new");
     mkdirSync(join(root, "sent"));
-    const saved = await over(source, saveSnapshot(childOf(source), join(root, "sent")));
+    const saved = await over(source.env, saveSnapshot(childOf(source), join(root, "sent")));
     const later = { regionId: CHILD, start: "m", end: "", epoch: { confVer: 99, version: 9 }, peers: [] };
     for (let removedAt = 0; ; removedAt++) {
       const subject = await openSplit(`subject-${removedAt}`, "old");
@@ -129,8 +129,8 @@ describe("a snapshot that lands over older data", () => {
         assert.ok(removedAt > 8, String(removedAt));
         return; // it has landed before
       }
-      assert.equal(await over(subject, removed), true);
-      await over(subject, nodeDisk.stat(root));
+      assert.equal(await over(subject.env, removed), true);
+      await over(subject.env, nodeDisk.stat(root));
       assert.equal(engine.region(CHILD), undefined);
       await check(subject, `removed at step ${removedAt}`);
     }
@@ -139,7 +139,7 @@ describe("a snapshot that lands over older data", () => {
   it("leaves what a lagging replica has of a region that split off whole after a crash at any step", async () => {
     const source = await openSplit("source", "new");
     mkdirSync(join(root, "sent"));
-    const saved = await over(source, saveSnapshot(source.engine.internal(REGION) as Region, join(root, "sent")));
+    const saved = await over(source.env, saveSnapshot(source.engine.internal(REGION) as Region, join(root, "sent")));
 
     const subject = await open(createFakeKv({}), createVirtualEnv(diskAt(join(root, "subject"))));
     await put(subject, "x", "old");
@@ -152,7 +152,7 @@ describe("a snapshot that lands over older data", () => {
     raft.installing = REGION;
     for (const [step, state] of states.entries()) {
       const name = `step ${step}`;
-      const restarted = await over(subject, open(state.kv, createVirtualEnv(diskAt(state.directory)), raft));
+      const restarted = await over(subject.env, open(state.kv, createVirtualEnv(diskAt(state.directory)), raft));
       await land(restarted, saved, REGION);
       await check(restarted, `${name}, landed`);
       assert.equal(restarted.region.getLocal(bytes("a"))?.toString(), "1", name);

@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
+import { settle } from "@rhea/testkit";
 import { PENDING_CLEAR_RANGE } from "../format/keys.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import { createFakeKv } from "../testing/fake-kv.js";
 import { PendingClears, subtractRanges } from "./pending-clears.js";
-
-async function settle(): Promise<void> {
-  for (let i = 0; i < 100; i++) await Promise.resolve();
-}
 
 describe("pending clears", () => {
   it("frees a range only once no record of the clear is left, so that none can hit what comes next", async () => {

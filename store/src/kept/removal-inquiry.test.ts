@@ -31,9 +31,9 @@ function inquire(toldOf: readonly number[], others: Parameters<typeof storesThat
   };
   void inquiries.confirm(peer, toldOf).then(done);
   const pass = async (ms: number): Promise<void> => {
-    await env.settle();
-    await env.advance(ms);
-    await env.settle();
+    await env.time.settle();
+    await env.time.advance(ms);
+    await env.time.settle();
   };
   return { pass, answers, peer, inquiries, result };
 }

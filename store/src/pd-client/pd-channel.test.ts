@@ -27,9 +27,9 @@ describe("the store's channel to PD", () => {
       const pd = new PdChannel({ net, clock, scheduler, logger: silentLogger, addresses: ["a:1", "b:1"] });
       let info: { readonly clusterId: number } | undefined;
       const calling = pd.call(PdMethods.ClusterInfo, {}, 60_000).then((answer) => (info = answer));
-      while (asked.length < 4) await env.advance(200);
+      while (asked.length < 4) await env.time.advance(200);
       isBack = true;
-      while (info === undefined) await env.advance(200);
+      while (info === undefined) await env.time.advance(200);
       await calling;
       assert.deepEqual(asked.slice(0, 4), ["a:1", "b:1", "a:1", "b:1"]);
     });

@@ -63,7 +63,7 @@ describe("PdClient", () => {
     };
     const client = new PdClient(options as unknown as PdClientOptions);
     void client.start();
-    await env.settle();
+    await env.time.settle();
     client.close();
     assert.deepEqual(
       sent.map(({ fullRound, heldPeers, hasHistory, regions: slice }) => [
@@ -117,21 +117,21 @@ describe("PdClient", () => {
     };
     const client = new PdClient({ ...options, onRefused: () => undefined } as unknown as PdClientOptions);
     void client.start();
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(said, [1]);
     engine.peerCount = 0;
     client.regionChanged(7);
-    await env.advance(20);
+    await env.time.advance(20);
     assert.deepEqual(said, [1, 0]);
     client.regionChanged(7);
-    await env.advance(20);
+    await env.time.advance(20);
     assert.deepEqual(said, [1, 0], "nothing is new");
     const region = { regionId: 7, epoch: { confVer: 2, version: 1 } };
     hear(PdToStore.decode(PdToStore.encode({ destroy: [{ region, peerId: 8 }] }).finish()));
-    await env.advance(20);
+    await env.time.advance(20);
     assert.deepEqual(said, [1, 0, 0]);
     engine.durableFrame = () => 9;
-    for (let round = 0; round < 4; round++) await env.advance(250);
+    for (let round = 0; round < 4; round++) await env.time.advance(250);
     assert.equal(said.length, 4);
     client.close();
   });

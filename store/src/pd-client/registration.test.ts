@@ -6,6 +6,7 @@ import { RheaError } from "@rhea/common";
 import { nodeDisk, nodeRng } from "@rhea/common/env-node";
 import { StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
+import { over } from "../env-node/testing/crash-states.js";
 import { createFakeKv } from "../testing/fake-kv.js";
 import { createFakeRaft } from "../testing/fake-raft.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
@@ -76,7 +77,6 @@ describe("registration", () => {
 
   async function join_(pd: PdCalls, subject: Awaited<ReturnType<typeof openStore>>): Promise<void> {
     const { engine } = subject;
-    let isDone = false;
     const joined = joinCluster({
       pd,
       engine,
@@ -85,14 +85,7 @@ describe("registration", () => {
       disk: nodeDisk,
       dataDirectory: join(root, "data"),
     });
-    const end = (): boolean => (isDone = true);
-    joined.then(end, end);
-    const state = { isDone: () => isDone };
-    while (!state.isDone()) {
-      await subject.env.settle();
-      await nodeDisk.stat(root);
-    }
-    await joined;
+    await over(subject.env, joined);
   }
 
   async function openStore() {
@@ -185,7 +178,7 @@ describe("registration", () => {
     assert.ok(self !== undefined && other !== undefined);
     raft.changeMembers(100, { action: "addVoter", peer: other }, [self, other]);
     raft.changeMembers(100, { action: "remove", peer: self }, [other]);
-    await subject.env.settle();
+    await subject.env.time.settle();
     assert.deepEqual(regionIds(subject), []);
     await join_(empty.pd, subject);
     assert.ok(!empty.calls.includes("Bootstrap") && !empty.calls.includes("AllocId"), empty.calls.join());

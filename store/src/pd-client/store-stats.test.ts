@@ -32,13 +32,13 @@ async function leaving() {
 describe("what a store says that it holds", () => {
   it("counts a removed peer for as long as it keeps its vote; what is kept of it is something too", async () => {
     const { env, engine, look, goOn } = await leaving();
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.deepEqual(await look(), { peers: 1, isEmpty: false });
     goOn();
-    await env.advance(10_000);
+    await env.time.advance(10_000);
     assert.deepEqual(await look(), { peers: 0, isEmpty: false });
     await settled(env, engine.kept.drop(1));
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(await look(), { peers: 0, isEmpty: true });
   });
 
@@ -51,11 +51,11 @@ describe("what a store says that it holds", () => {
       await destroyGroup(...end);
     };
     goOn();
-    await env.advance(1_100);
+    await env.time.advance(1_100);
     assert.deepEqual([engine.region(REGION), engine.kept.list().length], [undefined, 0]);
     assert.deepEqual(await look(), { peers: 1, isEmpty: false });
     write();
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(await look(), { peers: 0, isEmpty: false });
   });
 });

@@ -52,7 +52,7 @@ describe("a store that was refused as an older image", () => {
       (error: unknown) => (end = { error }),
     );
     while (end === undefined) {
-      await env.advance(500);
+      await env.time.advance(500);
       await new Promise<void>((resolve) => nodeScheduler.nextTurn(resolve)); // the disk is a real one
     }
     const isThere = existsSync(join(folder, "data/identity.json"));

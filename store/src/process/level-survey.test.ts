@@ -42,7 +42,7 @@ async function start(levels: Map<number, number>) {
     }),
   } as unknown as Net;
   const close = startLevelSurvey({ net, scheduler: env.scheduler, engine, clusterId: 1, stores: STORES });
-  await env.settle();
+  await env.time.settle();
   return { env, kv, engine, close };
 }
 
@@ -50,13 +50,13 @@ describe("the feature level of stores without PD", () => {
   it("rises when the last listed store runs this build, and is kept for the next start", async () => {
     const levels = new Map([[2, 1]]);
     const { env, kv, engine } = await start(levels);
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.equal(engine.featureLevel, 1, "one is old, one is down");
     levels.set(2, FEATURE_LEVEL);
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.equal(engine.featureLevel, 1, "one is down");
     levels.set(3, FEATURE_LEVEL);
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.equal(engine.featureLevel, FEATURE_LEVEL);
     assert.equal(readFeatureLevel(kv), FEATURE_LEVEL);
   });
@@ -66,7 +66,7 @@ describe("the feature level of stores without PD", () => {
     const { env, engine, close } = await start(levels);
     close();
     levels.set(3, FEATURE_LEVEL);
-    await env.advance(5_000);
+    await env.time.advance(5_000);
     assert.equal(engine.featureLevel, 1);
   });
 });

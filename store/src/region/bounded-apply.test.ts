@@ -27,9 +27,9 @@ describe("what a region remembers of its clients", () => {
     const command = exchange(subject, 1);
     await execute(subject, command);
     await put(subject, "k", "later");
-    await env.advance(600_000);
+    await env.time.advance(600_000);
     assert.equal((await execute(subject, command)).value, null);
-    await env.advance(302_000);
+    await env.time.advance(302_000);
     assert.equal(engine.sessionBytes, 0);
     await settled(env, engine.close());
     const restarted = await open(kv, env, raft);
@@ -41,7 +41,7 @@ describe("what a region remembers of its clients", () => {
   it("stays while stores of the level before may hold the region", async () => {
     const subject = await openAt(2);
     await execute(subject, exchange(subject, 1));
-    await subject.env.advance(1_000_000);
+    await subject.env.time.advance(1_000_000);
     assert.equal(subject.engine.internal(REGION)?.sessions.size, 1);
   });
 
@@ -51,7 +51,7 @@ describe("what a region remembers of its clients", () => {
     const last = exchange(subject, 12);
     for (let i = 0; i < 2; i++) assert.equal((await execute(subject, last)).value?.length, 5 << 20);
     assert.ok(subject.engine.sessionBytes < 32 << 20);
-    await subject.env.advance(21_000);
+    await subject.env.time.advance(21_000);
     assert.ok(subject.engine.sessionBytes < 10_000);
     assert.match((await refused(execute(subject, last), "SESSION_EXPIRED")).message, /was applied/);
   });
@@ -59,9 +59,9 @@ describe("what a region remembers of its clients", () => {
   it("keeps a client whose clock is ahead until that time has passed, so that right clocks are never too old", async () => {
     const subject = await openAt(FEATURE_LEVEL);
     await execute(subject, { ...exchange(subject, 1), issuedAt: subject.env.clock.wallMs() + 1_000_000 });
-    await subject.env.advance(902_000);
+    await subject.env.time.advance(902_000);
     assert.ok((await execute(subject, exchange(subject, 2))).applied);
-    await subject.env.advance(902_000);
+    await subject.env.time.advance(902_000);
     assert.equal(subject.engine.sessionBytes, 0);
   });
 

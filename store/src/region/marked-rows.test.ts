@@ -7,7 +7,7 @@ import { nodeDisk } from "@rhea/common/env-node";
 import { CommandKind } from "@rhea/proto";
 import type { SnapshotFiles } from "@rhea/raft";
 import type { FakeKv } from "../testing/fake-kv.js";
-import { openOneRegion, settled } from "../testing/one-region.js";
+import { openAtLevel, settled } from "../testing/test-engine.js";
 import { loadSnapshot } from "./snapshot-load.js";
 import { saveSnapshot } from "./snapshot-save.js";
 
@@ -41,14 +41,14 @@ describe("rows that come or go many at a time", () => {
   });
 
   it("do so in batches that are missed when the engine loses one", async () => {
-    const [source, subject] = [await openOneRegion(2, nodeDisk), await openOneRegion(2, nodeDisk)];
+    const [source, subject] = [await openAtLevel(2, nodeDisk), await openAtLevel(2, nodeDisk)];
     const put = ({ env, region }: typeof source, key: string) =>
       settled(env, region.execute({ kind: CommandKind.CMD_PUT, key: fromLatin1(key), value: fromLatin1("1") }));
     await put(source, "new");
     const saved = await saveSnapshot(source.internal, folder);
     for (const key of ["a", "b"]) await put(subject, key);
     const { env, region, internal, kv } = subject;
-    await env.settle();
+    await env.time.settle();
     const seen = watchSteps(kv);
     const range = { key: fromLatin1("a"), endKey: fromLatin1("b") };
     await settled(env, region.execute({ kind: CommandKind.CMD_DELETE_RANGE, ...range }));

@@ -3,7 +3,7 @@ import { RheaError, fromLatin1 } from "@rhea/common";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { encodeEntry } from "../format/entry.js";
 import type { RegionHandle } from "../engine/api.js";
-import { ONLY_REGION as REGION, openOneRegion as open, settled } from "../testing/one-region.js";
+import { REGION, openAtLevel as open, settled } from "../testing/test-engine.js";
 import type { VirtualEnv } from "../testing/virtual-env.js";
 
 const CHILD = 20;
@@ -74,7 +74,7 @@ for (const featureLevel of [1, 2]) {
       );
       assert.ok(refusal instanceof RheaError);
       assert.equal(refusal.code, "EPOCH_NOT_MATCH");
-      await env.settle();
+      await env.time.settle();
       assert.ok(after !== undefined && !((await after) instanceof RheaError));
     });
   });
@@ -111,7 +111,7 @@ describe("an entry with a key that its region does not own", () => {
       const data = encodeEntry({ stamp: 1, ...epoch, featureLevel: entryLevel, commands: bytes });
       internal.node?.apply({ data });
     }
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(engine.faults(), []);
     await settled(env, engine.close());
     return ["a", "b", "x", "y"].filter((key) => kv.get(`d${key}`) !== undefined);

@@ -40,7 +40,7 @@ async function openSlow() {
     kind: CommandKind.CMD_PUT_LIST,
     entries: KEYS.map((key) => ({ key, value: bytes("old") })),
   });
-  await subject.env.settle();
+  await subject.env.time.settle();
   seen.longestMs = 0;
   return { subject, seen };
 }

@@ -8,8 +8,7 @@ import { CommandKind, ReadKind } from "@rhea/proto";
 import type { SnapshotFiles } from "@rhea/raft";
 import type { RegionHandle } from "../engine/api.js";
 import { createFakeKv } from "../testing/fake-kv.js";
-import { ONLY_REGION, openOneRegion, settled } from "../testing/one-region.js";
-import { REGION, open, put, refused } from "../testing/test-engine.js";
+import { open, openAtLevel, put, refused, REGION, settled } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { loadSnapshot } from "./snapshot-load.js";
 import { saveSnapshot } from "./snapshot-save.js";
@@ -21,7 +20,7 @@ describe("a snapshot that takes its time", () => {
   });
 
   it("is saved of no moment at which work on the engine itself is half done", async () => {
-    const { env, kv, region, internal } = await openOneRegion(2, nodeDisk);
+    const { env, kv, region, internal } = await openAtLevel(2, nodeDisk);
     const key = fromLatin1("a");
     await settled(env, region.execute({ kind: CommandKind.CMD_PUT, key, value: fromLatin1("1") }));
     const moments: boolean[] = [];
@@ -34,11 +33,11 @@ describe("a snapshot that takes its time", () => {
     kv.hold();
     internal.markRecordDirty();
     const saved = saveSnapshot(internal, folder);
-    await env.settle();
+    await env.time.settle();
     let finish = (): void => undefined;
     const replaced = internal.runExclusive(() => new Promise<void>((resolve) => (finish = resolve)));
     kv.release();
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual(moments, []);
     finish();
     await replaced;
@@ -52,13 +51,13 @@ describe("a snapshot that takes its time", () => {
     subject.raft.isCutOff = true;
     const deletion = { kind: CommandKind.CMD_DELETE_RANGE, key: fromLatin1("a"), endKey: fromLatin1("b") };
     subject.region.execute(deletion).catch(() => undefined);
-    await subject.env.settle();
+    await subject.env.time.settle();
     subject.kv.lose("da1");
     const { engine, region } = await open(subject.kv, subject.env, subject.raft);
     const internal = engine.internal(REGION);
     assert.ok(internal);
     const saved = await saveSnapshot(internal, folder);
-    const target = await openOneRegion(2, nodeDisk);
+    const target = await openAtLevel(2, nodeDisk);
     for (const key of ["a3", "a4"]) await put(target, key, "1"); // its log is as long
     await loadSnapshot(target.internal, { directory: folder } as SnapshotFiles, saved);
     const readFrom = (reader: RegionHandle) =>
@@ -80,7 +79,7 @@ describe("a snapshot that takes its time", () => {
     const value = Buffer.alloc(100_000, 7);
     let freeBytes = 2 ** 40;
     const full: Disk = { ...nodeDisk, space: async () => ({ freeBytes, totalBytes: 2 ** 40 }) };
-    const [source, subject] = [await openOneRegion(2, nodeDisk), await openOneRegion(2, full)];
+    const [source, subject] = [await openAtLevel(2, nodeDisk), await openAtLevel(2, full)];
     for (const { env, region } of [source, subject]) {
       await settled(env, region.execute({ kind: CommandKind.CMD_PUT, key: fromLatin1("a"), value }));
     }
@@ -94,7 +93,7 @@ describe("a snapshot that takes its time", () => {
   });
 
   it("claims no range that another region took while its files were read", async () => {
-    const source = await openOneRegion(2, nodeDisk);
+    const source = await openAtLevel(2, nodeDisk);
     const saved = await saveSnapshot(source.internal, folder);
     let onData = (): void => undefined;
     const disk: Disk = {
@@ -104,19 +103,19 @@ describe("a snapshot that takes its time", () => {
         return nodeDisk.open(path, options);
       },
     };
-    const { env, raft, engine } = await openOneRegion(2, disk);
+    const { env, raft, engine } = await openAtLevel(2, disk);
     const [own, other] = [1, 2].map((storeId) => ({ peerId: 10 + storeId, storeId, role: "voter" as const }));
     assert.ok(own !== undefined && other !== undefined);
-    raft.changeMembers(ONLY_REGION, { action: "addVoter", peer: other }, [own, other]);
-    raft.changeMembers(ONLY_REGION, { action: "remove", peer: own }, [other]);
-    await env.settle();
+    raft.changeMembers(REGION, { action: "addVoter", peer: other }, [own, other]);
+    raft.changeMembers(REGION, { action: "remove", peer: own }, [other]);
+    await env.time.settle();
     const arrive = (groupId: number, toPeer: number, start: string, end: string) => {
       const from = { fromPeer: 1, fromStore: 2, term: 7, epoch: { confVer: 5, version: 5 } };
       const range = { startKey: fromLatin1(start), endKey: fromLatin1(end) };
       raft.options?.onUnknownPeer?.({ groupId, toPeer, ...from, ...range });
       return engine.internal(groupId);
     };
-    const awaiting = arrive(ONLY_REGION, 13, "m", "n");
+    const awaiting = arrive(REGION, 13, "m", "n");
     assert.ok(awaiting);
     onData = () => assert.ok(arrive(50, 51, "a", "b"));
     await assert.rejects(loadSnapshot(awaiting, { directory: folder } as SnapshotFiles, saved), {

@@ -29,7 +29,7 @@ describe("the answers for a client that takes none", () => {
     const share = new UserShares(env).of();
     const answers = new Answers(wire, share, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
     for (let id = 0; id < 10_000; id++) answers.error(id, error);
-    await env.settle();
+    await env.time.settle();
     assert.deepEqual([codes.length, new Set(codes)], [10_000, new Set(["EPOCH_NOT_MATCH"])]);
     assert.equal(Math.round(wire.queuedBytes / 2 ** 20), 64);
   });

@@ -51,7 +51,7 @@ async function openStore() {
     send(operations);
     return { wire, stream, send };
   };
-  const pass = (ms: number) => env.settle().then(() => env.advance(ms));
+  const pass = (ms: number) => env.time.settle().then(() => env.time.advance(ms));
   return { subject, ask, order, pass, shares: store.shares };
 }
 

@@ -1,6 +1,6 @@
 /** An engine with one region on a fake log and key-value engine, and the calls that tests make on it. Tests only. */
 import assert from "node:assert/strict";
-import { RheaError, type ErrorCode } from "@rhea/common";
+import { RheaError, type Disk, type ErrorCode } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import type { RegionHandle } from "../engine/api.js";
 import { openEngineWith } from "../engine/open-engine-with.js";
@@ -23,12 +23,10 @@ export interface Subject {
   region: RegionHandle;
 }
 
-/** Lets virtual time pass until `promise` has ended. */
+/** Runs what can run at this moment, then waits for `promise`. */
 export async function settled<T>(env: VirtualEnv, promise: Promise<T>): Promise<T> {
-  const state = { isDone: false };
-  const done = (): boolean => (state.isDone = true);
-  promise.then(done, done);
-  for (let i = 0; i < 50 && !state.isDone; i++) await env.settle();
+  promise.catch(() => undefined); // it is the caller's to handle
+  await env.time.settle();
   return promise;
 }
 
@@ -67,6 +65,13 @@ export async function open(
   const region = engine.region(REGION);
   assert.ok(region);
   return { env, kv, raft, engine, region };
+}
+
+/** Opens a new store with `featureLevel` in force. `internal`: its region from within. */
+export async function openAtLevel(featureLevel: number, disk?: Disk) {
+  const subject = await open(createFakeKv({}), createVirtualEnv(disk));
+  await settled(subject.env, subject.engine.raiseFeatureLevel(featureLevel));
+  return { ...subject, internal: subject.engine.internal(REGION) ?? assert.fail("the region is not there") };
 }
 
 /** Runs a command. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CommandKind } from "@rhea/proto";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { TestCluster } from "../env-node/test-cluster.js";
+import { TestCluster } from "../env-node/testing/test-cluster.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const FIRST = {

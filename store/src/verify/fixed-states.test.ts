@@ -17,24 +17,17 @@ describe("states fixed for comparisons", () => {
   let kv: FakeKv;
   let logged: string[];
 
-  const settled = async <T>(promise: Promise<T>): Promise<T> => {
-    const state = { isDone: false };
-    const done = (): boolean => (state.isDone = true);
-    promise.then(done, done);
-    for (let i = 0; i < 50 && !state.isDone; i++) await env.settle();
-    return promise;
-  };
   const put = (value: string) =>
-    settled(region.execute({ kind: CommandKind.CMD_PUT, key: Buffer.from("a"), value: Buffer.from(value) }));
+    env.time.finish(region.execute({ kind: CommandKind.CMD_PUT, key: Buffer.from("a"), value: Buffer.from(value) }));
   const fix = async (comparisonId: number): Promise<number> => {
-    await settled(region.execute({ kind: CommandKind.CMD_VERIFY, verify: { comparisonId } }));
+    await env.time.finish(region.execute({ kind: CommandKind.CMD_VERIFY, verify: { comparisonId } }));
     return region.appliedIndex;
   };
   const ask = (comparisonId: number, index: number, peerId = PEER) =>
     engine.comparisons.digest({ clusterId: CLUSTER, regionId: REGION, peerId, comparisonId, index });
   const digest = async (comparisonId: number, index: number) => {
     ask(comparisonId, index);
-    await env.settle();
+    await env.time.settle();
     const answer = ask(comparisonId, index);
     assert.equal(answer.status, DigestStatus.DIGEST_DONE, answer.message);
     return answer.digest ?? assert.fail();
@@ -63,8 +56,8 @@ describe("states fixed for comparisons", () => {
       },
       raft,
     );
-    engine = await settled(opened);
-    await settled(engine.raiseFeatureLevel(featureLevel));
+    engine = await env.time.finish(opened);
+    await env.time.finish(engine.raiseFeatureLevel(featureLevel));
     raft.setLeader(REGION, true);
     region = engine.region(REGION) ?? assert.fail();
   };
@@ -85,7 +78,7 @@ describe("states fixed for comparisons", () => {
 
   it("are forgotten when nobody asks, and replaced by the next one", async () => {
     const first = await fix(1);
-    await env.advance(31_000);
+    await env.time.advance(31_000);
     assert.equal(ask(1, first).status, DigestStatus.DIGEST_MISSING);
     const second = await fix(2);
     const third = await fix(3);
@@ -103,7 +96,7 @@ describe("states fixed for comparisons", () => {
     });
     const index = await fix(1);
     ask(1, index);
-    await env.settle();
+    await env.time.settle();
     assert.equal(ask(1, index).status, DigestStatus.DIGEST_MISSING);
     assert.match(logged.join(), /error region 10: its data here could not be read.*i\/o error/);
   });

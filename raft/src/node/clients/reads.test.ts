@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 /** Follows a promise without awaiting it. */
@@ -22,7 +21,7 @@ describe("raft host: linearizable reads", () => {
   const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3);
   });
 
@@ -78,7 +77,7 @@ describe("raft host: linearizable reads", () => {
     const [follower] = others(leader) as [TestStore];
     world.net.cut(follower.name, leader.name);
     const read = follow(follower.node().readIndex());
-    await world.time.run(10);
+    await world.time.advance(10);
     world.net.heal();
     await world.time.until("read", () => read.done || read.error !== undefined);
     ok(read.done);
@@ -89,7 +88,7 @@ describe("raft host: linearizable reads", () => {
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
     const asked = others(old).map((store) => ({ store, read: follow(store.node().readIndex()) }));
-    await world.time.run(10);
+    await world.time.advance(10);
     old.kill();
     const next = await world.elected(7, old);
     const { read } = asked.find(({ store }) => store === next) ?? { read: undefined };
@@ -107,7 +106,7 @@ describe("raft host: linearizable reads", () => {
     const { term } = next.node();
     // It has not heard of the new leader: the old one gets the question and passes it on.
     const read = follow(asking.node().readIndex());
-    await world.time.run(20);
+    await world.time.advance(20);
     equal(asking.node().term, term - 1);
     world.net.heal();
     await world.write("two", [next]);
@@ -127,7 +126,7 @@ describe("raft host: linearizable reads", () => {
       });
     await world.write("two", [leader]);
     const read = follow(follower.node().readIndex());
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     equal(read.done, false);
     follower.machine().beforeApply = undefined;
     release();
@@ -155,10 +154,10 @@ describe("raft host: linearizable reads", () => {
     const store = world.store(1);
     store.addGroup(9, 91, [{ peerId: 91, storeId: 1, role: "voter" }]);
     await world.write("x", [store], 9);
-    const before = world.time.monotonicMs();
+    const before = world.time.nowMs;
     const read = follow(store.node(9).readIndex());
     await world.time.until("read", () => read.done);
-    equal(world.time.monotonicMs(), before);
+    equal(world.time.nowMs, before);
   });
 
   it("shows every acknowledged write after a single voter was killed and restarted", async () => {

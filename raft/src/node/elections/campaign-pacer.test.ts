@@ -1,6 +1,5 @@
 import { deepEqual } from "node:assert/strict";
 import type { PeerInfo } from "../api.js";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld } from "../testing/test-store.js";
 
 const HOPELESS = 1_000;
@@ -8,7 +7,7 @@ const WINNABLE = 20;
 
 describe("groups that can elect a leader", () => {
   it("do so although far more cannot", async () => {
-    const world = new TestWorld(settle);
+    const world = new TestWorld();
     await world.start(4, []);
     /** Adds groups with a voter on each of these stores. */
     const add = (first: number, count: number, ...on: readonly number[]): number[] => {
@@ -22,7 +21,7 @@ describe("groups that can elect a leader", () => {
     add(20_000, HOPELESS, 2, 3, 4);
     const winnable = add(30_000, WINNABLE, 1, 2, 3);
     const leaderless = () => winnable.filter((id) => world.leader(id) === undefined);
-    for (let seconds = 0; seconds < 20 && leaderless().length > 0; seconds++) await world.time.run(1_000);
+    for (let seconds = 0; seconds < 20 && leaderless().length > 0; seconds++) await world.time.advance(1_000);
     deepEqual(leaderless(), []);
     for (const { host, fatal } of world.stores) {
       deepEqual(fatal, []);

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 const ROUNDS = 40;
@@ -8,17 +7,17 @@ const ROUNDS = 40;
 async function replacementTimes(delay: (round: number) => number): Promise<number[]> {
   const times: number[] = [];
   for (let seed = 1; seed <= ROUNDS; seed++) {
-    const world = new TestWorld(settle, seed);
+    const world = new TestWorld(seed);
     await world.start(3);
     await world.write("before");
-    await world.time.run(delay(seed));
+    await world.time.advance(delay(seed));
     const silent = await world.elected();
     silent.node().apply({ data: Buffer.from("on its way") });
-    await world.time.run(seed % 3); // some followers have it, some do not
-    const sinceMs = world.time.monotonicMs();
+    await world.time.advance(seed % 3); // some followers have it, some do not
+    const sinceMs = world.time.nowMs;
     world.net.isolate(silent.name, world.names);
     await world.elected(7, silent);
-    times.push(world.time.monotonicMs() - sinceMs);
+    times.push(world.time.nowMs - sinceMs);
     for (const store of world.stores) await store.host.close();
   }
   return times.sort((a, b) => a - b);
@@ -33,16 +32,16 @@ describe("raft host: elections", () => {
   });
 
   it("do not replace a leader that stalls for 300 ms, whenever that is", async () => {
-    const world = new TestWorld(settle);
+    const world = new TestWorld();
     await world.start(3);
     await world.write("one");
     const leader = await world.elected();
     const { term } = leader.node();
     for (let round = 0; round < 40; round++) {
-      world.net.intercept = (_path, from, _to, bytes) => (from === leader.name ? undefined : bytes);
-      await world.time.run(300);
-      world.net.intercept = undefined;
-      await world.time.run(300 + round * 7);
+      world.net.sim.intercept = (_path, from, _to, bytes) => (from === leader.name ? undefined : bytes);
+      await world.time.advance(300);
+      world.net.sim.intercept = undefined;
+      await world.time.advance(300 + round * 7);
     }
     equal(leader.node().term, term);
     ok(leader.node().isLeader);
@@ -50,21 +49,21 @@ describe("raft host: elections", () => {
 
   it("come at once when all processes were restarted, and whoever comes last gets entries, no snapshots", async () => {
     const groups = Array.from({ length: 12 }, (_, i) => 30 + i);
-    const world = new TestWorld(settle);
+    const world = new TestWorld();
     await world.start(3, groups);
     for (const groupId of groups) await world.write("before", world.stores, groupId);
     for (const store of world.stores) store.kill();
-    await world.time.run(500);
+    await world.time.advance(500);
     const [first, second, last] = world.stores as [TestStore, TestStore, TestStore];
     await first.open();
-    await world.time.run(1_900); // waits between its attempts to connect have grown
+    await world.time.advance(1_900); // waits between its attempts to connect have grown
     await second.open();
-    const sinceMs = world.time.monotonicMs();
+    const sinceMs = world.time.nowMs;
     for (const groupId of groups) await world.elected(groupId);
-    const tookMs = world.time.monotonicMs() - sinceMs;
+    const tookMs = world.time.nowMs - sinceMs;
     ok(tookMs < 600, `it took ${tookMs} ms`);
     for (const groupId of groups) await world.write("after", [first, second], groupId);
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     await last.open();
     const isThere = () => groups.every((groupId) => last.machines.get(groupId)?.data.texts.includes("after") === true);
     await world.time.until("the last one has all", isThere);
@@ -73,7 +72,7 @@ describe("raft host: elections", () => {
   });
 
   it("come about where only one of the voters that are left reaches a majority, whatever its place among them", async () => {
-    const world = new TestWorld(settle);
+    const world = new TestWorld();
     await world.start(5);
     await world.write("one");
     const dead = await world.elected();

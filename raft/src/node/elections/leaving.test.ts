@@ -1,6 +1,5 @@
 import { equal, ok, rejects } from "node:assert/strict";
 import type { PeerInfo } from "../api.js";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 const GROUPS = [21, 22, 23, 24, 25, 26, 27, 28];
@@ -10,7 +9,7 @@ const TRANSFER_MS = 3_000;
 function leave(store: TestStore): { doneMs: number } {
   const outcome = { doneMs: Infinity };
   void store.host.transferAllLeaders(TRANSFER_MS).then(() => {
-    outcome.doneMs = store.world.time.monotonicMs();
+    outcome.doneMs = store.world.time.nowMs;
   });
   return outcome;
 }
@@ -26,10 +25,10 @@ describe("processes that stop", () => {
   let world: TestWorld;
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3, GROUPS);
     for (const groupId of GROUPS) await world.elected(groupId);
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
   });
 
   afterEach(async () => {
@@ -41,7 +40,7 @@ describe("processes that stop", () => {
 
   it("do not pass leaderships back and forth when all stop at once, and do not wait for each other", async () => {
     const before = leaderStarts(world);
-    const startedMs = world.time.monotonicMs();
+    const startedMs = world.time.nowMs;
     const outcomes = world.stores.map(leave);
     await world.time.until("all are done", () => outcomes.every(({ doneMs }) => doneMs < Infinity));
     const tookMs = Math.max(...outcomes.map(({ doneMs }) => doneMs)) - startedMs;
@@ -60,11 +59,11 @@ describe("processes that stop", () => {
   it("take no leadership that is handed to them, nor stand for election", async () => {
     const [first, second, third] = world.stores as [TestStore, TestStore, TestStore];
     leave(first);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const leader = await world.elected(21);
     await rejects(leader.node(21).transferLeadershipTo(11), /TRANSFER_FAILED|stops/);
     for (const store of [second, third]) world.net.cut(first.name, store.name);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     equal(first.host.stats().leaders, 0);
     equal(first.node(21).status().state, "follower");
   });
@@ -72,17 +71,17 @@ describe("processes that stop", () => {
   it("are given leaderships again once they are back", async () => {
     const [first] = world.stores as [TestStore];
     leave(first);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     first.kill();
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     await first.open();
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     const leader = await world.elected(21);
     const peer = leader
       .node(21)
       .listPeers()
       .find(({ storeId }) => storeId === 1) as PeerInfo;
-    await Promise.all([leader.node(21).transferLeadershipTo(peer.peerId), world.time.run(1_000)]);
+    await Promise.all([leader.node(21).transferLeadershipTo(peer.peerId), world.time.advance(1_000)]);
     ok(first.node(21).isLeader);
   });
 
@@ -97,7 +96,7 @@ describe("processes that stop", () => {
     // A group that rests would know at once how long its leader has been silent.
     for (const groupId of [...GROUPS, ...more]) await world.write("awake", world.stores, groupId);
     world.net.isolate(third.name, world.names);
-    await world.time.run(6_000);
+    await world.time.advance(6_000);
     equal(second.host.stats().leaders, GROUPS.length + more.length);
   });
 });

@@ -1,9 +1,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
+import { createRandom } from "@rhea/testkit";
 import type { PeerInfo } from "../api.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
-import { settle } from "../testing/test-settle.js";
-import { seededRng } from "../testing/test-world.js";
 
 const STORES = 6;
 const COUNT = 12;
@@ -32,8 +31,8 @@ class Story {
   #texts = 0;
 
   constructor(seed: number) {
-    this.world = new TestWorld(settle, seed);
-    const rng = seededRng(seed * 7_919);
+    this.world = new TestWorld(seed);
+    const rng = createRandom(seed * 7_919);
     this.#int = (bound) => rng.int(bound);
   }
 
@@ -45,7 +44,7 @@ class Story {
     for (let i = 0; i < steps; i++) {
       this.#collect();
       await this.#step();
-      await world.time.run(this.#int(400));
+      await world.time.advance(this.#int(400));
     }
     world.net.heal();
     this.#collect();
@@ -155,7 +154,7 @@ describe("raft host: random changes of the configuration among failures", () => 
         60_000,
       );
       // Requests that were under way end, and what they brought in and gave up is out again.
-      await world.time.run(5_000);
+      await world.time.advance(5_000);
       const leader = await world.elected();
       leader.node().apply({ data: Buffer.from("end"), context: "end" });
       const stores = leader

@@ -2,7 +2,6 @@ import { deepEqual, equal, match, ok } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import type { PeerInfo } from "../api.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
-import { settle } from "../testing/test-settle.js";
 
 const voter = (storeId: number, peerId = 10 + storeId): PeerInfo => ({ peerId, storeId, role: "voter" });
 const learner = (storeId: number, peerId = 10 + storeId): PeerInfo => ({ peerId, storeId, role: "learner" });
@@ -41,7 +40,7 @@ describe("raft host: changes of the configuration", () => {
   const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3);
     await world.write("one");
   });
@@ -70,9 +69,9 @@ describe("raft host: changes of the configuration", () => {
 
   it("gives up a learner that gets nowhere, says how far it came, and takes it out again", async () => {
     const leader = await world.elected();
-    const startMs = world.time.monotonicMs();
+    const startMs = world.time.nowMs;
     const error = await finish(leader.node().addPeer(voter(9)));
-    const tookMs = world.time.monotonicMs() - startMs;
+    const tookMs = world.time.nowMs - startMs;
     equal(error?.code, "OPERATION_REFUSED");
     match(
       error.message,
@@ -100,7 +99,7 @@ describe("raft host: changes of the configuration", () => {
   it("refuses every other change while a learner catches up, and serves on", async () => {
     const leader = await world.elected();
     const first = begun(leader.node().addPeer(voter(9), { catchUpTimeoutMs: 2_000 }));
-    await world.time.run(300);
+    await world.time.advance(300);
     for (const request of [
       () => leader.node().addPeer(learner(8)),
       () => leader.node().removePeer(19),
@@ -119,7 +118,7 @@ describe("raft host: changes of the configuration", () => {
     const fourth = await world.addStore();
     fourth.createsPeers = false;
     const request = begun(leader.node().addPeer(voter(4), { catchUpMargin: 3 }));
-    await world.time.run(4_500);
+    await world.time.advance(4_500);
     equal(roles(leader), "11 12 13 14l");
     fourth.createsPeers = true;
     for (let i = 0; i < 20; i++) leader.node().apply({ data: Buffer.from(`w${i}`) });
@@ -186,7 +185,7 @@ describe("raft host: changes of the configuration", () => {
     const leader = await world.elected();
     const goal = [1, 2, 3, 4].filter((id) => id !== leader.storeId).map((id) => voter(id));
     await succeed(leader.node().addPeer(learner(4)));
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const request = begun(leader.node().changePeers(goal));
     // The moment the joint configuration is in effect at the leader it is killed.
     await world.time.until("joint", () => leader.node().status().confState.votersOutgoing.length > 0);
@@ -207,7 +206,7 @@ describe("raft host: changes of the configuration", () => {
     await world.addStore();
     const leader = await world.elected();
     await succeed(leader.node().addPeer(learner(4)));
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const goal = [1, 2, 3, 4].filter((id) => id !== leader.storeId).map((id) => voter(id));
     const request = begun(leader.node().changePeers(goal));
     await world.time.until("joint everywhere", () =>
@@ -230,10 +229,10 @@ describe("raft host: changes of the configuration", () => {
     leader.machine().beforeApply = () => new Promise(() => undefined);
     leader.node().apply({ data: Buffer.from("stuck") });
     const first = begun(leader.node().addPeer(learner(4)));
-    await world.time.run(500);
+    await world.time.advance(500);
     const { lastIndex } = leader.node().status();
     equal((await finish(leader.node().addPeer(learner(5))))?.code, "CONF_CHANGE_BUSY");
-    await world.time.run(500);
+    await world.time.advance(500);
     equal(leader.node().status().lastIndex, lastIndex);
     leader.kill();
     await finish(first);
@@ -242,7 +241,7 @@ describe("raft host: changes of the configuration", () => {
   it("tells whoever waits when leadership is lost while a learner catches up", async () => {
     const leader = await world.elected();
     const request = begun(leader.node().addPeer(voter(9)));
-    await world.time.run(500);
+    await world.time.advance(500);
     const [other] = others(leader) as [TestStore];
     await succeed(leader.node().transferLeadershipTo(10 + other.storeId));
     const error = await finish(request);
@@ -257,12 +256,12 @@ describe("raft host: changes of the configuration", () => {
     const leader = await world.elected();
     const [a, b] = others(leader) as [TestStore, TestStore];
     // The leader's entry reaches one follower, but no answer comes back.
-    world.net.intercept = (path, from, to, bytes) =>
+    world.net.sim.intercept = (path, from, to, bytes) =>
       path.includes("Messages") && to === leader.name && from !== leader.name ? undefined : bytes;
     const request = begun(leader.node().addPeer(learner(4)));
-    await world.time.run(400);
+    await world.time.advance(400);
     world.net.isolate(leader.name, world.names);
-    world.net.intercept = undefined;
+    world.net.sim.intercept = undefined;
     const next = await world.elected(7, leader);
     world.net.heal();
     await world.time.until("the learner is in", () => roles(next).includes("14l"));
@@ -362,11 +361,11 @@ describe("raft host: changes of the configuration", () => {
     const [cut, near] = others(leader) as [TestStore, TestStore];
     world.net.isolate(cut.name, world.names);
     await world.write("two", [leader, near]);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     await succeed(leader.node().transferLeadershipTo("any"));
     equal(near.node().isLeader, true);
     world.net.isolate(near.name, world.names);
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     const alone = await finish(near.node().transferLeadershipTo("any"));
     ok(alone?.code === "TRANSFER_FAILED" || alone?.code === "NOT_LEADER", alone?.code);
   });
@@ -378,7 +377,7 @@ describe("raft host: changes of the configuration", () => {
     await succeed(leader.node().addPeer({ ...voter(4), priority: 9 }));
     await succeed(leader.node().addPeer({ ...voter(never.storeId), priority: 0 }));
     await succeed(leader.node().addPeer({ ...voter(low.storeId), priority: 2 }));
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     await succeed(leader.node().transferLeadershipTo("any"));
     equal(fourth.node().isLeader, true);
   });
@@ -387,7 +386,7 @@ describe("raft host: changes of the configuration", () => {
     await world.addStore();
     const leader = await world.elected();
     await succeed(leader.node().addLearners([learner(4), learner(9)]));
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const [cut] = others(leader) as [TestStore];
     deepEqual(
       leader
@@ -404,7 +403,7 @@ describe("raft host: changes of the configuration", () => {
       [14],
     );
     cut.kill();
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     ok(
       !leader
         .node()

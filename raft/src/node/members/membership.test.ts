@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: membership changes", () => {
@@ -23,7 +22,7 @@ describe("raft host: membership changes", () => {
   }
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3);
   });
 

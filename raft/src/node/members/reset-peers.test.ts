@@ -6,7 +6,6 @@ import type { GroupLog } from "../../log/api.js";
 import type { PeerInfo } from "../api.js";
 import { judgeAfterReset } from "./reset-peers.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
-import { settle } from "../testing/test-settle.js";
 
 const voter = (storeId: number): PeerInfo => ({ peerId: 10 + storeId, storeId, role: "voter" });
 
@@ -44,7 +43,7 @@ describe("raft host: a configuration set by force", () => {
   };
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3);
     await world.write("one");
   });
@@ -88,7 +87,7 @@ describe("raft host: a configuration set by force", () => {
     const lastIndex = left.node().status().lastIndex;
     const request = left.node().resetPeers([voter(left.storeId)]);
     await world.time.until("its record is durable", () => left.log.group(7)?.hardState.commit === lastIndex + 1);
-    await world.time.run(1);
+    await world.time.advance(1);
     left.kill();
     await finish(request);
     await left.open();
@@ -99,7 +98,7 @@ describe("raft host: a configuration set by force", () => {
     left.disk = before;
     left.data = data;
     await left.open();
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     equal(left.node().isLeader, false);
     deepEqual(left.node().status().confState.voters, [11, 12, 13]);
   });
@@ -148,7 +147,7 @@ describe("raft host: a configuration set by force", () => {
   it("is refused when a leader shows itself while it waits", async () => {
     const { left } = await loseQuorum();
     const request = left.node().resetPeers([voter(left.storeId)]);
-    await world.time.run(300);
+    await world.time.advance(300);
     world.net.heal();
     equal((await finish(request))?.code, "OPERATION_REFUSED");
     await world.write("two");
@@ -162,7 +161,7 @@ describe("raft host: a configuration set by force", () => {
     await writeAlone(left, "ours");
     const term = left.node().term;
     world.net.heal();
-    await world.time.run(20_000);
+    await world.time.advance(20_000);
     equal(left.node().isLeader, true);
     equal(left.node().term, term);
     await writeAlone(left, "more");
@@ -172,7 +171,7 @@ describe("raft host: a configuration set by force", () => {
     ok(other.node().status().error === undefined);
     for (const store of lost) store.kill();
     for (const store of lost) await store.open();
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     equal(left.node().term, term);
   });
 
@@ -182,7 +181,7 @@ describe("raft host: a configuration set by force", () => {
     // `leader` has a tail of its own when it is lost, and so is `b`.
     world.net.isolate(leader.name, world.names);
     leader.node().apply({ data: Buffer.from("lost tail") });
-    await world.time.run(200);
+    await world.time.advance(200);
     leader.kill();
     b.kill();
     await world.time.until("no leader", () => a.node().leaderId === 0);
@@ -209,7 +208,7 @@ describe("raft host: a configuration set by force", () => {
     ok(!left.texts().includes("theirs 0"));
     equal(left.node().status().error, undefined);
     await second.open();
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     equal(left.node().status().error, undefined);
   });
 });

@@ -1,6 +1,5 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 const KIB = 1024;
@@ -16,9 +15,9 @@ describe("raft host: flow control", () => {
   let sentBytes: number;
 
   beforeEach(() => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     sentBytes = 0;
-    world.net.intercept = (path, from, to, bytes) => {
+    world.net.sim.intercept = (path, from, to, bytes) => {
       if (path === RaftMethods.Messages.path && from === "store-1" && to === "store-3") sentBytes += bytes.length;
       return bytes;
     };
@@ -92,7 +91,7 @@ describe("raft host: flow control", () => {
         call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
       sentBytes = 0;
       const count = await write(groups, bytes);
-      await world.time.run(3_000);
+      await world.time.advance(3_000);
       ok(sentBytes < 6 * WINDOW, `${sentBytes} bytes were sent`);
       disk.intercept = undefined;
       for (const release of waiting) release();

@@ -1,6 +1,6 @@
 import { deepEqual, ifError } from "node:assert/strict";
+import { TestDisk } from "@rhea/testkit";
 import { LifeBook, witnessSets } from "../../identity/life-book.js";
-import { TestDisk } from "../../log/test-disk.js";
 import { LogNews } from "./log-news.js";
 
 describe("the witnesses of a disk", () => {

@@ -1,7 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { RaftMethods, type HandshakeInit, type RaftBatchReply } from "@rhea/proto";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: transport", () => {
@@ -34,7 +33,7 @@ describe("raft host: transport", () => {
   };
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
   });
 
   afterEach(() => {
@@ -63,7 +62,7 @@ describe("raft host: transport", () => {
     stream.listen({ onMessage: () => undefined, onClose: () => undefined });
     stream.send({ handshake: good });
     stream.send({ logFrame: 2 ** 53 - 1 });
-    await world.time.run(50);
+    await world.time.advance(50);
     equal((await greet(store, { ...good, incarnation: 6, logEnd: 20 })).handshake?.storeId, 1);
   });
 
@@ -77,17 +76,19 @@ describe("raft host: transport", () => {
     const say = async (): Promise<number> => {
       const before = host.stats().messagesReceived;
       stream.send({ messages: [{ groupId: 7, fromPeer: 19, toPeer: 11 }] });
-      await world.time.run(10);
+      await world.time.advance(10);
       return host.stats().messagesReceived - before;
     };
     stream.send({ handshake: good });
     equal(await say(), 1);
     // As a store does that asks for its admission.
     const other = { ...good, incarnation: 6, address: "" };
-    await world.net
-      .of("copy")
-      .connect("store-1")
-      .unary(RaftMethods.Admission, { handshake: other, groups: [] }, { timeoutMs: 100 });
+    await world.time.finish(
+      world.net
+        .of("copy")
+        .connect("store-1")
+        .unary(RaftMethods.Admission, { handshake: other, groups: [] }, { timeoutMs: 100 }),
+    );
     equal(await say(), 0);
     equal(isClosed, true);
   });
@@ -101,12 +102,12 @@ describe("raft host: transport", () => {
     const say = async (): Promise<void> => {
       stream.send({ messages: [{ groupId: 7, fromPeer: 12, toPeer: 11 }] });
       stream.send({ messages: [{ groupId: 0 }] });
-      await world.time.run(100);
+      await world.time.advance(100);
     };
     const said = (): string[] => lines.filter((line) => line.includes("dropped a"));
     for (let i = 0; i < 5; i++) await say();
     equal(said().length, 2, said().join("\n"));
-    await world.time.run(60_000);
+    await world.time.advance(60_000);
     await say();
     equal(said().length, 4, said().join("\n"));
     ok(said().every((line, at) => line.includes('"heldBack":4') === at > 1));
@@ -117,22 +118,22 @@ describe("raft host: transport", () => {
     const leader = await world.elected(7);
     const [away] = others(leader) as [TestStore];
     const said = (): number => leader.lines.filter((line) => line.includes("cannot reach store")).length;
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     const before = said();
     away.kill();
-    await world.time.run(70_000);
+    await world.time.advance(70_000);
     equal(said() - before, 2);
     await away.open();
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     away.kill();
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     equal(said() - before, 3);
   });
 
   it("does not talk to the wrong store at an address", async () => {
     world.addresses.set(2, "store-3");
     await world.start(3);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     ok(
       world.store(1).lines.some((line) => line.includes("refresh the address")),
       world.store(1).lines.join("\n"),
@@ -145,9 +146,9 @@ describe("raft host: transport", () => {
     const groups = Array.from({ length: 100 }, (_, i) => 100 + i);
     await world.start(3, groups);
     for (const groupId of groups) await world.elected(groupId);
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     world.net.counts.clear();
-    await world.time.run(2_000);
+    await world.time.advance(2_000);
     const leaders = world.stores.filter((store) => store.host.stats().leaders > 0);
     ok(leaders.length > 0);
     for (const leader of leaders) {
@@ -174,7 +175,7 @@ describe("raft host: transport", () => {
       }
     }
     await world.time.until("the first store leads", () => groups.every((groupId) => first.node(groupId).isLeader));
-    await world.time.run(1_030);
+    await world.time.advance(1_030);
     world.net.counts.clear();
     let done = 0;
     for (const groupId of groups) {
@@ -212,7 +213,7 @@ describe("raft host: transport", () => {
       call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
     for (let i = 0; i < 60 && !others(stalled).some((store) => store.node().isLeader); i++) {
       if (stalled.node().isLeader) stalled.node().apply({ data: Buffer.from(`more ${i}`) });
-      await world.time.run(100);
+      await world.time.advance(100);
     }
     ok(others(stalled).some((store) => store.node().isLeader));
     stalled.disk.intercept = undefined;
@@ -246,7 +247,7 @@ describe("raft host: transport", () => {
     stream.send({ messages: [{ type: 5, groupId: 7, fromPeer: 12, toPeer: 99, term: term + 5, initial: true }] });
     stream.send({ messages: [{ type: 77, groupId: 7, fromPeer: 12, toPeer: 11, term: term + 5 }] });
     stream.send({ messages: [{ type: 3, groupId: 7, fromPeer: 12, toPeer: 11, term: 2 ** 60 }] });
-    await world.time.run(50);
+    await world.time.advance(50);
     equal(store.node().term, term);
     deepEqual(store.unknown, []);
   });
@@ -270,7 +271,7 @@ describe("raft host: transport", () => {
       stream.send({ heartbeat: { items: [{ ...known, term: made }] } });
       stream.send({ acks: [{ ...known, term: made }] });
     }
-    await world.time.run(50);
+    await world.time.advance(50);
     deepEqual([store.node().term, store.unknown], [term, []]);
   });
 
@@ -284,7 +285,7 @@ describe("raft host: transport", () => {
     stream.send({ handshake: good });
     const member = { groupId: 7, fromPeer: 12, toPeer: 11, term: term + 5 };
     stream.send({ messages: [{ ...member, type: 3 }], heartbeat: { items: [member] }, acks: [member] });
-    await world.time.run(50);
+    await world.time.advance(50);
     equal(store.node().term, term);
     await world.write("two");
   });
@@ -298,7 +299,7 @@ describe("raft host: transport", () => {
     stream.send({ handshake: good });
     const message = { type: 3, groupId: 8, fromPeer: 12, toPeer: 11, term: 2 };
     stream.send({ messages: [message, { ...message, initial: true, startKey: Buffer.from("k") }] });
-    await world.time.run(50);
+    await world.time.advance(50);
     equal(store.unknown.length, 1);
     const [
       { groupId, toPeer, fromStore, startKey } = { groupId: 0, toPeer: 0, fromStore: 0, startKey: Buffer.alloc(0) },
@@ -308,7 +309,7 @@ describe("raft host: transport", () => {
 
   it("survives random kills, cuts and restarts: what was applied is the same everywhere", async () => {
     const seed = Number(process.env["SEED"] ?? 20_240_607);
-    world = new TestWorld(settle, seed);
+    world = new TestWorld(seed);
     await world.start(3, [7], { maxLogEntries: 40 });
     const { rng } = world;
     let proposed = 0;
@@ -327,11 +328,11 @@ describe("raft host: transport", () => {
           if (!(error instanceof RheaError)) throw error;
         }
       }
-      await world.time.run(rng.int(600));
+      await world.time.advance(rng.int(600));
     }
     world.net.heal();
     for (const store of world.stores) if (!store.isOpen) await store.open({ maxLogEntries: 40 });
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     await world.write("end");
     const [first, ...rest] = world.stores.map((store) => store.texts());
     for (const texts of rest) deepEqual(texts, first, `seed ${seed}`);

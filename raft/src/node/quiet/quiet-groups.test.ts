@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { RaftBatch, RaftMethods, type RaftBatchInit } from "@rhea/proto";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 const BATCHES = RaftMethods.Messages.path;
@@ -14,23 +13,11 @@ describe("raft host: groups in which nothing happens", () => {
     world.stores.every((store) => !store.isOpen || resting(store) === store.host.stats().groups);
   const untilQuiet = (): Promise<void> => world.time.until("all rest", isQuiet);
 
-  /** Lets time pass until something is done. */
-  async function done(what: Promise<unknown>): Promise<void> {
-    let isDone = false;
-    what.then(
-      () => {
-        isDone = true;
-      },
-      () => undefined,
-    );
-    await world.time.until("done", () => isDone);
-  }
-
   /** Items and messages that pass from now on, by group. */
   function listen(): Map<number, number> {
     const counts = new Map<number, number>();
     const count = (groupId = 0): void => void counts.set(groupId, (counts.get(groupId) ?? 0) + 1);
-    world.net.intercept = (path, _from, _to, bytes) => {
+    world.net.sim.intercept = (path, _from, _to, bytes) => {
       if (path !== BATCHES) return bytes;
       const { heartbeat, acks, messages } = RaftBatch.decode(bytes);
       for (const { groupId } of heartbeat?.items ?? []) count(groupId);
@@ -43,7 +30,7 @@ describe("raft host: groups in which nothing happens", () => {
 
   /** Changes the batches that one store sends to another; undefined loses them. */
   function meddle(from: TestStore, to: TestStore, change: (batch: RaftBatch) => RaftBatchInit | undefined): void {
-    world.net.intercept = (path, sender, receiver, bytes) => {
+    world.net.sim.intercept = (path, sender, receiver, bytes) => {
       if (path !== BATCHES || sender !== from.name || receiver !== to.name) return bytes;
       const batch = RaftBatch.decode(bytes);
       if (batch.handshake !== null) return bytes;
@@ -53,7 +40,7 @@ describe("raft host: groups in which nothing happens", () => {
   }
 
   beforeEach(() => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
   });
 
   afterEach(() => {
@@ -67,7 +54,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
     const terms = groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
     const counts = listen();
-    await world.time.run(60_000);
+    await world.time.advance(60_000);
     deepEqual([...counts], []);
     deepEqual(
       groups.map((groupId) => world.leader(groupId)?.node(groupId).term),
@@ -80,7 +67,7 @@ describe("raft host: groups in which nothing happens", () => {
     await world.start(3);
     await world.write("one");
     await untilQuiet();
-    await world.time.run(30_000);
+    await world.time.advance(30_000);
     const { progress } = (world.leader() as TestStore).node().status();
     equal(progress.length, 3);
     for (const { lastActiveMs } of progress) ok(lastActiveMs <= 400, `${lastActiveMs} ms`);
@@ -91,7 +78,7 @@ describe("raft host: groups in which nothing happens", () => {
     await world.write("one");
     for (const [i, store] of world.stores.entries()) {
       await untilQuiet();
-      await done(store.node().readIndex());
+      await world.time.finish(store.node().readIndex());
       await untilQuiet();
       await world.write(`w${i}`);
     }
@@ -104,12 +91,12 @@ describe("raft host: groups in which nothing happens", () => {
     await world.write("one");
     await untilQuiet();
     const old = world.leader() as TestStore;
-    const since = world.time.monotonicMs();
+    const since = world.time.nowMs;
     world.net.isolate(old.name, world.names);
     await world.time.until("a new leader", () => others(old).some((store) => store.node().isLeader));
-    ok(world.time.monotonicMs() - since < 3_000, `took ${world.time.monotonicMs() - since} ms`);
+    ok(world.time.nowMs - since < 3_000, `took ${world.time.nowMs - since} ms`);
     await world.time.until("the old one has stepped down", () => !old.node().isLeader, 3_000);
-    ok(world.time.monotonicMs() - since < 3_000, `took ${world.time.monotonicMs() - since} ms`);
+    ok(world.time.nowMs - since < 3_000, `took ${world.time.nowMs - since} ms`);
     world.net.heal();
     await world.write("two");
     await untilQuiet();
@@ -121,14 +108,14 @@ describe("raft host: groups in which nothing happens", () => {
     for (const groupId of groups) await world.write("x", world.stores, groupId);
     await untilQuiet();
     const gone = world.leader(100) as TestStore;
-    const since = world.time.monotonicMs();
+    const since = world.time.nowMs;
     gone.kill();
     for (const groupId of groups) await world.elected(groupId, gone);
-    ok(world.time.monotonicMs() - since < 800, `took ${world.time.monotonicMs() - since} ms`);
+    ok(world.time.nowMs - since < 800, `took ${world.time.nowMs - since} ms`);
     // Two of three are a quorum: they rest without the third, which is dialled now and then.
     await untilQuiet();
     const counts = listen();
-    await world.time.run(20_000);
+    await world.time.advance(20_000);
     deepEqual([...counts], []);
     await gone.open();
     await world.time.until("the restarted store knows the leaders", () =>
@@ -154,9 +141,9 @@ describe("raft host: groups in which nothing happens", () => {
     const [slow] = others(leader) as [TestStore];
     meddle(leader, slow, () => undefined);
     await world.write("two", [leader]);
-    await world.time.run(20_000);
+    await world.time.advance(20_000);
     equal(resting(leader), 0);
-    world.net.intercept = undefined;
+    world.net.sim.intercept = undefined;
     await untilQuiet();
     deepEqual(slow.texts(), ["one", "two"]);
   });
@@ -171,9 +158,9 @@ describe("raft host: groups in which nothing happens", () => {
     // The second follower campaigns and wins a term that the first follower and the leader never hear of.
     world.net.cut(second.name, leader.name);
     world.net.cut(second.name, first.name);
-    await world.time.run(100);
+    await world.time.advance(100);
     equal(first.node().leaderId, 10 + leader.storeId);
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     equal(leader.node().term, term);
     equal(first.node().term, term);
     world.net.heal();
@@ -184,12 +171,12 @@ describe("raft host: groups in which nothing happens", () => {
   it("come to rest although their agreements and digests are lost, doubled and late", async () => {
     const groups = Array.from({ length: 30 }, (_, i) => 100 + i);
     const seed = Number(process.env["SEED"] ?? 3);
-    world = new TestWorld(settle, seed);
+    world = new TestWorld(seed);
     await world.start(3, groups);
     for (const groupId of groups) await world.write("x", world.stores, groupId);
     await untilQuiet();
     const links = new Map<string, Uint8Array[]>();
-    world.net.intercept = (path, from, to, bytes) => {
+    world.net.sim.intercept = (path, from, to, bytes) => {
       if (path !== BATCHES || RaftBatch.decode(bytes).handshake !== null) return bytes;
       const dice = world.rng.int(10);
       if (dice < 2) return undefined;
@@ -202,12 +189,12 @@ describe("raft host: groups in which nothing happens", () => {
       const groupId = 100 + world.rng.int(30);
       const leader = world.leader(groupId);
       if (leader !== undefined) leader.node(groupId).apply({ data: Buffer.from(`r${round}`) });
-      await world.time.run(world.rng.int(1_000));
+      await world.time.advance(world.rng.int(1_000));
     }
-    world.net.intercept = undefined;
+    world.net.sim.intercept = undefined;
     await untilQuiet();
     const before = groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     deepEqual(
       groups.map((groupId) => world.leader(groupId)?.node(groupId).term),
       before,
@@ -268,15 +255,15 @@ describe("raft host: groups in which nothing happens", () => {
     const fourth = await world.addStore();
     await untilQuiet();
     const leader = world.leader() as TestStore;
-    await done(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
+    await world.time.finish(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
     await world.time.until("caught up", () => fourth.machines.has(7) && fourth.texts().includes("one"));
     await untilQuiet();
     equal(resting(fourth), 1);
     const [next] = others(leader) as [TestStore];
-    await done(leader.node().transferLeadershipTo(10 + next.storeId));
+    await world.time.finish(leader.node().transferLeadershipTo(10 + next.storeId));
     await untilQuiet();
     ok(next.node().isLeader);
-    await done(next.node().removePeer(14));
+    await world.time.finish(next.node().removePeer(14));
     await world.write("two", [next]);
   });
 });

@@ -1,5 +1,5 @@
 import { deepEqual, equal, notDeepEqual } from "node:assert/strict";
-import { seededRng } from "../testing/test-world.js";
+import { createRandom } from "@rhea/testkit";
 import { RestSet, type RestTerms } from "./quiet-set.js";
 
 const terms = (groupId: number, change: Partial<RestTerms> = {}): RestTerms => ({
@@ -23,7 +23,7 @@ function differing(mine: RestSet<RestTerms>, theirs: RestSet<RestTerms>): number
 describe("sets of resting groups", () => {
   it("are the same whatever the order in which they came to be, also after entries came and went", () => {
     const seed = Number(process.env["SEED"] ?? 7);
-    const rng = seededRng(seed);
+    const rng = createRandom(seed);
     const mine = new RestSet<RestTerms>();
     const theirs = new RestSet<RestTerms>();
     const ids = Array.from({ length: 500 }, (_, i) => i + 1);

@@ -2,7 +2,6 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import type { SnapshotOptions } from "../api.js";
 import { deferred } from "../deferred.js";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 type Options = Omit<SnapshotOptions, "storage">;
@@ -15,7 +14,7 @@ describe("raft host: state machines in memory", () => {
   let world: TestWorld;
 
   async function start(snapshots: Options, count = 3, groups = [7]): Promise<void> {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     world.snapshots = snapshots;
     await world.start(count, groups, LIMITS);
   }
@@ -27,16 +26,7 @@ describe("raft host: state machines in memory", () => {
     return snapshots.map(({ saved }) => saved.index);
   }
 
-  /** Lets time pass until a promise is settled. */
-  async function driven<T>(promise: Promise<T>): Promise<T> {
-    let isSettled = false;
-    const settled = (): void => {
-      isSettled = true;
-    };
-    promise.then(settled, settled);
-    await world.time.until("the promise is settled", () => isSettled);
-    return promise;
-  }
+  const driven = <T>(promise: Promise<T>): Promise<T> => world.time.finish(promise, 20_000);
 
   const save = (store: TestStore): Promise<{ readonly index: number }> => driven(store.node().snapshot());
 
@@ -81,35 +71,35 @@ describe("raft host: state machines in memory", () => {
     await writeMany(20);
     const saved = [];
     for (const store of world.stores) saved.push((await save(store)).index);
-    await world.time.run(10_000);
+    await world.time.advance(10_000);
     for (const store of world.stores) ok(store.node().status().truncatedIndex >= Math.min(...saved), store.name);
   });
 
   it("saves by itself after so many entries, on every peer", async () => {
     await start({ ...BY_HAND, logEntries: 10 });
     await writeMany(30);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     for (const store of world.stores) ok(((await stored(store))[0] ?? 0) > 10, store.name);
   });
 
   it("saves by itself after so many bytes", async () => {
     await start({ ...BY_HAND, logBytes: 500 });
     await world.write("x".repeat(400));
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     deepEqual(await stored(world.store(1)), [1]);
     await world.write("y".repeat(400));
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     ok(((await stored(world.store(1)))[0] ?? 0) > 2);
   });
 
   it("saves by itself after the interval, and not again while nothing happens", async () => {
     await start({ ...BY_HAND, intervalMs: 10_000 });
     await writeMany(3);
-    await world.time.run(10_500);
+    await world.time.advance(10_500);
     const [first] = await stored(world.store(2));
     ok((first ?? 0) >= 4);
     const written = world.store(2).disk.journal.length;
-    await world.time.run(60_000);
+    await world.time.advance(60_000);
     equal(world.store(2).disk.journal.length, written);
   });
 
@@ -123,7 +113,7 @@ describe("raft host: state machines in memory", () => {
         release = resolve;
       });
     const saving = store.node().snapshot();
-    await world.time.run(10);
+    await world.time.advance(10);
     await world.write("meanwhile");
     release();
     const { index } = await driven(saving);
@@ -141,14 +131,14 @@ describe("raft host: state machines in memory", () => {
         release.push(resolve);
       });
     const first = [node.snapshot(), node.snapshot()];
-    await world.time.run(10);
+    await world.time.advance(10);
     equal(release.length, 1);
     await world.write("more");
     const second = node.snapshot();
     release[0]?.();
     const [a, b] = await driven(Promise.all(first));
     equal(a?.index, b?.index);
-    await world.time.run(10);
+    await world.time.advance(10);
     release[1]?.();
     equal((await driven(second)).index, (a?.index ?? 0) + 1);
   });
@@ -162,9 +152,9 @@ describe("raft host: state machines in memory", () => {
       store.machine(groupId).beforeApply = () => gate.promise;
       store.node(groupId).apply({ data: Buffer.from("takes long") });
     }
-    await world.time.run(10);
+    await world.time.advance(10);
     const stuck = [7, 8].map((groupId) => store.node(groupId).snapshot());
-    await world.time.run(10);
+    await world.time.advance(10);
     equal((await driven(store.node(9).snapshot())).index, store.node(9).applied);
     gate.resolve();
     for (const saving of stuck) equal((await driven(saving)).index, store.node(7).applied);
@@ -185,7 +175,7 @@ describe("raft host: state machines in memory", () => {
     }
     const saves = Promise.all(groups.map((groupId) => store.node(groupId).snapshot()));
     for (const expected of [[7, 8], [7, 8, 9], groups]) {
-      await world.time.run(10);
+      await world.time.advance(10);
       deepEqual(saving, expected);
       release.shift()?.();
     }
@@ -252,7 +242,7 @@ describe("raft host: state machines in memory", () => {
       damage(store, pattern);
       await store.open(LIMITS);
       const failure = store.node().started();
-      await world.time.run(100);
+      await world.time.advance(100);
       await rejects(failure, (error: { code: string; message: string }) => {
         equal(error.code, "CORRUPTION");
         return (
@@ -270,7 +260,7 @@ describe("raft host: state machines in memory", () => {
     for (const path of store.disk.files.keys()) if (path.startsWith("log/")) store.disk.files.delete(path);
     for (const [path, { bytes }] of early.files) if (path.startsWith("log/")) store.disk.put(path, bytes);
     await store.open(LIMITS);
-    await world.time.run(100);
+    await world.time.advance(100);
   }
 
   it("excludes a peer whose log forgot what its snapshot proves", async () => {
@@ -295,7 +285,7 @@ describe("raft host: state machines in memory", () => {
     await driven(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
     await world.time.until("caught up", () => joiner.machines.get(7)?.data.texts.length === 10);
     ok(((await stored(joiner))[0] ?? 0) >= 11);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     deepEqual(await joiner.disk.list("snapshots"), []);
     await restart(joiner);
     await world.write("last");
@@ -343,7 +333,7 @@ describe("raft host: state machines in memory", () => {
     equal((await leader.disk.list("state/7")).length, 2);
     release();
     await world.write("last", [leader, behind]);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     equal((await leader.disk.list("state/7")).length, 1);
     deepEqual(behind.texts(), leader.texts());
   });
@@ -356,12 +346,12 @@ describe("raft host: state machines in memory", () => {
     await driven(behind.node().started());
     behind.machine().beforeLoad = () => new Promise(() => undefined);
     await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(50);
+    await world.time.advance(50);
     await restart(behind);
     await world.write("last");
     deepEqual(behind.texts(), leader.texts());
     ok(((await stored(behind))[0] ?? 0) > 40);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
 
@@ -376,7 +366,7 @@ describe("raft host: state machines in memory", () => {
     const installed = behind.log.group(7)?.pendingInstall?.index ?? 0;
     await world.write("above it", [leader]);
     await world.time.until("the entry is there", () => behind.node().status().committed > installed);
-    await world.time.run(50);
+    await world.time.advance(50);
     behind.disk.intercept = (call, path) =>
       call === "write" && path.endsWith(".wal") ? new Promise(() => undefined) : undefined;
     gate.resolve();
@@ -385,7 +375,7 @@ describe("raft host: state machines in memory", () => {
     await restart(behind);
     await world.write("last");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     equal(behind.log.group(7)?.pendingInstall, undefined);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
@@ -398,7 +388,7 @@ describe("raft host: state machines in memory", () => {
     const gate = deferred();
     behind.machine().beforeLoad = () => gate.promise;
     await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(50);
+    await world.time.advance(50);
     const early = behind.disk.clone();
     gate.resolve();
     await world.write("more", [leader, behind]);
@@ -425,10 +415,10 @@ describe("raft host: state machines in memory", () => {
     const isCut = (): boolean => leader.node().status().truncatedIndex > applied + 1;
     await world.time.until("the log was cut", isCut, 60_000);
     const saving = slow.node().snapshot();
-    await world.time.run(10);
+    await world.time.advance(10);
     world.net.heal();
     await world.time.until("installed", () => slow.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(50);
+    await world.time.advance(50);
     gate.resolve();
     ok((await driven(saving)).index > applied);
     await world.write("after", [slow]);

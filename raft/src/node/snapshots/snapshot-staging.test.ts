@@ -1,5 +1,5 @@
 import { rejects } from "node:assert/strict";
-import { TestDisk } from "../../log/test-disk.js";
+import { TestDisk } from "@rhea/testkit";
 import { SnapshotStaging } from "./snapshot-staging.js";
 
 describe("the staging place of snapshots", () => {

@@ -4,7 +4,6 @@ import { RaftMethods } from "@rhea/proto";
 import type { PeerInfo } from "../api.js";
 import { deferred } from "../deferred.js";
 import type { Group } from "../group.js";
-import { settle } from "../testing/test-settle.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 const LIMITS = { maxLogEntries: 50 };
@@ -35,7 +34,7 @@ describe("raft host: snapshots and truncation", () => {
   }
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3, [7], LIMITS);
   });
 
@@ -45,7 +44,7 @@ describe("raft host: snapshots and truncation", () => {
 
   it("cuts the logs of all peers once everybody has the entries", async () => {
     for (let i = 0; i < 20; i++) await world.write(`w${i}`);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     for (const store of world.stores) {
       const { truncatedIndex, applied } = store.node().status();
       equal(truncatedIndex, applied, store.name);
@@ -57,16 +56,16 @@ describe("raft host: snapshots and truncation", () => {
     const leader = world.leader() as TestStore;
     const [slow] = others(leader) as [TestStore];
     const { applied } = leader.node();
-    world.net.intercept = (path, _from, to, bytes) => {
+    world.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== RaftMethods.Messages.path || to !== slow.name) return bytes;
       const batch = RaftMethods.Messages.decodeRequest(bytes);
       return RaftMethods.Messages.encodeRequest({ ...batch, messages: [] });
     };
     for (let i = 0; i < 40; i++) await world.write(`w${i}`, [leader]);
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     ok(leader.node().status().truncatedIndex <= applied);
     for (let i = 40; i < 80; i++) await world.write(`w${i}`, [leader]);
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     ok(leader.node().status().truncatedIndex > applied);
   });
 
@@ -86,9 +85,9 @@ describe("raft host: snapshots and truncation", () => {
     await world.time.until("the change is applied", () => slow.node().applied === applied);
     const isCut = (): boolean => leader.node().status().truncatedIndex > applied;
     await world.time.until("the leader's log was cut", isCut, 60_000);
-    await world.time.run(3_000);
+    await world.time.advance(3_000);
     world.net.isolate(slow.name, world.names);
-    await world.time.run(5_000);
+    await world.time.advance(5_000);
     deepEqual(slow.fatal, []);
     world.net.heal();
     gate.resolve();
@@ -103,7 +102,7 @@ describe("raft host: snapshots and truncation", () => {
     ok(behind.machine().happened.some((what) => what.startsWith("snapshot ")));
     await world.write("after");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
     deepEqual(await leader.disk.list("snapshots"), []);
     equal(leader.host.stats().sendingSnapshots, 0);
@@ -115,7 +114,7 @@ describe("raft host: snapshots and truncation", () => {
     await behind.open(LIMITS);
     behind.machine().beforeLoad = () => new Promise(() => undefined);
     await world.time.until("the install is recorded", () => behind.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(50);
+    await world.time.advance(50);
     behind.kill();
     const before = behind.data.get(7)?.applied ?? 0;
     world.net.isolate(behind.name, world.names);
@@ -125,7 +124,7 @@ describe("raft host: snapshots and truncation", () => {
     world.net.heal();
     await world.write("after");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
     equal(behind.log.group(7)?.pendingInstall, undefined);
   });
@@ -147,7 +146,7 @@ describe("raft host: snapshots and truncation", () => {
     world.net.heal();
     await world.write("after");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
 
@@ -169,7 +168,7 @@ describe("raft host: snapshots and truncation", () => {
     await world.time.until("cut", () => leader.node().status().truncatedIndex > committed + 10, 60_000);
     world.net.heal();
     await world.time.until("the install is recorded", () => slow.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(50);
+    await world.time.advance(50);
     await driven(leader.node().transferLeadershipTo(10 + slow.storeId));
     await rejects(driven(slow.node().removePeer(14)), { code: "CONF_CHANGE_BUSY" });
     gate.resolve();
@@ -194,7 +193,7 @@ describe("raft host: snapshots and truncation", () => {
       });
     };
     await world.time.until("the install is written", () => behind.log.group(7)?.pendingInstall !== undefined);
-    await world.time.run(1_000);
+    await world.time.advance(1_000);
     const progress = () =>
       leader
         .node()
@@ -211,7 +210,7 @@ describe("raft host: snapshots and truncation", () => {
   it("sends again when a chunk was damaged on its way", async () => {
     const { leader, behind } = await leaveBehind();
     let damaged = 0;
-    world.net.intercept = (path, _from, to, bytes) => {
+    world.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== RaftMethods.Snapshot.path || to !== behind.name || damaged > 0) return bytes;
       const chunk = RaftMethods.Snapshot.decodeRequest(bytes);
       if (chunk.data.length === 0) return bytes;
@@ -232,7 +231,7 @@ describe("raft host: snapshots and truncation", () => {
   it("sends again when the transfer broke", async () => {
     const { leader, behind } = await leaveBehind();
     let cuts = 0;
-    world.net.intercept = (path, from, to, bytes) => {
+    world.net.sim.intercept = (path, from, to, bytes) => {
       if (path !== RaftMethods.Snapshot.path || to !== behind.name || cuts > 0) return bytes;
       cuts++;
       world.net.cut(from, to);
@@ -240,10 +239,10 @@ describe("raft host: snapshots and truncation", () => {
     };
     await behind.open(LIMITS);
     await world.time.until("the transfer began", () => cuts > 0);
-    await world.time.run(500);
+    await world.time.advance(500);
     world.net.heal();
     await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
 
@@ -274,7 +273,7 @@ describe("raft host: snapshots and truncation", () => {
     refuseOnce(behind, (create) => create);
     await behind.open(LIMITS);
     await world.time.until("caught up", () => behind.texts().length === 61, 60_000);
-    await world.time.run(100);
+    await world.time.advance(100);
     deepEqual(refused, [leader.name, behind.name]);
     for (const file of opened) await rejects(file.read(0, 1), /EBADF/);
   });
@@ -285,7 +284,7 @@ describe("raft host: snapshots and truncation", () => {
     const names = ["receive-1-9", "receive-2-1", "send-1-3"];
     for (const name of [...names, "other"]) store.disk.put(`snapshots/${name}/files/texts`, Buffer.from("x"));
     await store.open(LIMITS);
-    await world.time.run(10);
+    await world.time.advance(10);
     deepEqual(await store.disk.list("snapshots"), ["other", "receive-2-1"]);
   });
 });

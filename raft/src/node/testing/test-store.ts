@@ -1,12 +1,12 @@
 /** Stores of the test world: a host over an in-memory disk, with a state machine that keeps what it applied. */
-import type { Logger, RheaError } from "@rhea/common";
+import { silentLogger, type Logger, type RheaError } from "@rhea/common";
+import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
 import type { ConfState } from "../../core/types.js";
 import { bootNonceAfter } from "../../identity/boots.js";
 import { claimIdentity, createIdentity, noteTakingPart } from "../../identity/identity.js";
 import { LifeBook } from "../../identity/life-book.js";
 import { openLog } from "../../log/index.js";
 import type { RaftLog } from "../../log/api.js";
-import { TestDisk } from "../../log/test-disk.js";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import type {
   AdmissionSettings,
@@ -26,7 +26,6 @@ import type {
   UnknownPeerMessage,
 } from "../api.js";
 import { createRaftHost } from "../host.js";
-import { keepingLogger, MemoryNet, seededRng, VirtualTime } from "./test-world.js";
 
 /** What a group's state machine has stored: it survives a kill. */
 export interface GroupData {
@@ -199,11 +198,11 @@ export class TestStore {
     const { time, net, rng } = this.world;
     const disk = this.disk;
     const { bootNonce, ...noting } = await this.#beginLife(rng.bytes(16));
-    const logger = keepingLogger(this.lines) as Logger;
+    const logger = keepingLogger(this.lines);
     const log = await openLog({
       disk,
       directory: "log",
-      clock: time,
+      clock: time.clock,
       logger,
       onFailed: (error) => this.fatal.push(error),
     });
@@ -231,9 +230,9 @@ export class TestStore {
       disk,
       snapshotDirectory: "snapshots",
       net: net.of(this.name),
-      clock: time,
-      scheduler: time,
-      rng: seededRng(this.world.seed * 31 + this.storeId * 7 + this.incarnation),
+      clock: time.clock,
+      scheduler: time.scheduler,
+      rng: createRandom(this.world.seed * 31 + this.storeId * 7 + this.incarnation),
       logger,
       limits,
       resolveStore: (storeId) => this.world.addresses.get(storeId) ?? `store-${storeId}`,
@@ -331,8 +330,8 @@ export class TestStore {
 /** Some stores, a net and a clock. */
 export class TestWorld {
   readonly seed: number;
-  readonly time: VirtualTime;
-  readonly net: MemoryNet;
+  readonly time = new VirtualTime();
+  readonly net = new TestNet(this.time, 1);
   readonly rng;
   readonly stores: TestStore[] = [];
   /** Hears how replication goes; set before a store is opened. */
@@ -346,11 +345,9 @@ export class TestWorld {
   /** What all hosts opened from now on are given beside the usual. */
   hostOptions: Partial<RaftHostOptions> = {};
 
-  constructor(settle: () => Promise<void>, seed = 1) {
+  constructor(seed = 1) {
     this.seed = seed;
-    this.time = new VirtualTime(settle);
-    this.net = new MemoryNet(this.time);
-    this.rng = seededRng(seed);
+    this.rng = createRandom(seed);
   }
 
   /** Opens `count` stores with one group (7) whose peers are 11, 12, ... */
@@ -402,4 +399,13 @@ export class TestWorld {
       stores.every((store) => !store.isOpen || (store.machines.get(groupId)?.data.texts.includes(text) ?? false)),
     );
   }
+}
+
+/** A logger that keeps what is said from `warn` on. */
+function keepingLogger(lines: string[]): Logger {
+  const isEnabled = (level: string): boolean => level === "warn" || level === "error";
+  const log: Logger["log"] = (level, message, fields = {}) => {
+    if (isEnabled(level)) lines.push(`${level} ${message} ${JSON.stringify(fields)}`);
+  };
+  return { ...silentLogger, isEnabled, log };
 }

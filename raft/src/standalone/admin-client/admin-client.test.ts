@@ -3,7 +3,6 @@ import type { RheaError } from "@rhea/common";
 import { CliMethods } from "@rhea/proto";
 import type { PeerInfo } from "../../node/index.js";
 import { TestWorld, type TestStore } from "../../node/testing/test-store.js";
-import { settle } from "../../node/testing/test-settle.js";
 import { createCliService, type CliService } from "./admin-client.js";
 import { createRouteTable } from "./route-table.js";
 import type { Configuration } from "./configuration.js";
@@ -23,16 +22,7 @@ describe("CliService client", () => {
   let world: TestWorld;
   let cli: CliService;
 
-  /** Lets time pass until a call has ended. */
-  async function run<T>(call: Promise<T>, limitMs = 60_000): Promise<T> {
-    let ended = false;
-    const note = (): void => {
-      ended = true;
-    };
-    call.then(note, note);
-    await world.time.until("the call ended", () => ended, limitMs);
-    return call;
-  }
+  const run = <T>(call: Promise<T>, limitMs = 60_000): Promise<T> => world.time.finish(call, limitMs);
 
   async function failure(call: Promise<unknown>): Promise<RheaError> {
     return run(
@@ -48,11 +38,16 @@ describe("CliService client", () => {
   const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
-    world = new TestWorld(settle);
+    world = new TestWorld();
     await world.start(3);
     await world.write("one");
     const { time } = world;
-    cli = createCliService({ net: world.net.of("tool"), clock: time, scheduler: time, timeoutMs: 10_000 });
+    cli = createCliService({
+      net: world.net.of("tool"),
+      clock: time.clock,
+      scheduler: time.scheduler,
+      timeoutMs: 10_000,
+    });
   });
 
   afterEach(() => {
@@ -97,16 +92,16 @@ describe("CliService client", () => {
     const fourth = await world.addStore();
     await run(cli.addLearners(GROUP, THREE, [peer(4)]));
     await world.write("two");
-    const applying = new Promise<void>((resolve) => world.time.setTimer(3_000, resolve));
+    const applying = new Promise<void>((resolve) => world.time.plan(3_000, resolve));
     fourth.machine().beforeApply = () => applying;
     await world.write("three", others(fourth));
     await run(cli.learnerToFollower(GROUP, THREE, peer(4)));
     await run(cli.transferLeader(GROUP, THREE, peer(4)));
     equal(world.leader(), fourth);
     world.store(1).kill();
-    const startMs = world.time.monotonicMs();
+    const startMs = world.time.nowMs;
     equal((await failure(cli.transferLeader(GROUP, THREE, peer(1)))).code, "TRANSFER_FAILED");
-    ok(world.time.monotonicMs() - startMs < 3_000);
+    ok(world.time.nowMs - startMs < 3_000);
   });
 
   it("takes up a change at the next leader where the first one is replaced by it", async () => {
@@ -134,19 +129,19 @@ describe("CliService client", () => {
     const leader = await world.elected();
     for (const store of others(leader)) store.kill();
     await world.time.until("it noticed", () => leader.node().leaderId === 0);
-    const startMs = world.time.monotonicMs();
+    const startMs = world.time.nowMs;
     const error = await failure(cli.addPeer(GROUP, THREE, peer(4), { timeoutMs: 3_000 }));
     equal(error.code, "LEADER_NOT_AVAILABLE");
     match(error.message, /group 7: no leader found within 3000 ms/);
     match(error.message, new RegExp(`${leader.name}: LEADER_NOT_AVAILABLE`));
-    match(error.message, /UNAVAILABLE: connect ECONNREFUSED/);
-    const tookMs = world.time.monotonicMs() - startMs;
+    match(error.message, /UNAVAILABLE: store-\d: ECONNREFUSED/);
+    const tookMs = world.time.nowMs - startMs;
     ok(tookMs >= 3_000 && tookMs < 3_500, `${tookMs} ms`);
   });
 
   it("passes the leader's refusals on, with their codes, and does not repeat them", async () => {
     const first = cli.addPeer(GROUP, THREE, peer(9), { catchUpTimeoutMs: 2_000 });
-    await world.time.run(500);
+    await world.time.advance(500);
     equal((await failure(cli.removePeer(GROUP, THREE, peer(1)))).code, "CONF_CHANGE_BUSY");
     equal((await failure(first)).code, "OPERATION_REFUSED");
     equal((await failure(cli.learnerToFollower(GROUP, THREE, peer(9)))).code, "NOT_FOUND");
@@ -196,10 +191,11 @@ describe("CliService client", () => {
 
   it("ends calls when it is closed", async () => {
     for (const store of world.stores) store.kill();
-    const call = failure(cli.getLeader(GROUP, THREE));
-    await world.time.run(200);
+    const resting = cli.getLeader(GROUP, THREE);
+    await world.time.advance(20);
+    const asking = cli.getLeader(GROUP, THREE);
     cli.close();
-    equal((await call).code, "SHUTTING_DOWN");
+    for (const call of [asking, resting]) equal((await failure(call)).code, "SHUTTING_DOWN");
     equal((await failure(cli.getLeader(GROUP, THREE))).code, "SHUTTING_DOWN");
   });
 

@@ -1,4 +1,4 @@
-/** A disk in memory for the tests of this folder: whole files, injected failures, and a gate in front of every fsync. */
+/** A disk that takes no time: whole files, injected failures, and a gate in front of every fsync. */
 import type { Disk, DiskFile, DiskStat } from "@rhea/common";
 
 interface StoredFile {

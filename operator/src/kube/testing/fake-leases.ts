@@ -1,6 +1,6 @@
 /** A Lease behind an API server, for tests: resource versions, conflicts, and calls that fail, hang or lose their answer. */
 import { RheaError, type Scheduler } from "@rhea/common";
-import type { CallOptions, KubeClient, Lease } from "../kube/index.js";
+import type { CallOptions, KubeClient, Lease } from "../index.js";
 
 type LeaseClient = Pick<KubeClient, "find" | "create" | "replace">;
 

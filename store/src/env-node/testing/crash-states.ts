@@ -1,17 +1,17 @@
 /** Kept data on the real disk under virtual time, and what a crash would leave of them at each step. Tests only. */
 import { cpSync, existsSync } from "node:fs";
 import { nodeDisk } from "@rhea/common/env-node";
-import type { KeptData } from "../kept/kept-data.js";
-import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import type { VirtualEnv } from "../testing/virtual-env.js";
+import type { KeptData } from "../../kept/kept-data.js";
+import { createFakeKv, type FakeKv } from "../../testing/fake-kv.js";
+import type { VirtualEnv } from "../../testing/virtual-env.js";
 
 /** Lets virtual time and the real disk take turns until `promise` has ended. */
-export async function over<T>({ env }: { readonly env: VirtualEnv }, promise: Promise<T>): Promise<T> {
+export async function over<T>(env: VirtualEnv, promise: Promise<T> | T): Promise<T> {
   const state = { isDone: false };
   const done = (): boolean => (state.isDone = true);
-  promise.then(done, done);
+  Promise.resolve(promise).then(done, done);
   while (!state.isDone) {
-    await env.settle();
+    await env.time.settle();
     await nodeDisk.stat(".");
   }
   return promise;

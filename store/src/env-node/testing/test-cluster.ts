@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { silentLogger, type RheaError, type RpcServer } from "@rhea/common";
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { FEATURE_LEVEL } from "@rhea/proto";
-import type { InitialRegion, RegionHandle } from "../engine/api.js";
-import { openEngine } from "../engine/open-store-engine.js";
-import type { StoreEngineCore } from "../engine/store-engine.js";
-import type { KvEngine } from "../kv/engine.js";
-import { openMemoryKv } from "../kv/memory-engine.js";
-import { openLevelKv } from "./leveldb-engine.js";
+import type { InitialRegion, RegionHandle } from "../../engine/api.js";
+import { openEngine } from "../../engine/open-store-engine.js";
+import type { StoreEngineCore } from "../../engine/store-engine.js";
+import type { KvEngine } from "../../kv/engine.js";
+import { openMemoryKv } from "../../kv/memory-engine.js";
+import { openLevelKv } from "../leveldb-engine.js";
 
 interface Member {
   readonly engine: StoreEngineCore;

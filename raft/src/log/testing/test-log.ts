@@ -1,12 +1,12 @@
 /** What the tests of this folder share: opening a log on a {@link TestDisk}, making records, and reading everything back. */
 import assert from "node:assert/strict";
 import { silentLogger, type RheaError } from "@rhea/common";
-import type { Entry } from "../core/types.js";
-import type { GroupLog, LogOptions, LogRecord, RaftLog } from "./api.js";
-import { openLog } from "./open-log.js";
-import { markPath } from "./durable-mark.js";
-import { segmentPath } from "./segment-files.js";
-import type { TestDisk } from "./test-disk.js";
+import type { TestDisk } from "@rhea/testkit";
+import type { Entry } from "../../core/types.js";
+import type { GroupLog, LogOptions, LogRecord, RaftLog } from "../api.js";
+import { openLog } from "../open-log.js";
+import { markPath } from "../durable-mark.js";
+import { segmentPath } from "../segment-files.js";
 
 /** Where test logs live. */
 export const DIRECTORY = "wal";

@@ -3,13 +3,13 @@
  * file runs all of it; docs/design/0005-log-faults.md holds the outcomes.
  */
 import assert from "node:assert/strict";
-import { viewOf } from "./byte-io.js";
-import { markPath } from "./durable-mark.js";
-import { findFrameHeaders, frameEnd, FRAME_HEADER_BYTES, readLists, type FrameHeader } from "./frame-codec.js";
-import { recordBytesAt } from "./record-codec.js";
-import { HEAD_BYTES, readSegmentHead } from "./segment-head.js";
-import { listSegments } from "./segment-files.js";
-import { TestDisk } from "./test-disk.js";
+import { settle, TestDisk } from "@rhea/testkit";
+import { viewOf } from "../byte-io.js";
+import { markPath } from "../durable-mark.js";
+import { findFrameHeaders, frameEnd, FRAME_HEADER_BYTES, readLists, type FrameHeader } from "../frame-codec.js";
+import { recordBytesAt } from "../record-codec.js";
+import { HEAD_BYTES, readSegmentHead } from "../segment-head.js";
+import { listSegments } from "../segment-files.js";
 import { created, DIRECTORY, dumpLog, entries, flipBit, hardState, openTestLog, segmentFile } from "./test-log.js";
 
 /** Groups of the log; none is in all frames. */
@@ -91,10 +91,6 @@ export async function makeWorld(name: World["name"]): Promise<World> {
   const left = disk.clone();
   if (name === "crashed twice") await openTestLog(left, { segmentBytes: SEGMENT_BYTES });
   return { name, disk: left.clone(), segments: await listSegments(left, DIRECTORY), states, inFlight, purged, earlier };
-}
-
-async function settle(): Promise<void> {
-  for (let i = 0; i < 100; i++) await Promise.resolve();
 }
 
 /** All frames of a healthy segment. */

@@ -1,0 +1,290 @@
+/** The streams of the simulated network: a connection, its two ends, and the messages on their way. */
+import { RheaError, type RpcStream } from "@rhea/common";
+import type { EventQueue } from "./event-queue.js";
+import type { ProcessTime } from "./process-time.js";
+import type { SimRandom } from "./random.js";
+
+/** A stream whose messages are held back for so long breaks. */
+const KEEPALIVE_MS = 3_000;
+
+/** The dials of the network, changed by a nemesis while the world runs. */
+export interface NetFaults {
+  /** Chances per message of a method in `unreliable`. */
+  lossRatio: number;
+  duplicateRatio: number;
+  reorderRatio: number;
+  /** Extra delay of slow messages, and how many of them are slow. */
+  tailMs: number;
+  tailRatio: number;
+  /** Chance that what a killed process had sent on such a stream arrives much later, perhaps after its restart. */
+  ghostRatio: number;
+  /** How late ghosts are at most. */
+  ghostMs: number;
+  /** Paths of methods whose messages need not arrive in order. Their first message of a stream always does. */
+  unreliable: readonly string[];
+}
+
+/** What all streams of a network share. */
+export class Wires {
+  readonly faults: NetFaults = {
+    lossRatio: 0,
+    duplicateRatio: 0,
+    reorderRatio: 0,
+    tailMs: 50,
+    tailRatio: 0.01,
+    ghostRatio: 0,
+    ghostMs: 600,
+    unreliable: [],
+  };
+  /** Sees every message of streams, before it is encoded: from which node to which, and whether it answers. */
+  tap: ((from: string, to: string, path: string, message: unknown, isAnswer: boolean) => void) | undefined;
+  /** May change a message of a stream as it arrives, or lose it (undefined). */
+  intercept: ((path: string, from: string, to: string, bytes: Uint8Array) => Uint8Array | undefined) | undefined;
+  /** Messages delivered so far. */
+  delivered = 0;
+  /** Messages that came long after their sender's death. */
+  ghosts = 0;
+  readonly queue: EventQueue;
+  readonly random: SimRandom;
+  readonly connections = new Set<Connection>();
+  /** Directions, as `from>to`. */
+  readonly blocked = new Set<string>();
+  readonly held: { readonly connection: Connection; readonly send: () => void; readonly link: string }[] = [];
+  readonly #fixedDelayMs: number | undefined;
+  #digest = 0;
+
+  constructor(queue: EventQueue, random: SimRandom, fixedDelayMs: number | undefined) {
+    this.queue = queue;
+    this.random = random;
+    this.#fixedDelayMs = fixedDelayMs;
+  }
+
+  /** Digest of the times and lengths of all messages delivered. */
+  get digest(): string {
+    return (this.#digest >>> 0).toString(16);
+  }
+
+  countDelivery(bytes: Uint8Array): void {
+    this.delivered++;
+    this.#digest = Math.imul(this.#digest ^ bytes.length, 0x01000193) ^ Math.trunc(this.queue.nowMs * 1e3);
+  }
+
+  /** Draws how long a message takes. */
+  delay(): number {
+    if (this.#fixedDelayMs !== undefined) return this.#fixedDelayMs;
+    const { random, faults } = this;
+    return 0.1 + random.fraction() * 0.8 + (random.chance(faults.tailRatio) ? random.fraction() * faults.tailMs : 0);
+  }
+
+  /** Runs `arrive` once a message has crossed the network. */
+  cross(arrive: () => void): void {
+    this.queue.plan(this.delay(), arrive);
+  }
+}
+
+/** One end of a stream, bytes only; the typed face is laid over it. */
+class End {
+  readonly node: string;
+  /** The other end, as this one calls it. */
+  readonly remote: string;
+  /** The direction towards this end. */
+  readonly link: string;
+  /** What has not arrived here yet, in order. */
+  readonly onWay: Uint8Array[] = [];
+  lastArrivalMs: number;
+  isOpen = true;
+  #listener: { onBytes(bytes: Uint8Array): void; onEnd(error: Error | undefined): void } | undefined;
+  readonly #waiting: Uint8Array[] = [];
+  #ended: { readonly error: Error | undefined } | undefined;
+
+  constructor(node: string, remote: string, nowMs: number) {
+    this.node = node;
+    this.remote = remote;
+    this.link = `${hostOf(remote)}>${node}`;
+    this.lastArrivalMs = nowMs;
+  }
+
+  /** Sets the listener and hands over what came before. */
+  attach(onBytes: (bytes: Uint8Array) => void, onEnd: (error: Error | undefined) => void): void {
+    this.#listener = { onBytes, onEnd };
+    for (const bytes of this.#waiting.splice(0)) onBytes(bytes);
+    if (this.#ended !== undefined) onEnd(this.#ended.error);
+  }
+
+  deliver(bytes: Uint8Array): void {
+    if (this.#listener === undefined) this.#waiting.push(bytes);
+    else this.#listener.onBytes(bytes);
+  }
+
+  finish(error: Error | undefined): void {
+    if (this.#ended !== undefined) return;
+    this.#ended = { error };
+    this.isOpen = false;
+    this.#listener?.onEnd(error);
+  }
+}
+
+/** The node of `host:port`, or of `host` alone. */
+export function hostOf(address: string): string {
+  return address.replace(/:\d*$/, "");
+}
+
+/** One stream between two nodes. */
+export class Connection {
+  readonly wires: Wires;
+  readonly path: string;
+  readonly client: End;
+  readonly server: End;
+  readonly isUnreliable: boolean;
+  /** When the first message to the server arrives: none may overtake it. */
+  openMs: number;
+  /** Whether it has arrived. */
+  isBegun = false;
+  sent = 0;
+  isOpen = true;
+
+  constructor(wires: Wires, node: string, address: string, path: string) {
+    this.wires = wires;
+    this.path = path;
+    this.openMs = wires.queue.nowMs;
+    this.client = new End(node, address, this.openMs);
+    this.server = new End(hostOf(address), node, this.openMs);
+    this.isUnreliable = wires.faults.unreliable.includes(path);
+    wires.connections.add(this);
+  }
+
+  /** Nothing more passes; nobody is told. */
+  forget(): void {
+    this.isOpen = false;
+    this.wires.connections.delete(this);
+  }
+
+  /** Breaks it; both ends hear of it. */
+  reset(what: string): void {
+    if (!this.isOpen) return;
+    this.forget();
+    const error = new RheaError("UNAVAILABLE", `${what}: connection reset`);
+    for (const end of [this.client, this.server]) this.wires.cross(() => end.finish(error));
+  }
+
+  /** What a dying client had sent may come late, as what raft has seen worse of. */
+  haunt(): void {
+    const { faults, queue, random } = this.wires;
+    if (faults.ghostRatio === 0 || !this.isUnreliable || !this.isBegun || !random.chance(faults.ghostRatio)) return;
+    for (const bytes of this.server.onWay) {
+      queue.plan(random.fraction() * faults.ghostMs, () => {
+        this.wires.ghosts++;
+        this.server.deliver(bytes);
+      });
+    }
+  }
+
+  /** One of its ends as a process sees it. */
+  face<In, Out>(
+    end: End,
+    encode: (message: Out) => Uint8Array,
+    decode: (bytes: Uint8Array) => In,
+    arrive: ProcessTime["arrive"],
+  ): RpcStream<In, Out> {
+    const { wires } = this;
+    const { queue } = wires;
+    const other = end === this.server ? this.client : this.server;
+    return {
+      remote: end.remote,
+      queuedBytes: 0,
+      listen: (listener) => {
+        queue.plan(0, () =>
+          end.attach(
+            (bytes) => arrive(end, () => listener.onMessage(decode(bytes))),
+            (error) => arrive(end, () => listener.onClose(error)),
+          ),
+        );
+      },
+      send: (message) => {
+        if (!end.isOpen || !this.isOpen) return false;
+        wires.tap?.(end.node, other.node, this.path, message, end === this.server);
+        new Parcel(this, other, encode(message)).leave();
+        return true;
+      },
+      close: (error) => {
+        if (!end.isOpen) return;
+        end.isOpen = false;
+        queue.plan(Math.max(queue.nowMs + wires.delay(), other.lastArrivalMs) - queue.nowMs, () => {
+          this.forget();
+          other.finish(error);
+        });
+        queue.plan(0, () => end.finish(error));
+      },
+    };
+  }
+}
+
+/** One message on its way. A class: closures with names cost more than all the rest here. */
+class Parcel {
+  readonly #connection: Connection;
+  readonly #to: End;
+  readonly #isFirst: boolean;
+  readonly #bytes: Uint8Array;
+
+  constructor(connection: Connection, to: End, bytes: Uint8Array) {
+    this.#connection = connection;
+    this.#to = to;
+    this.#isFirst = connection.sent++ === 0;
+    this.#bytes = Buffer.from(bytes);
+  }
+
+  /** Leaves, or waits for the link to open. */
+  leave(): void {
+    const { wires, isOpen, isUnreliable, server } = this.#connection;
+    const { random, faults } = wires;
+    if (!isOpen) return;
+    if (wires.blocked.has(this.#to.link)) {
+      this.#hold(() => this.leave());
+      return;
+    }
+    const isLoose = isUnreliable && this.#to === server && !this.#isFirst;
+    if (isLoose && random.chance(faults.lossRatio)) return;
+    const overtakes = isLoose && random.chance(faults.reorderRatio);
+    if (!overtakes) this.#to.onWay.push(this.#bytes);
+    this.#travel(overtakes);
+    if (isLoose && random.chance(faults.duplicateRatio)) this.#travel(true);
+  }
+
+  #hold(send: () => void): void {
+    const connection = this.#connection;
+    const { held, queue } = connection.wires;
+    held.push({ connection, send, link: this.#to.link });
+    queue.plan(KEEPALIVE_MS, () => {
+      if (held.some((item) => item.connection === connection)) connection.reset("held");
+    });
+  }
+
+  #travel(overtakes: boolean): void {
+    const connection = this.#connection;
+    const { wires } = connection;
+    const { queue } = wires;
+    let atMs = Math.max(queue.nowMs + wires.delay(), this.#isFirst ? 0 : connection.openMs);
+    if (!overtakes) atMs = this.#to.lastArrivalMs = Math.max(atMs, this.#to.lastArrivalMs);
+    if (this.#isFirst) connection.openMs = atMs;
+    queue.plan(atMs - queue.nowMs, () => this.#arrive(overtakes));
+  }
+
+  /** What arrives is the oldest on its way, or just this message if it overtakes. */
+  #arrive(overtakes: boolean): void {
+    const connection = this.#connection;
+    const { wires } = connection;
+    const to = this.#to;
+    if (!connection.isOpen) return;
+    if (wires.blocked.has(to.link)) {
+      this.#hold(() => this.#travel(overtakes));
+      return;
+    }
+    const sent = overtakes ? this.#bytes : to.onWay.shift();
+    if (sent === undefined || (overtakes && !connection.isBegun)) return;
+    if (to === connection.server) connection.isBegun = true;
+    const bytes = wires.intercept ? wires.intercept(connection.path, hostOf(to.remote), to.node, sent) : sent;
+    if (bytes === undefined) return;
+    wires.countDelivery(bytes);
+    to.deliver(bytes);
+  }
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { PeerRole, RegionRoute } from "@rhea/proto";
-import { VirtualTime } from "../test-support/virtual-time.js";
+import { VirtualTime } from "@rhea/testkit";
 import { Router, type RouteAnswer, type RouteSource } from "./router.js";
 
 function answer(...regions: [regionId: number, start: string, end: string, version: number][]): RouteAnswer {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { seededRng } from "../test-support/virtual-time.js";
+import { createRandom } from "@rhea/testkit";
 import { Session, SESSION_WINDOW, Sessions } from "./session.js";
 
 describe("session", () => {
@@ -35,7 +35,7 @@ describe("session", () => {
   });
 
   it("begins a session of a new client id when one write holds up the window", () => {
-    const sessions = new Sessions(seededRng(3));
+    const sessions = new Sessions(createRandom(3));
     const first = sessions.current();
     first.begin();
     for (let i = 1; i < SESSION_WINDOW; i++) {
@@ -49,7 +49,7 @@ describe("session", () => {
   });
 
   it("comes back to a session that has room again instead of leaving its results with the stores for good", () => {
-    const sessions = new Sessions(seededRng(3));
+    const sessions = new Sessions(createRandom(3));
     const fill = (session: Session): number[] => Array.from({ length: SESSION_WINDOW }, () => session.begin());
     const first = sessions.current();
     const seqs = fill(first);
@@ -61,7 +61,7 @@ describe("session", () => {
   });
 
   it("goes on using all sessions of a busy time, so that the stores hear that the last answers have arrived", () => {
-    const sessions = new Sessions(seededRng(3));
+    const sessions = new Sessions(createRandom(3));
     const writes = Array.from({ length: 3 * SESSION_WINDOW }, () => {
       const session = sessions.current();
       return { session, seq: session.begin() };

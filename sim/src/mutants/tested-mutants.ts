@@ -49,7 +49,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: 'return "full";',
     replace: 'return "final";',
     breaks: "the client gives up at the first DISK_FULL",
-    test: ["client/src/sending/sender.test.ts", "waits for a leader with room"],
+    test: ["sim/src/client/sender.test.ts", "waits for a leader with room"],
   },
   {
     name: "halfListDenied",
@@ -57,7 +57,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: "applied.length + unknown.length > 0",
     replace: "false",
     breaks: "a half-applied list says that nothing was written",
-    test: ["client/src/calls/calls.test.ts", "say of every key whether it was written"],
+    test: ["sim/src/client/calls.test.ts", "say of every key whether it was written"],
   },
   {
     name: "brokenReplicaAnswers",
@@ -65,7 +65,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: '? "unreachable" : judge(code)',
     replace: '? "final" : judge(code)',
     breaks: "a read fails with the refusal of one broken replica",
-    test: ["client/src/sending/sender.test.ts", "reads from a sound replica"],
+    test: ["sim/src/client/sender.test.ts", "reads from a sound replica"],
   },
   {
     name: "leaversTakeLeaders",
@@ -89,7 +89,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: "waitedMs < SILENCE_MS",
     replace: "true",
     breaks: "a client waits for a silent leader though another one leads",
-    test: ["client/src/sending/sender.test.ts", "finds the next leader soon"],
+    test: ["sim/src/client/sender.test.ts", "finds the next leader soon"],
   },
   {
     name: "silentConnectionStays",

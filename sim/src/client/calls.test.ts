@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { wireError } from "../test-support/fake-cluster.js";
-import { makeWorld } from "../test-support/world.js";
-import { groupBatch, type BatchOperation } from "./batch.js";
-import { PartialWriteError } from "./partial-write.js";
+import { wireError } from "./testing/front.js";
+import { makeWorld } from "./testing/world.js";
 
+const ALPHABET = Array.from("abcdefghijklmnopqrstuvwxyz");
 const text = (value: Buffer | undefined): string | undefined => value?.toString();
 
 /** The error of a list of which some parts failed. */
@@ -21,7 +21,7 @@ async function partialFailure(call: Promise<unknown>): Promise<PartialWriteError
 describe("calls on one key", () => {
   it("mean what they say", async () => {
     const { client, time } = await makeWorld(["m"]);
-    const run = <T>(call: Promise<T>): Promise<T> => time.until(call);
+    const run = <T>(call: Promise<T>): Promise<T> => time.finish(call);
     await run(client.put("user/1", "Ada"));
     assert.equal(text(await run(client.get("user/1"))), "Ada");
     assert.equal(await run(client.get("nobody")), undefined);
@@ -46,7 +46,7 @@ describe("calls on one key", () => {
   });
 
   it("refuse bad keys and values before anything is sent", async () => {
-    const { client, cluster } = await makeWorld();
+    const { client, front } = await makeWorld();
     await assert.rejects(client.put("", "x"), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.put("k".repeat(4097), "x"), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.put("k", Buffer.alloc(6 * 1024 * 1024 + 1)), { code: "VALUE_TOO_LARGE" });
@@ -54,45 +54,42 @@ describe("calls on one key", () => {
     await assert.rejects(client.get(17 as unknown as string), { code: "INVALID_ARGUMENT" });
     await assert.rejects(client.getSequence("k", 0), { code: "INVALID_ARGUMENT" });
     await assert.rejects(client.get("k", { timeoutMs: 0 }), { code: "INVALID_ARGUMENT" });
-    assert.equal(cluster.lookups, 0);
+    assert.equal(front.lookups, 0);
   });
 
   it("refuse text that UTF-8 cannot hold: different keys would become the same", async () => {
-    const { client, cluster } = await makeWorld();
+    const { client, front } = await makeWorld();
     const half = "a\ud800";
     await assert.rejects(client.put(half, "x"), { code: "INVALID_ARGUMENT", message: /^key:/ });
     await assert.rejects(client.put("k", half), { code: "INVALID_ARGUMENT", message: /^value:/ });
     await assert.rejects(client.compareAndPut("k", half, "x"), { code: "INVALID_ARGUMENT", message: /^expect:/ });
     await assert.rejects(client.deleteRange("a", half), { code: "INVALID_ARGUMENT", message: /^range:/ });
-    assert.equal(cluster.lookups, 0);
+    assert.equal(front.lookups, 0);
   });
 
   it("take keys and values as they are at the call: the caller may use his buffers again at once", async () => {
-    const { client, cluster, time } = await makeWorld();
+    const { client, stores, time } = await makeWorld();
     const value = Buffer.alloc(1);
     const writes = ["a", "b", "c"].map((key) => {
       value.write(key);
       return client.put(key, value);
     });
-    await time.until(Promise.all(writes));
-    assert.deepEqual(
-      [...cluster.data.values].map(([key, written]) => key + Buffer.from(written).toString()),
-      ["aa", "bb", "cc"],
-    );
+    await time.finish(Promise.all(writes));
+    assert.deepEqual(await stores.data(), { a: "a", b: "b", c: "c" });
     const key = Buffer.alloc(1);
     const reads = ["a", "b", "c"].map((name) => {
       key.write(name);
       return client.get(key);
     });
-    assert.deepEqual((await time.until(Promise.all(reads))).map(text), ["a", "b", "c"]);
+    assert.deepEqual((await time.finish(Promise.all(reads))).map(text), ["a", "b", "c"]);
   });
 
   it("keep keys with non-ASCII text apart by their UTF-8 bytes", async () => {
-    const { client, cluster, time } = await makeWorld([Buffer.from("é").toString("latin1")]);
-    await time.until(client.put("é", "1"));
-    await time.until(client.put("z", "2"));
+    const { client, front, time } = await makeWorld([Buffer.from("é").toString("latin1")]);
+    await time.finish(client.put("é", "1"));
+    await time.finish(client.put("z", "2"));
     assert.deepEqual(
-      cluster.seen.map(({ regionId }) => regionId),
+      front.seen.map(({ regionId }) => regionId),
       [11, 10],
     );
   });
@@ -102,63 +99,62 @@ describe("calls on several keys", () => {
   const keys = Array.from({ length: 30 }, (_, i) => `${String.fromCharCode(97 + (i % 26))}${i}`);
 
   it("divide by region and answer in the order asked for", async () => {
-    const { client, cluster, time } = await makeWorld(["g", "p"]);
-    await time.until(client.putAll(keys.map((key) => ({ key, value: `=${key}` }))));
-    assert.equal(cluster.applied.length, 3);
+    const { client, front, stores, time } = await makeWorld(["g", "p"]);
+    await time.finish(client.putAll(keys.map((key) => ({ key, value: `=${key}` }))));
+    assert.equal(front.seen.length, 3);
     const asked = [...keys, "missing"].reverse();
-    const values = await time.until(client.multiGet(asked));
+    const values = await time.finish(client.multiGet(asked));
     assert.deepEqual(
       values.map(text),
       asked.map((key) => (key === "missing" ? undefined : `=${key}`)),
     );
-    await time.until(client.deleteAll(keys.slice(0, 29)));
-    assert.equal(cluster.data.values.size, 1);
-    await time.until(client.putAll([]));
-    assert.deepEqual(await time.until(client.multiGet([])), []);
+    await time.finish(client.deleteAll(keys.slice(0, 29)));
+    assert.equal((await stores.keys()).length, 1);
+    await time.finish(client.putAll([]));
+    assert.deepEqual(await time.finish(client.multiGet([])), []);
   });
 
   it("divide only the part whose region split meanwhile, with fresh seqs when it was certainly not applied", async () => {
-    const { client, cluster, time } = await makeWorld(["m"]);
-    await time.until(client.ready());
-    cluster.split(10, "g", 20).leader = 3;
-    await time.until(client.putAll(keys.map((key) => ({ key, value: key }))));
-    assert.equal(cluster.data.values.size, keys.length);
-    const seqs = cluster.applied.map(({ seq }) => seq);
-    assert.equal(new Set(seqs).size, 3, "three parts with a seq each");
-    const untouched = cluster.seen.filter(({ regionId }) => regionId === 11);
+    const { client, front, stores, time } = await makeWorld(["m"]);
+    await time.finish(client.ready());
+    await stores.split(10, "g", 20, 3);
+    await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
+    assert.equal((await stores.keys()).length, keys.length);
+    const seqs = front.seen.map(({ command }) => command?.seq);
+    assert.equal(new Set(seqs).size, 4, "one refused part and three applied, with a seq each");
+    const untouched = front.seen.filter(({ regionId }) => regionId === 11);
     assert.equal(untouched.length, 1);
   });
 
   it("keep the seq of a divided part that may have been applied, so that it is not applied twice", async () => {
-    const { client, cluster, net, time } = await makeWorld();
-    await time.until(client.ready());
-    cluster.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
+    const { client, front, stores, time } = await makeWorld();
+    await time.finish(client.ready());
+    front.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
     const write = client.putAll(keys.map((key) => ({ key, value: "old" })));
     await time.settle();
-    assert.equal(cluster.applied.length, 1);
-    const child = cluster.split(10, "m", 20);
-    net.kill(cluster.address(1));
-    cluster.region(10).leader = 2;
-    child.leader = 2;
-    cluster.data.values.set("a0", Buffer.from("of another client"));
-    await time.until(write);
-    assert.equal(cluster.applied.length, 1, "both parts were recognised");
-    assert.equal(cluster.data.values.get("a0")?.toString(), "of another client");
-    await time.until(client.put("z", "next"));
-    assert.equal(cluster.applied.at(-1)?.lowestOutstanding, cluster.applied.at(-1)?.seq, "the shared seq has ended");
+    await stores.write(["a0", "z25"], "of another client");
+    await stores.split(10, "m", 20, 2);
+    front.kill(1);
+    await stores.elect(10, 2);
+    await time.finish(write);
+    const { a0, b1, z25 } = await stores.data();
+    assert.deepEqual([a0, b1, z25], ["of another client", "old", "of another client"], "both parts were recognised");
+    await time.finish(client.put("z", "next"));
+    const last = front.seen.at(-1)?.command ?? assert.fail();
+    assert.equal(last.lowestOutstanding, last.seq, "the shared seq has ended");
   });
 
   it("say which regions failed and apply the others", async () => {
-    const { client, cluster, time } = await makeWorld(["m"]);
-    await time.until(client.ready());
-    cluster.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
-    const error = await time.until(partialFailure(client.putAll(keys.map((key) => ({ key, value: key })))));
+    const { client, front, stores, time } = await makeWorld(["m"]);
+    await time.finish(client.ready());
+    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
+    const error = await time.finish(partialFailure(client.putAll(keys.map((key) => ({ key, value: key })))));
     assert.equal(error.code, "DISK_FULL");
     assert.deepEqual(
       error.failures.map(({ regionId, count }) => [regionId, count]),
       [[11, keys.filter((key) => key >= "m").length]],
     );
-    assert.equal(cluster.data.values.size, keys.filter((key) => key < "m").length);
+    assert.equal((await stores.keys()).length, keys.filter((key) => key < "m").length);
     assert.deepEqual(
       error.outcome.applied.map(({ index }) => keys[index]),
       keys.filter((key) => key < "m"),
@@ -167,76 +163,76 @@ describe("calls on several keys", () => {
   });
 
   it("say of every key whether it was written, was not, or perhaps", async () => {
-    const { client, cluster, time } = await makeWorld(["g", "p"]);
-    await time.until(client.ready());
+    const { client, front, time } = await makeWorld(["g", "p"]);
+    await time.finish(client.ready());
     const list = ["z", "a", "h", "b", "q"];
     const fates = { 10: "serve", 11: "apply-and-drop", 12: wireError("PROPOSAL_DROPPED") } as const;
-    cluster.intercept = ({ regionId }) => fates[regionId as 10];
+    front.intercept = ({ regionId }) => fates[regionId as 10];
     const write = () =>
       client.putAll(
         list.map((key) => ({ key, value: key })),
         { timeoutMs: 2_000 },
       );
-    const error = await time.until(partialFailure(write()));
+    const error = await time.finish(partialFailure(write()));
     const { applied, unknown, notApplied } = error.outcome;
     const names = (targets: typeof applied) => targets.map(({ index, key }) => `${index} ${key.toString()}`);
     assert.deepEqual([applied, unknown, notApplied].map(names), [["1 a", "3 b"], ["2 h"], ["0 z", "4 q"]]);
     assert.match(error.message, /^putAll: 2 written; 1 perhaps written: "h"; 2 not written: "z", "q" \(region/);
     assert.equal(error.details.maybeApplied, true);
 
-    cluster.intercept = () => wireError("PROPOSAL_DROPPED");
-    const none = await time.until(partialFailure(write()));
+    front.intercept = () => wireError("PROPOSAL_DROPPED");
+    const none = await time.finish(partialFailure(write()));
     assert.equal(none.details.maybeApplied, false);
     assert.equal(none.outcome.notApplied.length, list.length);
 
-    cluster.intercept = ({ regionId }) => (regionId === 11 ? wireError("PROPOSAL_DROPPED") : "serve");
-    const range = await time.until(partialFailure(client.deleteRange("b", "z", { timeoutMs: 500 })));
+    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("PROPOSAL_DROPPED") : "serve");
+    const range = await time.finish(partialFailure(client.deleteRange("b", "z", { timeoutMs: 500 })));
     assert.match(range.message, /^deleteRange: 2 written; 1 not written: \["g", "p"\)/);
   });
 
   it("write all or nothing where the client itself has no room for all parts", async () => {
-    const { client, cluster, time } = await makeWorld(["m"], { maxOutstanding: 2 });
-    await time.until(client.ready());
+    const { client, stores, time } = await makeWorld(["m"], { maxOutstanding: 2 });
+    await time.finish(client.ready());
     const other = client.put("a", "1");
     const entries = ["b", "x"].map((key) => ({ key, value: "1" }));
-    const error = await time.until(partialFailure(client.putAll(entries)));
+    const error = await time.finish(partialFailure(client.putAll(entries)));
     assert.deepEqual([error.code, error.details.maybeApplied], ["SERVER_BUSY", false]);
     assert.equal(error.outcome.notApplied.length, 2);
-    await time.until(other);
-    assert.deepEqual([...cluster.data.values.keys()], ["a"]);
+    await time.finish(other);
+    assert.deepEqual(await stores.keys(), ["a"]);
   });
 
   it("are not cut short by the client's limit when their regions are found", async () => {
-    const { client, cluster, time } = await makeWorld(["m"], { maxOutstanding: 1 });
+    const { client, stores, time } = await makeWorld(["m"], { maxOutstanding: 1 });
     const entries = ["b", "x"].map((key) => ({ key, value: "1" }));
-    await time.until(client.putAll(entries, { signal: new AbortController().signal }));
-    assert.equal(cluster.data.values.size, 2);
+    await time.finish(client.putAll(entries, { signal: new AbortController().signal }));
+    assert.equal((await stores.keys()).length, 2);
   });
 
   it("ask for half as much when the values exceed a message", async () => {
-    const { client, cluster, time } = await makeWorld();
-    await time.until(client.putAll(keys.map((key) => ({ key, value: key }))));
-    cluster.intercept = ({ operation }) =>
+    const { client, front, time } = await makeWorld();
+    await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
+    front.intercept = ({ operation }) =>
       (operation.read?.keys.length ?? 0) > 8 ? wireError("BATCH_TOO_LARGE") : "serve";
-    const values = await time.until(client.multiGet(keys));
+    const values = await time.finish(client.multiGet(keys));
     assert.deepEqual(values.map(text), keys);
   });
 
   it("delete a range over regions", async () => {
-    const { client, cluster, time } = await makeWorld(["g", "p"]);
-    await time.until(client.putAll(keys.map((key) => ({ key, value: key }))));
-    cluster.split(11, "k", 30).leader = 3;
-    await time.until(client.deleteRange("c", "t"));
-    assert.deepEqual([...cluster.data.values.keys()].sort(), keys.filter((key) => key < "c" || key >= "t").sort());
-    await time.until(client.deleteRange(undefined, undefined));
-    assert.equal(cluster.data.values.size, 0);
+    const { client, stores, time } = await makeWorld(["g", "p"]);
+    await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
+    await stores.split(11, "k", 30, 3);
+    await time.finish(client.deleteRange("c", "t"));
+    assert.deepEqual(await stores.keys(), keys.filter((key) => key < "c" || key >= "t").sort());
+    await time.finish(client.deleteRange(undefined, undefined));
+    assert.equal((await stores.keys()).length, 0);
     await assert.rejects(client.deleteRange("b", "a"), { code: "INVALID_ARGUMENT" });
   });
 
   it("compare and put all within one region, and refuse several", async () => {
-    const { client, cluster, time } = await makeWorld(["m"]);
+    const { client, stores, time } = await makeWorld(["m"]);
     assert.equal(
-      await time.until(
+      await time.finish(
         client.compareAndPutAll([
           { key: "a", update: "1" },
           { key: "b", update: "1" },
@@ -245,7 +241,7 @@ describe("calls on several keys", () => {
       true,
     );
     assert.equal(
-      await time.until(
+      await time.finish(
         client.compareAndPutAll([
           { key: "a", expect: "1", update: "2" },
           { key: "b", expect: "0", update: "2" },
@@ -257,9 +253,9 @@ describe("calls on several keys", () => {
       { key: "a", expect: "1", update: "3" },
       { key: "x", update: "3" },
     ];
-    await assert.rejects(time.until(client.compareAndPutAll(across)), { code: "INVALID_ARGUMENT" });
-    assert.equal(cluster.data.values.get("a")?.toString(), "1");
-    assert.equal(await time.until(client.compareAndPutAll(across, { perRegion: true })), true);
+    await assert.rejects(time.finish(client.compareAndPutAll(across)), { code: "INVALID_ARGUMENT" });
+    assert.equal((await stores.data())["a"], "1");
+    assert.equal(await time.finish(client.compareAndPutAll(across, { perRegion: true })), true);
     assert.equal(client.stats().outstanding, 0);
   });
 });
@@ -278,18 +274,19 @@ describe("scans", () => {
         fc.boolean(),
         async (keys, borders, start, end, limit, isReverse) => {
           fc.pre(start === undefined || end === undefined || start < end);
-          const { client, cluster, time } = await makeWorld([...borders].sort());
-          for (const each of keys) cluster.data.values.set(each, Buffer.from(each));
+          const { client, stores, time } = await makeWorld([...borders].sort());
+          await stores.write(keys);
           const expected = [...keys]
             .sort()
             .filter((k) => (start === undefined || k >= start) && (end === undefined || k < end));
           if (isReverse) expected.reverse();
           const range = { start, end, limit };
-          const found = await time.until(isReverse ? client.reverseScan(range) : client.scan(range));
+          const found = await time.finish(isReverse ? client.reverseScan(range) : client.scan(range));
           assert.deepEqual(
             found.map((entry) => entry.key.toString()),
             expected.slice(0, limit),
           );
+          assert.equal(client.stats().retries, 0);
         },
       ),
       { numRuns: 60 },
@@ -297,33 +294,33 @@ describe("scans", () => {
   });
 
   it("read no more regions than a limit needs", async () => {
-    const { client, cluster, time } = await makeWorld(["g", "p"]);
-    for (const key of ["a", "b", "h", "q"]) cluster.data.values.set(key, Buffer.from(key));
-    await time.until(client.scan({ limit: 2 }));
+    const { client, front, stores, time } = await makeWorld(["g", "p"]);
+    await stores.write(["a", "b", "h", "q"]);
+    await time.finish(client.scan({ limit: 2 }));
     assert.deepEqual(
-      cluster.seen.map(({ regionId }) => regionId),
+      front.seen.map(({ regionId }) => regionId),
       [10],
     );
   });
 
   it("return keys alone when asked to", async () => {
     const { client, time } = await makeWorld();
-    await time.until(client.put("a", "value"));
-    const [entry] = await time.until(client.scan({ returnValue: false }));
+    await time.finish(client.put("a", "value"));
+    const [entry] = await time.finish(client.scan({ returnValue: false }));
     assert.deepEqual([entry?.key.toString(), entry?.value.length], ["a", 0]);
   });
 
   it("iterate lazily, with the next page on its way", async () => {
-    const { client, cluster, time } = await makeWorld(["m"]);
-    for (let i = 0; i < 26; i++) cluster.data.values.set(String.fromCharCode(97 + i), Buffer.from("v"));
+    const { client, front, stores, time } = await makeWorld(["m"]);
+    await stores.write(ALPHABET);
     const iterator = client.iterator({ bufSize: 5 });
-    const first = await time.until(iterator.next());
+    const first = await time.finish(iterator.next());
     await time.settle();
     assert.equal((first.value as { key: Buffer }).key.toString(), "a");
-    assert.equal(cluster.seen.length, 2);
-    await time.until(iterator.return());
+    assert.equal(front.seen.length, 2);
+    await time.finish(iterator.return());
     const keys: string[] = [];
-    await time.until(
+    await time.finish(
       (async () => {
         for await (const { key } of client.iterator({ bufSize: 5, reverse: true, limit: 20 }))
           keys.push(key.toString());
@@ -333,22 +330,22 @@ describe("scans", () => {
   });
 
   it("iterate over the range as it was at the call", async () => {
-    const { client, cluster, time } = await makeWorld();
-    for (const key of ["a", "b", "c"]) cluster.data.values.set(key, Buffer.from("v"));
+    const { client, stores, time } = await makeWorld();
+    await stores.write(["a", "b", "c"]);
     const start = Buffer.from("b");
     const iterator = client.iterator({ start });
     start.write("a");
-    const first = await time.until(iterator.next());
+    const first = await time.finish(iterator.next());
     assert.equal((first.value as { key: Buffer }).key.toString(), "b");
   });
 
   it("go on after keys of the greatest length", async () => {
-    const { client, cluster, time } = await makeWorld();
+    const { client, stores, time } = await makeWorld();
     const longest = (last: string): string => "a".repeat(4095) + last;
     const keys = [longest("a"), longest("b"), longest("\xff"), "b", "\xff".repeat(4096)];
-    for (const key of keys) cluster.data.values.set(key, Buffer.from("v"));
+    await stores.write(keys);
     const seen: string[] = [];
-    await time.until(
+    await time.finish(
       (async () => {
         for await (const { key } of client.iterator({ bufSize: 1 })) seen.push(key.toString("latin1"));
       })(),
@@ -357,47 +354,32 @@ describe("scans", () => {
   });
 
   it("go on where a region that split meanwhile continues", async () => {
-    const { client, cluster, time } = await makeWorld();
-    for (let i = 0; i < 26; i++) cluster.data.values.set(String.fromCharCode(97 + i), Buffer.from("v"));
-    await time.until(client.ready());
-    cluster.split(10, "m", 20).leader = 2;
-    const entries = await time.until(client.scan({ start: "c", end: "x" }));
+    const { client, stores, time } = await makeWorld();
+    await stores.write(ALPHABET);
+    await time.finish(client.ready());
+    await stores.split(10, "m", 20, 2);
+    const entries = await time.finish(client.scan({ start: "c", end: "x" }));
     assert.equal(entries.map(({ key }) => key.toString()).join(""), "cdefghijklmnopqrstuvw");
   });
 });
 
 describe("batch", () => {
-  it("separates reads from writes and keeps the order on one key", () => {
-    const operations: BatchOperation[] = [
-      { type: "put", key: "a", value: "1" },
-      { type: "put", key: "b", value: "1" },
-      { type: "put", key: "a", value: "2" },
-      { type: "get", key: "a" },
-      { type: "get", key: "a" },
-      { type: "delete", key: "a" },
-    ];
-    assert.deepEqual(
-      groupBatch(operations).map((group) => group.length),
-      [2, 1, 2, 1],
-    );
-  });
-
   it("writes what was given, also in a later group", async () => {
-    const { client, cluster, time } = await makeWorld();
+    const { client, stores, time } = await makeWorld();
     const value = Buffer.from("1");
     const batch = client.batch([
       { type: "get", key: "a" },
       { type: "put", key: "a", value },
     ]);
     value.write("2");
-    await time.until(batch);
-    assert.equal(Buffer.from(cluster.data.values.get("a") ?? []).toString(), "1");
+    await time.finish(batch);
+    assert.equal((await stores.data())["a"], "1");
   });
 
   it("answers in call order and settles each on its own", async () => {
-    const { client, cluster, time } = await makeWorld(["m"]);
-    cluster.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
-    const results = await time.until(
+    const { client, front, time } = await makeWorld(["m"]);
+    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
+    const results = await time.finish(
       client.batch([
         { type: "put", key: "a", value: "1" },
         { type: "put", key: "x", value: "1" },

@@ -1,0 +1,68 @@
+/** A client, real stores, and a front between them, in virtual time. */
+import { createClient, type ConnectOptions } from "@rhea/client";
+import type { Net, RpcChannel } from "@rhea/common";
+import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
+import { Front, PD } from "./front.js";
+import { addressOf, Stores } from "./stores.js";
+
+/** The client's end of its connections, with what a socket would say of them. */
+class Sockets implements Pick<Net, "connect"> {
+  /** All that the client has opened. */
+  readonly streams: { readonly address: string; isFull: boolean; drain(): void }[] = [];
+  receivedBytes = (): number => 0;
+  readonly #net: Net;
+
+  constructor(net: Net) {
+    this.#net = net;
+  }
+
+  connect(address: string): RpcChannel {
+    const channel = this.#net.connect(address);
+    const stream: RpcChannel["stream"] = (method) => {
+      const real = channel.stream(method);
+      const state = { address, isFull: false, drain: (): void => undefined };
+      this.streams.push(state);
+      return {
+        ...real,
+        send: (message) => real.send(message) && !state.isFull,
+        listen: (listener) => {
+          real.listen(listener);
+          state.drain = () => {
+            state.isFull = false;
+            listener.onDrain?.();
+          };
+        },
+      };
+    };
+    const unary: RpcChannel["unary"] = (...call) => channel.unary(...call);
+    return { address, stream, unary, receivedBytes: () => this.receivedBytes(), close: () => channel.close() };
+  }
+}
+
+/** `borders`: between the regions, whose ids count from 10. `timers`: those of the client that are set. */
+export async function makeWorld(borders: readonly string[] = [], options: Partial<ConnectOptions> = {}, count = 3) {
+  const time = new VirtualTime();
+  const network = new TestNet(time, 0);
+  const stores = new Stores(time, network, count);
+  const front = new Front(time, network, stores);
+  await front.start(PD, ...stores.ids);
+  await stores.start(borders);
+  const sockets = new Sockets(network.of("client"));
+  const net = { ...network.of("client"), connect: (address: string) => sockets.connect(address) };
+  const timers = new Set<object>();
+  const setTimer = (delayMs: number, run: () => void) => {
+    const timer = time.plan(delayMs, () => {
+      timers.delete(timer);
+      run();
+    });
+    timers.add(timer);
+    const cancel = (): void => {
+      timers.delete(timer);
+      timer.cancel();
+    };
+    return { cancel };
+  };
+  const environment = { net, clock: time.clock, scheduler: { ...time.scheduler, setTimer }, rng: createRandom(7) };
+  const client = createClient({ pd: [addressOf(PD)], ...options }, environment);
+  return { time, stores, front, sockets, timers, client };
+}

@@ -1,3 +1,4 @@
+import type { clusterSettings } from "../api/index.js";
 import type { PdConfig } from "./observed.js";
 
 /** What an action does. Executors switch over it; every kind may be repeated without harm. */
@@ -40,7 +41,7 @@ export type Step =
       readonly toName: string;
     }
   | { readonly kind: "reportDiskLost"; readonly name: string; readonly storeId: number }
-  | { readonly kind: "setClusterConfig"; readonly config: PdConfig };
+  | { readonly kind: "setClusterConfig"; readonly config: PdConfig & ReturnType<typeof clusterSettings> };
 
 /** One step of the plan with everything a person needs to agree to it. */
 export type Action = Step & {

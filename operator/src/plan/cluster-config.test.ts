@@ -3,6 +3,13 @@ import type { PdUser } from "./observed.js";
 import { NOW, actionsOf, blockedOf, observed, view, wanted } from "./plan-fixture.js";
 import { plan } from "./plan.js";
 
+describe("settings in the plan", () => {
+  it("are not told again and again to a PD that does not know them", () => {
+    const { operationLimit: _, ...config } = view().config;
+    assert.deepEqual(actionsOf(observed({ view: view({ config }) })), []);
+  });
+});
+
 describe("users in the plan", () => {
   const ada = { name: "ada", grants: [{ prefix: "a/", access: "write" }] } as const;
   const bob = { ...ada, name: "bob" };

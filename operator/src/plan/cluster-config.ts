@@ -7,10 +7,13 @@ import type { PdUser } from "./observed.js";
 export function planClusterConfig({ view, desired }: Context): PlanPart {
   if (view === undefined) return NOTHING;
   const wanted = { ...clusterSettings(desired), logLevel: desired.logLevel };
-  const keys = Object.keys(wanted) as (keyof typeof wanted)[];
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // untold, every process logs at info
+  // A setting that PD does not know yet would be sent again and again.
+  const keys = (Object.keys(wanted) as (keyof typeof wanted)[]).filter((key) => known[key] !== undefined);
   const changes = [
-    ...keys.filter((key) => wanted[key] !== known[key]).map((key) => `${key} is ${known[key]}, wanted ${wanted[key]}`),
+    ...keys
+      .filter((key) => wanted[key] !== known[key])
+      .map((key) => `${key} is ${String(known[key])}, wanted ${wanted[key]}`),
     ...(known.users === undefined ? [] : userChanges(known.users.list, desired.users)),
   ];
   const reason = "this version knows no users: set a newer spec.image or spec.version, or remove spec.users";

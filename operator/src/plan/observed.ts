@@ -1,4 +1,5 @@
 /** What the plan looks at: the platform's own records joined with PD's view. Plain values; who reads them off is the platform. */
+import type { ClusterConfig, ClusterSettingName } from "@rhea/proto";
 
 /** The process of a store or of a PD member, as the platform sees it. Times are on the clock of `now`. */
 export type ProcessState =
@@ -157,13 +158,11 @@ export interface PdDispute {
   readonly message: string;
 }
 
-/** PD's settings that the operator owns. */
-export interface PdConfig {
+type PdSettings = { readonly [Name in ClusterSettingName]: NonNullable<ClusterConfig[Name]> };
+
+/** PD's settings. One that PD's version does not know is absent. */
+export interface PdConfig extends Partial<PdSettings> {
   readonly replicas: number;
-  readonly repair: string;
-  readonly regionMaxBytes: number;
-  readonly regionMaxKeys: number;
-  readonly operationLimit: number;
   /** Of all processes; empty: each has its own. */
   readonly logLevel: string;
   /** Absent: PD is of a version without users. */

@@ -1,5 +1,5 @@
 /** A settled cluster of three stores for the tests of the plan, with every part replaceable. Used by tests alone. */
-import { resolveCluster, type DesiredCluster } from "../api/resolve.js";
+import { clusterSettings, resolveCluster, type DesiredCluster } from "../api/index.js";
 import { describeStep } from "./action.js";
 import type {
   Observed,
@@ -153,14 +153,7 @@ export function view(change: Partial<PdView> = {}): PdView {
     ageMs: 100,
     isBootstrapped: true,
     members: [pdMember(0, { isLeader: true })],
-    config: {
-      replicas: 3,
-      repair: "operator",
-      regionMaxBytes: 1000,
-      regionMaxKeys: 100,
-      operationLimit: 4,
-      logLevel: "info",
-    },
+    config: { ...clusterSettings(wanted()), logLevel: "info" },
     stores: [pdStore(0), pdStore(1), pdStore(2)],
     regions: [region(5, [0, 1, 2]), region(6, [0, 1, 2])],
     disputes: [],

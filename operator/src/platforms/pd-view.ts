@@ -1,5 +1,6 @@
 import type { Admin } from "@rhea/client";
 import {
+  CLUSTER_SETTINGS,
   PeerRole,
   StepKind,
   StoreState,
@@ -58,11 +59,10 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
       isHealthy: healthy,
     })),
     config: {
+      ...Object.fromEntries(
+        Object.entries(info.config ?? {}).filter(([name, value]) => name in CLUSTER_SETTINGS && value !== null),
+      ),
       replicas: info.config?.replicas ?? 0,
-      repair: info.config?.repair ?? "",
-      regionMaxBytes: info.config?.regionMaxBytes ?? 0,
-      regionMaxKeys: info.config?.regionMaxKeys ?? 0,
-      operationLimit: info.config?.operationLimit ?? 0,
       logLevel: info.config?.logLevel ?? "",
       ...(info.config?.users ? { users: info.config.users } : {}),
     },

@@ -35,7 +35,7 @@ const { values: flags } = parseArgs({
 function count(name: "seconds" | "concurrency" | "value-bytes" | "keys"): number {
   const value = Number(flags[name]);
   if (Number.isSafeInteger(value) && value >= 1) return value;
-  process.stderr.write(`--${name}: ${flags[name]} given, a whole number from 1 on is needed\n`);
+  process.stderr.write(`--${name}: ${flags[name]} given, expected a whole number of at least 1\n`);
   process.exit(2);
 }
 

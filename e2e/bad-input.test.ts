@@ -212,15 +212,15 @@ describe("a running cluster", function () {
     const { code, out, err } = await ctl(["import"], input);
     assert.equal(code, 2);
     assert.match(out, /^imported 2 records, 2 failed/);
-    assert.match(err, /^line 2: INVALID_ARGUMENT: it is not JSON\nline 3: INVALID_ARGUMENT: "key" is no string\n/);
+    assert.match(err, /^line 2: INVALID_ARGUMENT: it is not JSON\nline 3: INVALID_ARGUMENT: "key" is not a string\n/);
     assert.equal(await ok("scan", "--prefix", "i/"), "i/1\ta\ni/2\tc\n");
   });
 
   it("keeps what it has while its file is wrong, shows the mistake, and takes the repaired file", async () => {
     writeFileSync(file, "spec: [\t");
-    await operator?.says(/the cluster file is not taken over: [^\n]*cluster\.yaml:1:/);
+    await operator?.says(/the cluster file was rejected: [^\n]*cluster\.yaml:1:/);
     const status = await run(PROGRAMS.start, ["--status", "--data-dir", dataDir]);
-    assert.match(status.out, /3 of 3 stores serve[\s\S]*cluster\.yaml:1:/);
+    assert.match(status.out, /3 of 3 stores serving[\s\S]*cluster\.yaml:1:/);
     writeFileSync(file, CLUSTER.replace("spec:", "spec:\n  failover: { deadAfterSeconds: 60 }"));
     await operator?.says(/the cluster file has changed: generation \d+/);
     writeFileSync(file, CLUSTER);
@@ -273,7 +273,7 @@ describe("a running cluster", function () {
     assert.equal(await ok("get", "adopted"), "1\n");
     operator = start();
     await operator.says(/three things to try/);
-    assert.match(operator.said(), new RegExp(`runs already as process ${before[0]}`));
+    assert.match(operator.said(), new RegExp(`is already running as process ${before[0]}`));
     assert.deepEqual(noted(), before);
   });
 

@@ -65,7 +65,7 @@ describe("a copied data directory", function () {
     const refused = await local("copy", "--once");
     assert.notEqual(refused.code, 0);
     assert.match(refused.err, /still there, so this is a copy.*--copied/);
-    assert.match((await local("copy", "--stop")).out, /nothing runs/);
+    assert.match((await local("copy", "--stop")).out, /nothing is running/);
     cpSync(at("copy"), at("second"), { recursive: true });
     assert.equal((await local("second", "--reset", "--yes")).code, 0);
     assert.deepEqual(pidsOf(original), pids);
@@ -82,7 +82,7 @@ describe("a copied data directory", function () {
     await stop(original);
     await stop(copy);
     renameSync(at("original"), at("moved"));
-    assert.match((await local("moved", "--once")).err, /--moved goes on with it.*--copied/);
+    assert.match((await local("moved", "--once")).err, /--moved resumes it.*--copied/);
     cpSync(at("moved"), at("early"), { recursive: true });
     const early = await start("early", "copied");
     assert.deepEqual(early.status().pd, original.status().pd, "it has the original's ports");

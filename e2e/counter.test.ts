@@ -161,7 +161,7 @@ describe("examples/counter", function () {
 
   it("says on SIGUSR2 what it is at, and what is wrong with its arguments", async () => {
     const [address = ""] = addresses;
-    const process = running.get(address) ?? assert.fail("it does not run");
+    const process = running.get(address) ?? assert.fail("it is not running");
     process.kill("SIGUSR2");
     await process.says(new RegExp(`group ${COUNTER_GROUP}\\b`));
     const [first = "", ...rest] = node("counter-server.ts", ["--data", root]);

@@ -91,7 +91,7 @@ describe("rheactl offline log", function () {
     const { code, out, err } = await rheactl("offline", "log", "verify", directory());
     assert.equal(code, 0, err);
     assert.match(out, /0001\.wal\s.*\s6\s+0\s+0\s+2/);
-    assert.match(out, /go on with 2 of 2 groups; the log was closed in order/);
+    assert.match(out, /would keep 2 of 2 groups; the log was closed cleanly/);
     assert.deepEqual(contents(directory()), before);
   });
 
@@ -128,7 +128,7 @@ describe("rheactl offline log", function () {
     assert.equal((await rheactl("offline", "log", "dump", directory())).code, 6);
     flip("RHSG");
     const refused = await rheactl("offline", "log", "verify", directory());
-    assert.match(refused.out, /go on with 0 of 0 groups|refuse the store/);
+    assert.match(refused.out, /would keep 0 of 0 groups|refuse the store/);
   });
 
   it("dump shows one group's records and a range of entries", async () => {
@@ -165,14 +165,14 @@ describe("rheactl offline log", function () {
       for (const command of ["verify", "dump"]) {
         const { code, out, err } = await rheactl("offline", "log", command, dir);
         assert.equal(code, 3, out + err);
-        assert.match(err, /LOCKED: .*a store process runs/);
+        assert.match(err, /LOCKED: .*a store process is using it/);
       }
     }
     store.kill("SIGTERM");
     await store.ended;
     const { code, out } = await rheactl("offline", "log", "verify", dataDir);
     assert.equal(code, 0, out);
-    assert.match(out, /go on with 1 of 1 groups; the log was closed in order/);
+    assert.match(out, /would keep 1 of 1 groups; the log was closed cleanly/);
     assert.ok(!out.includes("No lock was found"));
   });
 

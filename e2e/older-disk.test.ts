@@ -116,7 +116,7 @@ describe("a site whose stores all restart", function () {
   };
 
   const expectNewBeginning = async ({ process }: Part): Promise<void> => {
-    await process.says(/set aside: begins anew/, 60_000);
+    await process.says(/aside: starting over/, 60_000);
     await process.says(/ ready: [^]* ready: /, 60_000);
   };
 
@@ -155,8 +155,8 @@ describe("a site whose stores all restart", function () {
     await Promise.all([start(a), start(c)]);
     await assert.rejects(reconnect(3_000).then((kv) => kv.put("lost", "x", { timeoutMs: 3_000 })));
     await start(b);
-    await a.process.says(/this disk is an older image: waits/);
-    assert.match(await readyPage(a), /begins anew as soon as nobody needs its data: PD: /);
+    await a.process.says(/this disk is stale: waiting/);
+    assert.match(await readyPage(a), /starts over as soon as its data is no longer needed: PD: /);
     await start(pd);
     await expectNewBeginning(a);
     await check("first", "acknowledged");
@@ -187,7 +187,7 @@ describe("a site whose stores all restart", function () {
     await kill(a, b);
     restore();
     await Promise.all([pd, a].map(start));
-    await a.process.says(/this disk is an older image: waits/, 60_000);
+    await a.process.says(/this disk is stale: waiting/, 60_000);
     await Promise.all([b, c].map(start));
     await check("first", "acknowledged");
   });
@@ -221,7 +221,7 @@ describe("a site whose stores all restart", function () {
     const ends: string[] = [];
     for (let times = 0; times < 3; times++) {
       await start(a);
-      await a.process.says(/this disk is an older image: waits/, 60_000);
+      await a.process.says(/this disk is stale: waiting/, 60_000);
       ends.push(/ends before frame (\d+)/.exec(await readyPage(a))?.[1] ?? assert.fail("not refused by its log"));
       await kill(a);
     }
@@ -233,7 +233,7 @@ describe("a site whose stores all restart", function () {
     await kill(...stores);
     for (let times = 0; times < 2; times++) {
       await start(a);
-      await a.process.says(/groups wait until it is sure/, 60_000);
+      await a.process.says(/groups are held until this disk/, 60_000);
       a.process.kill("SIGTERM");
       await a.process.ended;
     }
@@ -255,8 +255,8 @@ describe("a site whose stores all restart", function () {
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(pd, ...stores);
     await Promise.all([start(a), start(b)]);
-    await a.process.says(/groups wait until it is sure.*end-wait/);
-    assert.match(await readyPage(a), /1 regions wait for PD or stores \d+ to say that this disk is the newest/);
+    await a.process.says(/groups are held until this disk.*end-wait/);
+    assert.match(await readyPage(a), /1 regions wait for PD or stores \d+ to confirm that this disk is current/);
     await assert.rejects(reconnect(2_000).then((kv) => kv.put("early", "x", { timeoutMs: 2_000 })));
     for (const { address } of [a, b]) {
       const typed = await run(PROGRAMS.rheactl, ["--pd", pd.address, "end-wait", address], { input: "77\n" });

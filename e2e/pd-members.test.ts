@@ -208,7 +208,7 @@ describe("PD's members", function () {
     await start(first.name, addresses());
     const second = leaderOf(await settled(["pd-0", "pd-1", "pd-2"]));
     second.process.kill("SIGKILL");
-    await store.says(/warn .*no heartbeats with PD/);
+    await store.says(/warn .*heartbeats to PD are failing/);
   });
 
   it("all start again, by SIGTERM and by kill -9, and go on", async () => {

@@ -146,9 +146,9 @@ describe("a cluster under TLS", function () {
     await assert.rejects(connect({ ...short, tls: outsider }), refused);
     const late = await install("late", first, [second]);
     await assert.rejects(connect({ ...short, tls: late }), refused, "of the CA that was taken out");
-    await assert.rejects(connect(short), /it may want TLS/);
+    await assert.rejects(connect(short), /it may require TLS/);
     const plain = { stores: [addresses.get("store-1") ?? ""], timeoutMs: 1_500 };
-    await assert.rejects(connect(plain), /it may want TLS/);
+    await assert.rejects(connect(plain), /it may require TLS/);
   });
 
   it("does not start with files that are missing or no good, and says which", async () => {

@@ -37,7 +37,7 @@ export function readSettings(): Settings {
       if (given === undefined) return quick ? short : usual;
       const value = Number(given);
       if (Number.isSafeInteger(value) && value >= 1) return value;
-      process.stderr.write(`--${name}: ${given} given, a whole number from 1 on is needed\n`);
+      process.stderr.write(`--${name}: ${given} given, expected a whole number of at least 1\n`);
       process.exit(2);
     },
   };

@@ -39,7 +39,7 @@ describe("cluster file", () => {
     assert.equal(search().clusterId, 7);
     place(at("copy"), content);
     for (const more of [{ cwd: at("copy") }, { dataDir: at("copy", ".rhea") }])
-      assert.throws(() => search(more), { code: "INVALID_CONFIG", message: /is a copy and leads to/ });
+      assert.throws(() => search(more), { code: "INVALID_CONFIG", message: /is a copy and points to/ });
   });
 
   it("gives way to flags", () => {
@@ -88,7 +88,7 @@ describe("cluster file", () => {
     place(at("work"), "{");
     assert.throws(() => search(), { code: "INVALID_CONFIG", message: /work.*cluster\.json: it is not JSON/ });
     place(at("work"), '{"pd": []}');
-    assert.throws(() => search(), { code: "INVALID_CONFIG", message: /no list of addresses/ });
+    assert.throws(() => search(), { code: "INVALID_CONFIG", message: /not a list of addresses/ });
   });
 
   it("takes TLS files from flags, variables and the file, in this order, all or none", () => {

@@ -35,7 +35,7 @@ function splitAddresses(list: string, source: string): string[] {
     .map((address) => address.trim())
     .filter((address) => address !== "");
   if (addresses.length > 0) return addresses;
-  throw new RheaError("INVALID_ARGUMENT", `${source}: no address given, host:port[,host:port] is needed`);
+  throw new RheaError("INVALID_ARGUMENT", `${source}: no address given, expected host:port[,host:port]`);
 }
 
 function readClusterFile(path: string): FoundCluster | undefined {
@@ -56,7 +56,7 @@ function refuseCopy({ dataDir }: ClusterFile, path: string): void {
   if (original === undefined || original === directoryAt(dirname(path))) return;
   throw new RheaError(
     "INVALID_CONFIG",
-    `${path} is a copy and leads to the cluster in ${String(dataDir)}: start the cluster here (npm start), or pass --pd or --cluster-file`,
+    `${path} is a copy and points to the cluster in ${String(dataDir)}: start the cluster here (npm start), or pass --pd or --cluster-file`,
   );
 }
 
@@ -91,7 +91,7 @@ function toCluster({ pd, stores = [], clusterId, tls }: ClusterFile, path: strin
   if (!isAddressList(pd) || pd.length === 0) {
     throw new RheaError(
       "INVALID_CONFIG",
-      `${path}: "pd" is no list of addresses: start the cluster again, or pass --pd`,
+      `${path}: "pd" is not a list of addresses: start the cluster again, or pass --pd`,
     );
   }
   return {

@@ -18,7 +18,7 @@ export async function exportRows(stdout: Writable, slices: AsyncIterable<readonl
   if (damaged.length === 0) return;
   throw new RheaError(
     "CORRUPTION",
-    `${damaged.length} rows are damaged and were left out: ${damaged.slice(0, 20).join(", ")}`,
+    `${damaged.length} rows are damaged and were skipped: ${damaged.slice(0, 20).join(", ")}`,
   );
 }
 

@@ -266,7 +266,7 @@ describe("rheactl", () => {
     assert.equal(code, 2);
     assert.deepEqual(JSON.parse(out), { imported: 2, failed: 3, seconds: 0 });
     assert.match(err, /^line 3: INVALID_ARGUMENT: it is not JSON$/m);
-    assert.match(err, /^line 4: INVALID_ARGUMENT: "value" is no string$/m);
+    assert.match(err, /^line 4: INVALID_ARGUMENT: "value" is not a string$/m);
     assert.match(err, /^line 5: VALUE_TOO_LARGE: /m);
     assert.match(err, /^error INVALID_ARGUMENT: import: 3 of 5 records failed/m);
     assert.deepEqual([...values.keys()], ["a", "c"]);
@@ -342,7 +342,7 @@ describe("rheactl", () => {
     );
     const { code, out, err } = await rheactl(["kept", "export", "x:1", "3"]);
     assert.deepEqual([code, out], [6, '{"key":"b","value":"1"}\n{"sequence":"s","next":8}\n']);
-    assert.match(err, /1 rows are damaged and were left out: c/);
+    assert.match(err, /1 rows are damaged and were skipped: c/);
     assert.deepEqual(addresses, ["two:1", "x:1"]);
     assert.equal((await rheactl(["kept", "drop", "nobody", "3"])).code, 1);
     const dropped: number[] = [];
@@ -403,7 +403,7 @@ describe("rheactl", () => {
     const { out } = await rheactl(["cluster", "--set", "regionMaxKeys=100", "--set", "schedulingPaused=true"]);
     assert.deepEqual(set, { regionMaxKeys: 100, schedulingPaused: true });
     assert.match(out, /^regionMaxKeys +100$/m);
-    assert.match((await rheactl(["cluster", "--set", "nope=1"])).err, /no such key, there are replicas, /);
+    assert.match((await rheactl(["cluster", "--set", "nope=1"])).err, /unknown key, expected one of replicas, /);
   });
 
   describe("pd rebuild", () => {

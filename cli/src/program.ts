@@ -65,12 +65,12 @@ function buildProgram(cli: CliEnvironment): Command {
   const program = createProgram("rheactl", "Reads, writes and administers a Rhea cluster.")
     .option("--pd <addresses>", "PD members, host:port[,host:port]; default: the cluster of npm start, else RHEA_PD")
     .option("--cluster-file <path>", "a cluster.json, as in the Secret NAME-client; default: RHEA_CLUSTER_FILE")
-    .option("--data-dir <dir>", "data directory of an npm start, where it is not found by itself")
-    .option("--cluster-id <id>", "id of the cluster to insist on; default: whichever answers there")
-    .option("--ca-file <path>", "CAs that the servers' certificates are signed by; default: RHEA_CA_FILE")
+    .option("--data-dir <dir>", "data directory of npm start, if it is not found automatically")
+    .option("--cluster-id <id>", "expected cluster id; default: any")
+    .option("--ca-file <path>", "CA bundle to verify the servers with; default: RHEA_CA_FILE")
     .option("--cert-file <path>", "your certificate; default: RHEA_CERT_FILE")
     .option("--key-file <path>", "your private key; default: RHEA_KEY_FILE")
-    .option("--timeout <ms>", "time for the command's calls", "10000")
+    .option("--timeout <ms>", "timeout of the command's calls", "10000")
     .addOption(outputOption())
     .addHelpText("after", exitCodes());
 
@@ -91,32 +91,32 @@ function addDataCommands(program: Command, run: Runner): void {
   program
     .command("put <key> [value]")
     .description("write a value")
-    .option("--file <path>", "take the value from a file, - is standard input")
+    .option("--file <path>", "read the value from a file; - is standard input")
     .option("--base64", "the value is given in base64")
-    .option("--if-absent", "refuse with ALREADY_EXISTS if the key has a value")
+    .option("--if-absent", "fail with ALREADY_EXISTS if the key has a value")
     .action(run(put));
   program
     .command("get <key>")
     .description("print a value and a newline; exit code 1 if the key is absent")
     .option("--base64", "print the value in base64")
-    .option("--stale", "let any replica answer, also without a quorum")
+    .option("--stale", "allow a stale read from any replica, even without a quorum")
     .action(run(get));
   program
     .command("del [keys...]")
     .description("delete keys, or a range of them")
-    .option("--prefix <prefix>", "all keys that begin so")
+    .option("--prefix <prefix>", "all keys with this prefix")
     .option("--start <key>", "all keys from here (inclusive)")
     .option("--end <key>", "all keys up to here (exclusive)")
     .action(run(del));
   program
     .command("scan")
     .description("print keys and values in key order; JSON output is what import reads")
-    .option("--prefix <prefix>", "keys that begin so")
+    .option("--prefix <prefix>", "keys with this prefix")
     .option("--start <key>", "from here (inclusive)")
     .option("--end <key>", "up to here (exclusive)")
-    .option("--limit <n>", "entries at most")
-    .option("--reverse", "greatest key first")
-    .option("--keys-only", "print no values")
+    .option("--limit <n>", "maximum number of entries")
+    .option("--reverse", "in descending key order")
+    .option("--keys-only", "print keys only")
     .option("--base64", "print keys and values in base64")
     .action(run(scan));
   program
@@ -124,13 +124,13 @@ function addDataCommands(program: Command, run: Runner): void {
     .description("take numbers from a sequence")
     .option("--step <n>", "how many, default 1; prints START END (exclusive) if more than one")
     .option("--latest", "only show the next number")
-    .option("--reset", "start the sequence anew at 0")
+    .option("--reset", "reset the sequence to 0")
     .action(run(seq));
   program
     .command("import [file]")
     .description('write JSON lines {"key": ..., "value": ...} from a file or standard input')
     .option("--if-absent", "only keys that have no value")
-    .option("--concurrency <n>", "writes under way at a time, default 256")
+    .option("--concurrency <n>", "concurrent writes, default 256")
     .option("--base64", "keys and values are given in base64")
     .action(run(importLines));
 }
@@ -148,14 +148,14 @@ function addClusterCommands(program: Command, run: Runner): void {
     .description("list the regions in key order, with their health")
     .option("--start <key>", "from the region that holds this key")
     .option("--end <key>", "up to here (exclusive)")
-    .option("--limit <n>", "regions at most")
+    .option("--limit <n>", "maximum number of regions")
     .action(run(regions));
   program
     .command("operations")
-    .description("list the operations under way")
-    .option("--all", "with the finished ones that PD remembers")
-    .option("--region <id>", "of one region")
-    .option("--limit <n>", "operations at most")
+    .description("list running operations")
+    .option("--all", "include recently finished ones")
+    .option("--region <id>", "only those of this region")
+    .option("--limit <n>", "maximum number of operations")
     .action(run(operations));
   program
     .command("verify [regions...]")
@@ -169,7 +169,7 @@ function addChangeCommands(program: Command, run: Runner): void {
   program
     .command("split [region]")
     .description("split a region near its middle, or at a key")
-    .option("--key <key>", "where to split; names the region too if none is given")
+    .option("--key <key>", "where to split; also selects the region if none is given")
     .option("--no-wait", "return once PD has accepted it")
     .action(run(split));
   program
@@ -192,7 +192,7 @@ function addChangeCommands(program: Command, run: Runner): void {
   program.command("cancel-drain <store>").description("let a draining store keep its regions").action(run(cancelDrain));
   program
     .command("cancel-operation <id>")
-    .description("stop an operation after its present step")
+    .description("cancel an operation after its current step")
     .action(run(cancelOperation));
 }
 
@@ -200,45 +200,43 @@ function addRepairCommands(program: Command, run: Runner): void {
   program
     .command("end-wait <store>")
     .description(
-      "let the regions of a restarted store serve though nobody can say that its disk is the newest; without PD, STORE is host:port",
+      "let a restarted store's regions serve without proof that its disk is current; without PD, STORE is host:port",
     )
     .option("--confirm <store>", "the store's id, instead of typing it")
     .action(run(endWait));
   program
     .command("pd")
-    .description("the placement driver itself")
+    .description("manage the placement driver")
     .command("rebuild")
-    .description(
-      "after all of its data were lost: learn everything from the stores; shows what they know and asks first",
-    )
-    .option("--yes", "do not ask")
-    .option("--incomplete", "also while stores are silent or key ranges have no leader")
+    .description("rebuild PD's records from the stores after it has lost all its data; previews and asks first")
+    .option("--yes", "do not ask for confirmation")
+    .option("--incomplete", "proceed even if stores are silent or key ranges have no leader")
     .action(run(rebuild));
 }
 
 function addKeptCommands(program: Command, run: Runner): void {
   const kept = program
     .command("kept")
-    .description("data of replicas that left a store, which it keeps for a while; STORE is an id, a name or host:port");
-  kept.command("list [store]").description("what is kept, until when and why").action(run(keptList));
+    .description("manage the data that a store keeps of removed replicas; STORE is an id, a name or host:port");
+  kept.command("list [store]").description("list what is kept, until when and why").action(run(keptList));
   kept
     .command("export <store> <id>")
     .description("print the data as JSON lines, which import reads")
     .action(run(keptExport));
   kept
     .command("keep <store> <id>")
-    .description("keep the data until you drop them")
-    .option("--hours <n>", "only for so long from now on")
+    .description("keep the data until you drop it")
+    .option("--hours <n>", "only for this many hours from now")
     .action(run(keptKeep));
-  kept.command("drop <store> <id>").description("clear the data now").action(run(keptDrop));
+  kept.command("drop <store> <id>").description("delete the data now").action(run(keptDrop));
 }
 
 function addOfflineCommands(program: Command, cli: CliEnvironment): void {
   const offline = program
     .command("offline")
-    .description("look into the directory of a store or PD member that does not run; nothing in it is changed");
+    .description("inspect the directory of a stopped store or PD member, read-only");
   const log = offline.command("log").description("its write-ahead log");
-  const where = "the log's directory, where it is not log/ in DIR";
+  const where = "log directory; default: DIR/log";
   const commands = async () => {
     if (cli.offline === undefined) throw new RheaError("INVALID_ARGUMENT", "there are no offline commands here");
     return cli.offline();
@@ -247,33 +245,31 @@ function addOfflineCommands(program: Command, cli: CliEnvironment): void {
   const data = offline.command("data").description("the data of its replicas, and of former ones that it keeps");
   data
     .command("list <dir>")
-    .description("which regions' data are there")
+    .description("list the regions that have data here")
     .action(async (dir: string) => (await commands()).dataList(context(), dir));
   data
     .command("export <dir> <kind> <id>")
-    .description(
-      "print the data of one as JSON lines, which import reads; KIND (region or kept) and ID are those of list",
-    )
+    .description("print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list")
     .action(async (dir: string, kind: string, id: string) =>
       (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID")),
     );
   log
     .command("verify <dir>")
     .description(
-      "what is in each segment and what an open would cut or refuse; exit code 6 if it would refuse anything",
+      "check each segment and show what opening the log would cut or refuse; exit code 6 if anything is refused",
     )
     .option("--log-dir <dir>", where)
     .action(async (dir: string, options: object) => (await commands()).logVerify(context(), dir, options));
   log
     .command("dump <dir>")
     .description(
-      "every frame and record that can be read; exit code 6 if some cannot; with -o json one document per line",
+      "print every readable frame and record; exit code 6 if some are not readable; with -o json one document per line",
     )
     .option("--log-dir <dir>", where)
     .option("--group <id>", "records of one group")
     .option("--from <index>", "no entries before this index")
     .option("--to <index>", "no entries after this index")
-    .option("--json", "as -o json")
+    .option("--json", "same as -o json")
     .action(
       async (dir: string, options: Partial<Record<"logDir" | "group" | "from" | "to", string> & { json: true }>) =>
         (await commands()).logDump(context(options.json), dir, {

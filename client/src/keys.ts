@@ -23,12 +23,12 @@ function toBytes(input: Key | Value, what: string): Buffer {
   if (typeof input === "string") {
     // Halves of surrogate pairs would all become U+FFFD: different strings, the same bytes.
     if (input.isWellFormed()) return Buffer.from(input);
-    throw new RheaError("INVALID_ARGUMENT", `${what}: half of a surrogate pair, which UTF-8 cannot hold: give bytes`);
+    throw new RheaError("INVALID_ARGUMENT", `${what}: half of a surrogate pair, which UTF-8 cannot encode: pass bytes`);
   }
   const bytes = ownBytes(input);
   if (Buffer.isBuffer(bytes)) return bytes;
   // Callers without types reach this with anything at all.
-  throw new RheaError("INVALID_ARGUMENT", `${what}: ${typeof input} given, a string or Uint8Array is needed`);
+  throw new RheaError("INVALID_ARGUMENT", `${what}: ${typeof input} given, expected a string or Uint8Array`);
 }
 
 /** Encodes a key. Throws KEY_TOO_LARGE where it is empty or too long. */

@@ -19,7 +19,7 @@ export class KnownCluster {
     if (this.clusterId !== 0) {
       throw new RheaError(
         "CLUSTER_MISMATCH",
-        `${where} is of cluster ${clusterId}, this client belongs to cluster ${this.clusterId}`,
+        `${where} belongs to cluster ${clusterId}, this client belongs to cluster ${this.clusterId}`,
       );
     }
     this.clusterId = clusterId;

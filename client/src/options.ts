@@ -61,13 +61,13 @@ export interface ReadOptions extends CallOptions {
 function whole(value: number | undefined, name: string, fallback: number, min: number, max: number): number {
   if (value === undefined) return fallback;
   if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, a whole number in ${min}..${max} is needed`);
+  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, expected a whole number in ${min}..${max}`);
 }
 
 function addresses(list: readonly string[] | undefined, name: string): readonly string[] {
   for (const address of list ?? []) {
     if (!/^[^\s:]+:\d{1,5}$|^\[[^\]\s]+\]:\d{1,5}$/.test(address)) {
-      throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${JSON.stringify(address)} given, host:port is needed`);
+      throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${JSON.stringify(address)} given, expected host:port`);
     }
   }
   return [...(list ?? [])];
@@ -78,7 +78,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
   const pd = addresses(options.pd, "pd");
   const stores = addresses(options.stores, "stores");
   if (pd.length + stores.length === 0) {
-    throw new RheaError("INVALID_ARGUMENT", "options pd and stores: both are empty, an address of either is needed");
+    throw new RheaError("INVALID_ARGUMENT", "options pd and stores: both are empty; at least one address is needed");
   }
   return Object.freeze({
     pd,
@@ -103,6 +103,6 @@ export function timeoutOf(options: CallOptions | undefined, fallback: number): n
   if (timeoutMs > 0 && timeoutMs <= 86_400_000) return timeoutMs;
   throw new RheaError(
     "INVALID_ARGUMENT",
-    `option timeoutMs: ${timeoutMs} given, more than 0 and at most 86,400,000 is needed`,
+    `option timeoutMs: ${timeoutMs} given, expected more than 0 and at most 86,400,000`,
   );
 }

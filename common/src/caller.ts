@@ -57,7 +57,7 @@ export function whyRefused(
   if (own !== undefined && caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
   const allowed = callers?.flatMap((role) => (role === SAME_ROLE ? (own?.role ?? ["store", "pd"]) : role));
   if (allowed === undefined || allowed.includes(caller.role)) return undefined;
-  return refuse(`that takes the role ${allowed.join(" or ")}`);
+  return refuse(`it requires the role ${allowed.join(" or ")}`);
 }
 
 /** {@link whyRefused} as PERMISSION_DENIED. */

@@ -67,7 +67,7 @@ export const ERROR_CODES = {
     grpc: 9,
     exit: 2,
     retryable: false,
-    when: "a format, command or protocol version is unknown here",
+    when: "a format, command or protocol version is not supported",
   },
   CONF_CHANGE_BUSY: {
     grpc: 9,
@@ -111,7 +111,7 @@ export const ERROR_CODES = {
     retryable: false,
     when: "the call's time budget ran out; details say whether a write may have happened",
   },
-  CANCELLED: { grpc: 1, exit: 130, retryable: false, when: "the caller gave up" },
+  CANCELLED: { grpc: 1, exit: 130, retryable: false, when: "cancelled by the caller" },
   SHUTTING_DOWN: { grpc: 14, exit: 4, retryable: true, when: "the process or component is closing" },
   KUBE_NOT_FOUND: { grpc: 5, exit: 1, retryable: false, when: "a Kubernetes object does not exist" },
   KUBE_CONFLICT: {

@@ -23,18 +23,18 @@ export const MEMBER_CONFIG = {
   },
   "tls.caFile": {
     type: "string",
-    doc: "PEM file of the CAs that others' certificates may be signed by; all three or none",
+    doc: "PEM file of the CAs to verify peers with; set all three TLS files or none",
   },
-  "tls.certFile": { type: "string", doc: "PEM file of the own certificate; read again when it changes" },
-  "tls.keyFile": { type: "string", doc: "PEM file of the own private key" },
+  "tls.certFile": { type: "string", doc: "PEM file of this process's certificate; reloaded when it changes" },
+  "tls.keyFile": { type: "string", doc: "PEM file of this process's private key" },
   "tls.allowWithoutRole": {
     type: "boolean",
     default: false,
-    doc: "true: a certificate that names no role may do everything; for the time in which they are replaced",
+    doc: "give full access to certificates without a role; use only while replacing them",
   },
   debugPages: {
     type: "boolean",
-    doc: "whether the status port has pages under /debug/, for this machine alone; default: only without TLS",
+    doc: "serve /debug/ on the status port, to localhost only; default: only without TLS",
   },
   clusterKeyFile: {
     type: "string",
@@ -43,7 +43,7 @@ export const MEMBER_CONFIG = {
   insecure: {
     type: "boolean",
     default: false,
-    doc: "true: serves without TLS on any address, and whoever reaches a port may do everything",
+    doc: "serve without TLS on any address; anyone who can reach a port has full access",
   },
 } as const;
 
@@ -122,7 +122,7 @@ async function listenBeside(server: RpcServer, bound: string, logger: Logger): P
   try {
     return await server.listen(`${hostOf(bound)}:${port > 65_535 ? 0 : port}`);
   } catch (error) {
-    logger.log("warn", "raft takes a free port: set raftAddress for a fixed one", {
+    logger.log("warn", "raft is using a free port: set raftAddress for a fixed one", {
       why: RheaError.from(error).message,
     });
     return server.listen(`${hostOf(bound)}:0`);

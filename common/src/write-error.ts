@@ -4,5 +4,5 @@ import { RheaError } from "./errors.js";
 export function writeError(what: string, thrown: unknown): RheaError {
   const code = thrown instanceof Error && "code" in thrown ? thrown.code : undefined;
   if (code !== "ENOSPC" && code !== "EDQUOT") return RheaError.from(thrown);
-  return new RheaError("DISK_FULL", `${what}: no space is left: ${RheaError.from(thrown).message}`, { cause: thrown });
+  return new RheaError("DISK_FULL", `${what}: no space left: ${RheaError.from(thrown).message}`, { cause: thrown });
 }

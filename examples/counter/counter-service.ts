@@ -7,7 +7,7 @@ import type { CounterStateMachine } from "./counter-state-machine.js";
 export function addCounterService(server: RpcServer, raft: RaftServer, counter: CounterStateMachine): void {
   server.unary(CounterMethods.IncrementAndGet, async ({ delta }) => {
     if (!Number.isSafeInteger(delta)) {
-      throw new RheaError("INVALID_ARGUMENT", `delta ${delta} is no whole number within 2^53`);
+      throw new RheaError("INVALID_ARGUMENT", `delta ${delta} is not a whole number within 2^53`);
     }
     const node = raft.node(COUNTER_GROUP);
     if (!node.isLeader) {

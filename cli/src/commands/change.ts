@@ -29,14 +29,14 @@ async function change(context: CommandContext, request: OperationRequest, option
     [operation] = await admin.operations({ operationId, includeFinished: true });
   }
   if (operation === undefined) {
-    throw new RheaError("NOT_FOUND", `operation ${operationId}: PD does not remember it any more, see rheactl regions`);
+    throw new RheaError("NOT_FOUND", `operation ${operationId}: PD no longer has a record of it, see rheactl regions`);
   }
   await print(context, operationJson(operation), OPERATION_HEADERS, [operationRow(operation)]);
   if (operation.state !== "running" && operation.state !== "succeeded") {
     throw new RheaError("OPERATION_REFUSED", `operation ${operationId} ended ${operation.state}: ${operation.message}`);
   }
   if (operation.state === "running" && options.wait !== false) {
-    cli.stderr.write(`operation ${operationId} goes on: see rheactl operations\n`);
+    cli.stderr.write(`operation ${operationId} is still running: see rheactl operations\n`);
   }
 }
 
@@ -50,7 +50,7 @@ export async function split(
   if (region !== undefined) {
     regionId = wholeNumber(region, "region");
   } else {
-    if (options.key === undefined) throw new RheaError("INVALID_ARGUMENT", "split: a region or --key is needed");
+    if (options.key === undefined) throw new RheaError("INVALID_ARGUMENT", "split: specify a region or --key");
     const admin = await context.admin();
     const { routes } = await admin.regions({ startKey: options.key, limit: 1 });
     const found = routes[0]?.region?.regionId;
@@ -76,7 +76,7 @@ export async function removePeer(
   options: WaitOptions & { readonly peer?: string },
 ): Promise<void> {
   if ((store === undefined) === (options.peer === undefined)) {
-    throw new RheaError("INVALID_ARGUMENT", "remove-peer: either a store or --peer is needed");
+    throw new RheaError("INVALID_ARGUMENT", "remove-peer: specify either a store or --peer");
   }
   const request: OperationRequest = {
     kind: "remove-peer",

@@ -24,13 +24,13 @@ function parseSetting(text: string): ClusterConfigInit {
   if (kind === undefined) {
     throw new RheaError(
       "INVALID_ARGUMENT",
-      `--set ${text}: no such key, there are ${Object.keys(SETTINGS).join(", ")}`,
+      `--set ${text}: unknown key, expected one of ${Object.keys(SETTINGS).join(", ")}`,
     );
   }
   if (kind === "integer") return { [name]: wholeNumber(value, `--set ${name}`, 0) };
   if (kind === "string") return { [name]: value };
   if (value === "true" || value === "false") return { [name]: value === "true" };
-  throw new RheaError("INVALID_ARGUMENT", `--set ${name}: ${JSON.stringify(value)} given, true or false is needed`);
+  throw new RheaError("INVALID_ARGUMENT", `--set ${name}: ${JSON.stringify(value)} given, expected true or false`);
 }
 
 /** `cluster`: id, members and configuration; `--set` changes it. */
@@ -64,7 +64,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
 /** Says that PD's records are lost, or not whole yet, and what to do. */
 function recordsText(loss: ClusterInfoResponse["loss"]): [string, string][] {
   if (loss === null || loss.whole) return [];
-  const text = `lost: ${loss.evidence}: run rheactl pd rebuild; the stores go on serving`;
+  const text = `lost: ${loss.evidence}: run rheactl pd rebuild; the stores keep serving`;
   return [
     [
       "records",

@@ -45,7 +45,7 @@ export function wholeNumber(text: string, what: string, min = 1): number {
   if (Number.isSafeInteger(value) && value >= min && text.trim() !== "") return value;
   throw new RheaError(
     "INVALID_ARGUMENT",
-    `${what}: ${JSON.stringify(text)} given, a whole number from ${min} on is needed`,
+    `${what}: ${JSON.stringify(text)} given, expected a whole number of at least ${min}`,
   );
 }
 

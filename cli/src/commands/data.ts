@@ -16,8 +16,7 @@ async function valueOf(
   options: BytesOptions & { readonly file?: string },
 ): Promise<Buffer> {
   if (options.file !== undefined) {
-    if (value !== undefined)
-      throw new RheaError("INVALID_ARGUMENT", "put: both a value and --file are given, one is needed");
+    if (value !== undefined) throw new RheaError("INVALID_ARGUMENT", "put: specify a value or --file, not both");
     if (options.file === "-") return buffer(context.cli.stdin);
     try {
       return readFileSync(options.file);
@@ -101,7 +100,7 @@ function rangeOf(options: RangeOptions): {
   const { prefix, start, end } = options;
   if (prefix === undefined) return { start, end };
   if (start !== undefined || end !== undefined) {
-    throw new RheaError("INVALID_ARGUMENT", "--prefix and --start/--end exclude each other");
+    throw new RheaError("INVALID_ARGUMENT", "--prefix and --start/--end are mutually exclusive");
   }
   const bytes = Buffer.from(prefix);
   return { start: bytes, end: endOfPrefix(bytes) };
@@ -112,7 +111,7 @@ export async function del(context: CommandContext, keys: readonly string[], opti
   const { start, end } = rangeOf(options);
   const isRange = start !== undefined || end !== undefined;
   if (isRange === keys.length > 0) {
-    throw new RheaError("INVALID_ARGUMENT", "del: either keys or a range (--prefix, or --start and --end) is needed");
+    throw new RheaError("INVALID_ARGUMENT", "del: specify either keys or a range (--prefix, or --start and --end)");
   }
   // An unset shell variable looks so, and would widen the range to an end of the keyspace.
   if (start?.length === 0 || options.end === "") {

@@ -16,9 +16,9 @@ export async function endWait(
   if (regions > 0) {
     const whom = missingStores.length === 0 ? "PD" : `stores ${missingStores.join(", ")}`;
     cli.stderr.write(
-      `${regions} regions of store ${storeId} wait for ${whom} to say that its disk is the newest.\n` +
+      `${regions} regions of store ${storeId} wait for ${whom} to confirm that its disk is current.\n` +
         "WARNING: if this disk was restored from a backup, a snapshot or a copy, ending the wait can lose acknowledged writes.\n" +
-        "Have PD and those stores run instead if you can.\n",
+        "If you can, start PD and those stores instead.\n",
     );
     const typed = options.confirm ?? (await ask(cli, `Type the store's id (${storeId}) to end the wait: `));
     if (typed === undefined) {

@@ -45,7 +45,7 @@ function bytesOf(fields: Readonly<Record<string, unknown>>, name: string, isBase
   const { [name]: text, [`${name}Base64`]: base64 } = fields;
   if (typeof text === "string") return fromText(text, isBase64);
   if (text === undefined && typeof base64 === "string") return fromText(base64, true);
-  throw new RheaError("INVALID_ARGUMENT", `"${name}" is no string`);
+  throw new RheaError("INVALID_ARGUMENT", `"${name}" is not a string`);
 }
 
 /** JSON leaves U+2028 and U+2029 in its strings as they are; to Node's readline they end a line, from version 24 on. */

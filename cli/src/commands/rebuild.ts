@@ -8,8 +8,8 @@ import { ask, print, type CommandContext } from "./context.js";
 const SETTLE_MS = 10_000;
 const LOOK_MS = 500;
 const OLDER_DISKS = [
-  "If you go on without the silent stores, you vouch that no store has a disk from a backup or an older snapshot.",
-  "Stop any that has, and replace it afterwards: with it acknowledged writes can be lost.",
+  "By continuing without the silent stores, you confirm that no store has a disk from a backup or an older snapshot.",
+  "Stop any that has, and replace it afterwards: otherwise acknowledged writes can be lost.",
 ];
 
 export interface RebuildOptions {
@@ -30,16 +30,16 @@ export async function rebuild(context: CommandContext, options: RebuildOptions):
   if (missing.length > 0 && options.incomplete !== true) {
     throw new RheaError(
       "OPERATION_REFUSED",
-      `nothing was changed: ${missing.join("; ")}: bring them back and ask again, or add --incomplete: what comes later is taken in`,
+      `nothing was changed: ${missing.join("; ")}: bring them back and retry, or add --incomplete: stores that return later are added then`,
     );
   }
-  if (options.yes !== true && (await ask(cli, 'Type "rebuild" to make this what PD knows: ')) !== "rebuild") {
+  if (options.yes !== true && (await ask(cli, 'Type "rebuild" to continue: ')) !== "rebuild") {
     throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
   }
   const since = survey.loss?.since ?? 0;
   const done = await admin.rebuildRecords({ preview: false, incomplete: options.incomplete === true, since });
   const result = { rebuilt: true, alreadyDone: done.alreadyDone, regions: survey.regionCount, nextId: survey.nextId };
-  const text = done.alreadyDone ? "somebody else was faster: the records are rebuilt" : "the records are rebuilt";
+  const text = done.alreadyDone ? "the records were already rebuilt by someone else" : "the records are rebuilt";
   await print(context, result, ["RESULT"], [[text]]);
 }
 
@@ -83,7 +83,7 @@ function describe(survey: PdSurvey, missing: readonly string[]): string {
     ...gaps.map(({ startKey, endKey }) => `  no leader ${range(startKey, endKey)}`),
     ...conflicts.map((conflict) => `  contradiction: ${conflict}`),
     ...(stores.every(({ heard }) => heard) ? [] : OLDER_DISKS),
-    `New ids begin at ${nextId}. Only PD knew, and so is lost: settings made with rheactl cluster --set, drains under way,`,
+    `New ids begin at ${nextId}. Known only to PD, and therefore lost: settings made with rheactl cluster --set, drains under way,`,
     "labels set by hand, and which stores were removed for good (do not start those again).",
     "",
   ].join("\n");

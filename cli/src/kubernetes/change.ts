@@ -13,7 +13,7 @@ export async function drainStore(context: PluginContext, name: string, storeName
   await setDrain(context, name, storeName, true);
   await write(
     context.cli.stdout,
-    `${storeName} drains and another store takes its place; kubectl rhea status ${name} shows how far, kubectl rhea undo ${name} ${storeName} takes it back\n`,
+    `${storeName} is being drained and replaced; kubectl rhea status ${name} shows progress, kubectl rhea undo ${name} ${storeName} cancels it\n`,
   );
 }
 
@@ -25,7 +25,7 @@ export async function undoDrain(context: PluginContext, name: string, storeName:
     context.cli.stdout,
     wasAsked
       ? `${storeName} stays; a store that was added in its place is drained again\n`
-      : `${storeName} was not being drained by a user: a scale-in is taken back by raising spec.stores.replicas\n`,
+      : `${storeName} was not being drained by a user: to cancel a scale-in, raise spec.stores.replicas\n`,
   );
 }
 

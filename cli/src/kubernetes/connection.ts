@@ -108,7 +108,7 @@ async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
   if (pd.length === 0) {
     throw new RheaError(
       "UNAVAILABLE",
-      `cluster ${cluster.name}: no pod of its placement driver runs: kubectl rhea explain ${cluster.name} tells why`,
+      `cluster ${cluster.name}: no placement driver pod is running: see kubectl rhea explain ${cluster.name}`,
     );
   }
   return { pd, stores: addressesWith("store", STORE_PORT) };
@@ -123,7 +123,7 @@ async function clientCertificate(kube: KubeAccess, { name, namespace, object }: 
   if (ca === undefined || cert === undefined || key === undefined) {
     throw new RheaError(
       "NOT_FOUND",
-      `Secret ${namespace}/${secretName} has no client certificate yet: the operator makes it with the cluster`,
+      `Secret ${namespace}/${secretName} has no client certificate yet: the operator creates it with the cluster`,
     );
   }
   const directory = mkdtempSync(join(tmpdir(), "rhea-tls-")); // mode 0700

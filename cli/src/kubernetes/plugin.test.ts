@@ -23,7 +23,7 @@ function clusterStatus(): object {
         type: "Ready",
         status: "False",
         reason: "NotSettled",
-        message: "2 of 3 stores serve",
+        message: "2 of 3 stores serving",
         lastTransitionTime: SINCE,
       },
       {
@@ -171,7 +171,7 @@ describe("kubectl rhea", () => {
     assert.equal(code, 0);
     for (const part of [
       "ns/demo: not Ready for 10 min",
-      "2 of 3 stores serve",
+      "2 of 3 stores serving",
       "demo-pd-0  leads",
       "demo-store-2",
       "blocked: demo-store-2: no image (for 10 min)",
@@ -207,7 +207,7 @@ describe("kubectl rhea", () => {
     assert.equal((await plugin(["drain", "demo", "demo-store-0"])).code, 0);
     assert.deepEqual(patches, [{ name: "demo-store-0", patch: { spec: { drain: true } } }]);
     const undone = await plugin(["undo", "demo", "demo-store-0"]);
-    assert.match(undone.out, /raising spec.stores.replicas/); // nobody had asked for a drain
+    assert.match(undone.out, /raise spec.stores.replicas/); // nobody had asked for a drain
     assert.equal(patches.length, 1);
     assert.match((await plugin(["drain", "demo", "demo-store-7"])).err, /there is demo-store-0, demo-store-2/);
   });

@@ -19,12 +19,12 @@ const PASSED_ON: Readonly<Record<string, string>> = {
   scan: "print keys and values in key order: scan NAME [--prefix P]",
   seq: "take numbers from a sequence: seq NAME KEY",
   import: "write JSON lines: import NAME [FILE]",
-  stores: "list the stores as the placement driver has them",
+  stores: "list the stores known to the placement driver",
   regions: "list the regions in key order, with their health",
-  operations: "list the operations under way",
-  pd: "the placement driver itself: pd NAME rebuild after all of its data were lost",
+  operations: "list running operations",
+  pd: "manage the placement driver: pd NAME rebuild after it has lost all its data",
   verify: "compare the replicas of regions: verify NAME [REGION...]",
-  ctl: "any other command of rheactl: ctl NAME COMMAND ...",
+  ctl: "run any other rheactl command: ctl NAME COMMAND ...",
 };
 
 interface GlobalOptions extends KubeChoice {
@@ -42,13 +42,13 @@ export async function runPlugin(args: readonly string[], environment: PluginEnvi
 function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => void): Command {
   const program = createProgram(
     "kubectl-rhea",
-    "Shows and steers Rhea clusters in Kubernetes, and reads and writes them through a tunnel.",
+    "Inspects and manages Rhea clusters on Kubernetes, and reads and writes their data through a port-forward.",
   )
     .usage("[options] COMMAND NAME [arguments]")
     .option("-n, --namespace <namespace>", "namespace of the cluster; default: the context's")
-    .option("--context <name>", "context of the kubeconfig")
+    .option("--context <name>", "kubeconfig context to use")
     .option("--kubeconfig <file>", "default: KUBECONFIG, then ~/.kube/config")
-    .option("--timeout <ms>", "time for a call to the cluster", "10000")
+    .option("--timeout <ms>", "timeout of each call to the cluster", "10000")
     .addOption(outputOption())
     .enablePositionalOptions();
   /** Makes an action of a command, which may return an exit code. */
@@ -67,23 +67,23 @@ function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => v
     };
   const command = (usage: string, description: string) => program.command(usage).description(description);
 
-  command("status <name>", "conditions, members, stores and what is held back").action(run(showStatus));
-  command("plan <name>", "what the operator does next: why, what proves it safe, how it is undone").action(
+  command("status <name>", "show conditions, members, stores and blocked actions").action(run(showStatus));
+  command("plan <name>", "show the operator's next actions, why they are safe and how to undo them").action(
     run(showPlan),
   );
-  command("explain <name> [store]", "why the cluster or a store is as it is, with its pod and events").action(
+  command("explain <name> [store]", "explain the state of the cluster or a store, with pods and events").action(
     run(explain),
   );
-  command("drain <name> <store>", "empty a store and put another in its place").action(run(drainStore));
-  command("undo <name> <store>", "take a drain back").action(run(undoDrain));
+  command("drain <name> <store>", "drain a store and replace it").action(run(drainStore));
+  command("undo <name> <store>", "cancel a drain").action(run(undoDrain));
   command("restart <name>", "restart all pods, one by one").action(run(restartAll));
-  command("recover <name>", "what a lost quorum means and what can still come back; changes nothing").action(
+  command("recover <name>", "show what a lost quorum affects and what can be recovered; changes nothing").action(
     run(previewRecovery),
   );
   command("report <name>", "write status, events, pods and logs into a directory")
-    .option("--directory <path>", "where; default rhea-report-NAME-TIME here")
+    .option("--directory <path>", "output directory; default: ./rhea-report-NAME-TIME")
     .action(run(writeReport));
-  command("shell <name>", "a prompt for rheactl's commands").action(run(runShell));
+  command("shell <name>", "open an interactive rheactl prompt").action(run(runShell));
   for (const [word, description] of Object.entries(PASSED_ON)) {
     command(`${word} <name> [arguments...]`, description)
       .allowUnknownOption()

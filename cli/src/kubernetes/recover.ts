@@ -11,7 +11,7 @@ export async function previewRecovery({ kube, cli }: PluginContext, name: string
   if (regions === undefined) {
     await write(
       cli.stdout,
-      `${name}: the placement driver has not told its regions: bring its members back first (kubectl rhea explain ${name})\n`,
+      `${name}: the placement driver has not reported its regions: bring its members back first (kubectl rhea explain ${name})\n`,
     );
     return;
   }

@@ -91,7 +91,7 @@ export async function explain(context: PluginContext, name: string, storeName: s
 function explainStore({ metadata, spec }: RheaStore, stores: readonly StoreStatus[]): string {
   const name = metadata?.name ?? "";
   const row = stores.find((candidate) => candidate.name === name);
-  const marks = spec.drain === true ? "; you have asked to drain it (undo takes that back)" : "";
+  const marks = spec.drain === true ? "; you have asked to drain it (undo cancels that)" : "";
   if (row === undefined) return `${name}: the operator has not reported it yet${marks}`;
   const counts = `${row.regions ?? 0} regions, leader of ${row.leaders ?? 0}, ${row.pendingPeers ?? 0} peers pending`;
   const drained = row.drainedRatio === undefined ? "" : `, ${Math.round(row.drainedRatio * 100)} % drained`;
@@ -106,7 +106,7 @@ function describePod(name: string, pod: Pod | undefined): string {
   const waiting =
     state?.waiting === undefined ? "" : `, waiting: ${state.waiting.reason ?? ""} ${state.waiting.message ?? ""}`;
   const last = containerStatuses[0]?.lastState?.terminated;
-  const ended = last === undefined ? "" : `, last run ended with code ${last.exitCode}`;
+  const ended = last === undefined ? "" : `, last exited with code ${last.exitCode}`;
   const held = conditions.find(({ type, status }) => type === "PodScheduled" && status === "False");
   const node = pod.spec?.nodeName ?? "no node yet";
   return `pod ${name}: ${phase} on ${node}${waiting.trimEnd()}${ended}${held?.message === undefined ? "" : `, ${held.message}`}`;
@@ -136,7 +136,7 @@ function headline({ name, namespace, object, status }: FoundCluster, wallMs: () 
       : "";
   const words =
     ready === undefined
-      ? "no status yet: does the operator run?"
+      ? "no status yet: is the operator running?"
       : `${ready.status === "True" ? "Ready" : "not Ready"} for ${sinceText(ready.lastTransitionTime, wallMs)}`;
   return `${namespace}/${name}: ${words}${lag}`;
 }

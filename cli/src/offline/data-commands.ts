@@ -59,10 +59,10 @@ async function whatLacks(directory: string, { id, appliedIndex }: StoppedReplica
   const logDirectory = `${directory}/log`;
   if ((await nodeDisk.stat(logDirectory)) === undefined) return undefined;
   const log = (await inspectLog(nodeDisk, logDirectory)).groups.find(({ groupId }) => groupId === id);
-  const advice = "start the store if it can start, which completes them, stop it with SIGTERM, and export again";
+  const advice = "if the store can start, start it to complete them, stop it with SIGTERM, and export again";
   if (log?.pendingInstall !== undefined) return `a snapshot was replacing the data: a part may be missing; ${advice}`;
   if (log === undefined || log.lastIndex <= appliedIndex) return undefined;
-  return `the data end at entry ${appliedIndex}, the log at ${log.lastIndex}: newest writes may be missing; ${advice}`;
+  return `the data ends at entry ${appliedIndex}, the log at ${log.lastIndex}: newest writes may be missing; ${advice}`;
 }
 
 async function* wireRows(replica: StoppedReplica) {

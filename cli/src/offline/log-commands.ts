@@ -108,8 +108,8 @@ function verdictText(log: StoppedLog, segments: readonly SegmentCount[], inspect
   const lines = [
     ...findings.map(({ level, message }) => `${level === "warn" ? "open would" : "damage"}: ${message}`),
     refusal === undefined
-      ? `An open would go on with ${live} of ${groups.length} groups; the log was ${wasClosedCleanly ? "closed in order" : "not closed"}.`
-      : "An open would refuse the store.",
+      ? `Opening it would keep ${live} of ${groups.length} groups; the log was ${wasClosedCleanly ? "closed cleanly" : "not closed"}.`
+      : "Opening it would refuse the store.",
     ...(log.isLocked ? [] : ["No lock was found: make sure that no process has this log open."]),
   ];
   return `${table}${lines.join("\n")}\n`;
@@ -138,7 +138,7 @@ export async function logDump(context: OfflineContext, directory: string, option
       await write(context.stdout, text);
     }
     if (damage !== undefined) {
-      const hint = "see rheactl offline log verify for what an open would make of it";
+      const hint = "see rheactl offline log verify for what opening it would do";
       throw new RheaError("CORRUPTION", `${damage}: ${hint}`);
     }
   });

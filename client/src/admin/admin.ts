@@ -170,7 +170,7 @@ const REGION_LIMIT = 10_000;
 
 /** A field that every answer of this kind has. */
 function present<T>(value: T | null, path: string): T {
-  if (value === null) throw new RheaError("INTERNAL", `${path}: PD's answer lacks its content`);
+  if (value === null) throw new RheaError("INTERNAL", `${path}: PD's response is empty`);
   return value;
 }
 

@@ -47,7 +47,7 @@ export async function compareRegion(
     const address = await leaderAddress(pd, regionId);
     try {
       if (address === undefined) {
-        throw new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId}: PD knows no leader of it`);
+        throw new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId}: PD knows no leader for it`);
       }
       const request = { clusterId: pd.header.clusterId, regionId };
       // The words are those of proto/rhea/verify.proto.

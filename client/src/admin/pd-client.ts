@@ -61,7 +61,7 @@ export class PdClient {
     options: CallOptions & { readonly timeoutMs: number },
   ): Promise<Res> {
     if (!this.isConfigured) {
-      throw new RheaError("INVALID_ARGUMENT", `${method.path}: no address of a PD member was given (option pd)`);
+      throw new RheaError("INVALID_ARGUMENT", `${method.path}: no PD address was given (option pd)`);
     }
     const { clock } = this.#env;
     const deadlineMs = clock.monotonicMs() + options.timeoutMs;

@@ -49,7 +49,7 @@ export class PartialWriteError extends RheaError {
     const places = failures.map(({ regionId, error }) => `region ${regionId}: ${error.code}`).join(", ");
     const lists = [
       `${applied.length} written`,
-      ...(unknown.length === 0 ? [] : [`${unknown.length} perhaps written: ${namesOf(unknown)}`]),
+      ...(unknown.length === 0 ? [] : [`${unknown.length} possibly written: ${namesOf(unknown)}`]),
       ...(notApplied.length === 0 ? [] : [`${notApplied.length} not written: ${namesOf(notApplied)}`]),
     ];
     super(first.code, `${name}: ${lists.join("; ")} (${places}): ${first.message}`, {

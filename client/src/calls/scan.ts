@@ -123,7 +123,7 @@ function fetchPage(kit: Kit, request: PageRequest, timeoutMs: number, signal: Ab
 
 function checkCount(value: number | undefined, name: string, max: number): number | undefined {
   if (value === undefined || (Number.isSafeInteger(value) && value >= 1 && value <= max)) return value;
-  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, a whole number in 1..${max} is needed`);
+  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, expected a whole number in 1..${max}`);
 }
 
 function firstRequest(options: IteratorOptions | undefined, isReverse: boolean): PageRequest {

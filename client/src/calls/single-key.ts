@@ -77,7 +77,7 @@ export interface SingleKeyCalls {
 
 function checkStep(step: number): number {
   if (Number.isSafeInteger(step) && step >= 1) return step;
-  throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} given, a whole number in 1..2^53-1 is needed`);
+  throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} given, expected a whole number in 1..2^53-1`);
 }
 
 /** None of the calls is an async function: that would cost a second promise and three turns of the microtask queue. */
@@ -90,7 +90,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
       if (value === undefined && "value" in input && kind !== CommandKind.CMD_COMPARE_AND_PUT) {
         throw new RheaError(
           "INVALID_ARGUMENT",
-          `${name}: no value given; an empty one is "", and delete removes a key`,
+          `${name}: no value given; use "" for an empty one; delete removes a key`,
         );
       }
       const bytes = encodeKey(key);

@@ -33,7 +33,10 @@ export interface Connection {
 
 function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientEnvironment>): ClientEnvironment {
   if (environment.net !== undefined && (tls !== undefined || dial !== undefined)) {
-    throw new RheaError("INVALID_ARGUMENT", "options tls and dial belong to the network of Node, but another is given");
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      "options tls and dial apply only to the default network, but another was given",
+    );
   }
   const net = environment.net ?? grpcNet({ tls, dial });
   return { clock: nodeClock, scheduler: callScheduler, rng: nodeRng, ...environment, net };

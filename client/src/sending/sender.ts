@@ -223,7 +223,7 @@ export class Sender {
     else if (operation.connection !== undefined) noteFailure(operation, operation.connection.storeId, "no answer");
     this.#detach(operation);
     const elapsed = Math.round(now - operation.startedMs);
-    this.#reject(operation, describeFailure(operation, code, `its time ran out after ${elapsed} ms`));
+    this.#reject(operation, describeFailure(operation, code, `timed out after ${elapsed} ms`));
   }
 
   /**

@@ -228,9 +228,9 @@ export class CallFlow {
     this.#looksIn++;
     if (waiting.has(this)) {
       if (this.#looksIn > LOOKS.waiting)
-        this.#refuse("SERVER_BUSY", "found no room: too many large ones are on their way");
+        this.#refuse("SERVER_BUSY", "was refused: too many large messages are in flight");
     } else if (this.#looksIn > (isInTheWay ? LOOKS.stalledWhileOthersWait : LOOKS.stalled))
-      this.#refuse("UNAVAILABLE", `stands still with ${this.#missing} to come`);
+      this.#refuse("UNAVAILABLE", `stalled with ${this.#missing} to come`);
   }
 
   #take(chunk: Buffer): void {

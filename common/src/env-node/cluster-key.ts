@@ -46,7 +46,7 @@ export class ClusterKey {
     if (given.length === right.length && timingSafeEqual(given, right)) return caller;
     return new RheaError(
       "CLUSTER_MISMATCH",
-      `${this.owner.name} has another key than its caller: they are of two clusters, or their clusterKeyFile differs`,
+      `${this.owner.name} and its caller have different keys: they belong to different clusters, or their clusterKeyFile differs`,
     );
   }
 

@@ -170,8 +170,8 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
       this.#progress = "waiting";
       this.#cutOff =
         this.#source === undefined
-          ? `${this.#address} closed a plain-text connection without a word: it may want TLS (a CA, a certificate and a key), or has just stopped`
-          : `${this.#address} closed the connection after the TLS handshake: it seems not to accept this side's certificate (${this.#source.material.identity}), which must be signed by a CA that it knows and be in date`;
+          ? `${this.#address} closed a plain-text connection without a response: it may require TLS (a CA, a certificate and a key), or has just stopped`
+          : `${this.#address} closed the connection after the TLS handshake: it seems not to accept this side's certificate (${this.#source.material.identity}), which must be signed by a CA that it trusts and must not have expired`;
     };
     secured.once("error", noteEnd); // gRPC passes an error on before the socket has closed
     secured.once("close", noteEnd);
@@ -188,19 +188,19 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     if (code === "CERT_HAS_EXPIRED") return `${certificate} has expired: renew it there, and check both clocks`;
     if (code === "CERT_NOT_YET_VALID") return `${certificate} is not valid yet: check both clocks`;
     if (/SELF_SIGNED|UNABLE_TO|CERT_SIGNATURE|CERT_UNTRUSTED|INVALID_CA/.test(code)) {
-      return `${certificate} is not signed by a CA of this side's CA file (${code}): take the cluster's CA, or check that this is the cluster meant`;
+      return `${certificate} is not signed by a CA of this side's CA file (${code}): use the cluster's CA, or check that this is the right cluster`;
     }
     if (/INVALID_PURPOSE|UNSUPPORTED_CERTIFICATE_PURPOSE/.test(code)) {
-      return `${certificate} is not one for servers (extended key usage serverAuth)`;
+      return `${certificate} is not a server certificate (extended key usage serverAuth)`;
     }
     if (code.includes("ALERT")) {
       return `TLS: ${this.#address} refuses this side's certificate or protocol version (${code}; ${identity})`;
     }
     if (/WRONG_VERSION_NUMBER|PACKET_LENGTH|UNEXPECTED_MESSAGE|HTTP/.test(code)) {
-      return `TLS: ${this.#address} answers in plain text: TLS is not in force there, or the port is another service's`;
+      return `TLS: ${this.#address} answers in plain text: TLS is off there, or the port belongs to another service`;
     }
     if (error === undefined || code === "ECONNRESET" || code === "EPIPE") {
-      return `TLS: ${this.#address} cut the connection during the handshake: its port may speak no TLS`;
+      return `TLS: ${this.#address} closed the connection during the handshake: the port may not speak TLS`;
     }
     return `TLS: the handshake with ${this.#address} failed: ${error.message}${code === "" ? "" : ` (${code})`}`;
   }

@@ -288,7 +288,7 @@ export class GrpcServer implements RpcServer {
         const timer = setTimeout(resolve, graceMs);
         this.#onIdle = () => {
           // A caller drops what it has just received if its connection is reset right after. One without calls ends in good order.
-          this.#flows.cut(new RheaError("UNAVAILABLE", "the server closes"));
+          this.#flows.cut(new RheaError("UNAVAILABLE", "the server is shutting down"));
           void Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]).then(() => {
             clearTimeout(timer);
             resolve();

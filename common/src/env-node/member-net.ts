@@ -36,7 +36,7 @@ export function memberNet(
 }
 
 function requireGuarded({ address, raftAddress = address, clusterKeyFile }: PortsConfig): void {
-  const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or say --insecure";
+  const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or pass --insecure";
   const open = [address, raftAddress].find((one) => !LOOPBACK.test(one));
   if (open !== undefined)
     throw new RheaError(

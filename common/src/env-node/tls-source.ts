@@ -46,10 +46,7 @@ function certificates(file: string, text: string): X509Certificate[] {
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
   const begins = text.split("-----BEGIN ").length - 1;
   if (blocks.length === 0 || blocks.length !== begins) {
-    throw refuse(
-      file,
-      `${blocks.length} whole PEM certificates in ${begins} PEM blocks: certificates alone are needed`,
-    );
+    throw refuse(file, `${blocks.length} whole PEM certificates in ${begins} PEM blocks: expected only certificates`);
   }
   return blocks.map((block, i) => {
     try {
@@ -70,7 +67,7 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
     throw refuse(files.keyFile, `it holds no private key in PEM: ${reason(cause)}`, cause);
   }
   if (leaf?.checkPrivateKey(privateKey) !== true) {
-    throw refuse(files.keyFile, `the key does not belong to the certificate in ${files.certFile}`);
+    throw refuse(files.keyFile, `the key does not match the certificate in ${files.certFile}`);
   }
   // Anybody may ask for a key exchange: only those that cost little.
   const options: SecureContextOptions = { ca, cert, key, minVersion: "TLSv1.3", ecdhCurve: "X25519:P-256" };
@@ -181,7 +178,7 @@ export class TlsSource {
     if (texts[0] === ca && texts[1] === cert && texts[2] === key) return;
     this.#material = check(this.#files, texts);
     this.#complaint = undefined;
-    this.#logger.log("info", "certificate taken over", { certificate: this.#material.identity });
+    this.#logger.log("info", "certificate reloaded", { certificate: this.#material.identity });
     for (const listener of [...this.#listeners]) listener(this.#material);
   }
 
@@ -189,6 +186,6 @@ export class TlsSource {
     const message = reason(error);
     if (message === this.#complaint) return;
     this.#complaint = message;
-    this.#logger.log("warn", `${message}; the certificate in force stays`, { certificate: this.#material.identity });
+    this.#logger.log("warn", `${message}; keeping the current certificate`, { certificate: this.#material.identity });
   }
 }

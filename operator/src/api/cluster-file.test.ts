@@ -81,7 +81,7 @@ describe("cluster file", () => {
     [
       "an alias without its anchor",
       `${HEAD}spec:\n  stores: { replicas: *three }\n`,
-      /^c\.yaml:5:23: \*three names no anchor before it: &three is missing$/,
+      /^c\.yaml:5:23: \*three refers to no earlier anchor: &three is missing$/,
     ],
     [
       "aliases that multiply without bounds",

@@ -30,7 +30,7 @@ export function parseClusterFile(file: string, text: string, previous?: RheaClus
   if (second !== undefined) {
     const start = second.contents?.range[0] ?? text.length;
     throw invalid(file, [
-      { ...place(start), message: "a second document: the file describes exactly one RheaCluster" },
+      { ...place(start), message: "a second document: the file must hold exactly one RheaCluster" },
     ]);
   }
   const value = valueOf(document, (offset, message) => invalid(file, [{ ...place(offset), message }]));
@@ -49,7 +49,7 @@ function valueOf(document: Document.Parsed, refuse: (offset: number, message: st
   visit(document, {
     Alias: (_key, alias) => {
       if (alias.resolve(document) !== undefined) return;
-      throw refuse(alias.range?.[0] ?? 0, `*${alias.source} names no anchor before it: &${alias.source} is missing`);
+      throw refuse(alias.range?.[0] ?? 0, `*${alias.source} refers to no earlier anchor: &${alias.source} is missing`);
     },
   });
   try {

@@ -43,9 +43,9 @@ runMain("rhea-local", async (context) => {
   const options = command.opts<Options>();
   const file = shorten(command.args[0] ?? `${PROJECT}examples/rheacluster.yaml`);
   const modes = [options.once, options.status, options.stop, options.reset].filter((flag) => flag === true);
-  if (modes.length > 1) throw new RheaError("INVALID_ARGUMENT", "give one of --once, --status, --stop, --reset");
+  if (modes.length > 1) throw new RheaError("INVALID_ARGUMENT", "use only one of --once, --status, --stop, --reset");
   if (options.moved === true && options.copied === true)
-    throw new RheaError("INVALID_ARGUMENT", "give one of --moved, --copied: the data directory is one or the other");
+    throw new RheaError("INVALID_ARGUMENT", "use only one of --moved, --copied");
   if (options.status === true) return showStatus(options);
   if (options.stop === true) return stop(options);
   if (options.reset === true) return reset(options);
@@ -54,17 +54,15 @@ runMain("rhea-local", async (context) => {
 
 function makeCommand(): Command {
   return new Command("npm start --")
-    .description(
-      "Runs the cluster that FILE describes as local processes, and keeps it as described while FILE changes.",
-    )
+    .description("Runs the cluster in FILE as local processes, and follows changes to FILE.")
     .argument("[FILE]", "the RheaCluster (default: examples/rheacluster.yaml)")
-    .option("--data-dir <DIR>", "where everything of the cluster lies", `${PROJECT}.rhea`)
+    .option("--data-dir <DIR>", "directory for the cluster's data, logs and settings", `${PROJECT}.rhea`)
     .option("--once", "wait until Ready, print the table, and leave the cluster running")
     .option("--status", "print the state of the cluster")
-    .option("--stop", "stop the cluster; its data stay")
+    .option("--stop", "stop the cluster and keep its data")
     .option("--reset", "stop the cluster and delete its data")
-    .option("--moved", "the data directory was moved here: go on with it")
-    .option("--copied", "the data directory is a copy: it becomes a cluster of its own, with its data and a new id")
+    .option("--moved", "the data directory was moved here: resume it")
+    .option("--copied", "the data directory is a copy: turn it into a separate cluster with a new id")
     .option("--yes", "answer yes to questions")
     .exitOverride()
     .configureOutput({ writeErr: () => undefined });
@@ -98,7 +96,7 @@ async function run(file: string, options: Options, { shutdown }: MainContext): P
       : {}),
   });
   const stopped = shutdown.then(async (signal) => {
-    screen.event(`${signal}: stops the stores, then the placement driver; data stay in ${cluster.dataDir}`);
+    screen.event(`${signal}: stopping the stores, then the placement driver; data is kept in ${cluster.dataDir}`);
     await cluster.stop();
     screen.close();
   });
@@ -116,7 +114,7 @@ async function endsByItself(cluster: LocalCluster, screen: Screen): Promise<void
     await cluster.failure;
   } catch (error) {
     const isGone = RheaError.from(error).code === "DISK_LOST";
-    if (!isGone) screen.event("its processes run on: npm start takes them over, npm start -- --stop stops them");
+    if (!isGone) screen.event("its processes keep running: npm start adopts them, npm start -- --stop stops them");
     screen.close();
     await (isGone ? cluster.stop() : cluster.detach()).catch(() => undefined); // the same error
     throw error;
@@ -134,9 +132,10 @@ function orWait(cluster: LocalCluster, options: Options): (error: unknown) => Pr
 
 async function showStatus({ dataDir }: Options): Promise<void> {
   const found = await inspectLocalCluster(dataDir);
-  if (found === undefined) throw new RheaError("NOT_FOUND", `${dataDir}: no cluster was ever started here: npm start`);
+  if (found === undefined)
+    throw new RheaError("NOT_FOUND", `${dataDir}: no cluster was ever started here: run npm start`);
   const { status, operatorPid } = found;
-  const operator = operatorPid === undefined ? "no operator runs on it" : `operator: process ${operatorPid}`;
+  const operator = operatorPid === undefined ? "no operator is running" : `operator: process ${operatorPid}`;
   process.stdout.write(
     [...renderStatus(status, process.cwd()), "", `${operator}; data in ${status.dataDir}`, ""].join("\n"),
   );
@@ -145,7 +144,7 @@ async function showStatus({ dataDir }: Options): Promise<void> {
 async function stop({ dataDir }: Options): Promise<void> {
   const count = await stopLocalCluster(dataDir, (line) => process.stdout.write(`${line}\n`));
   process.stdout.write(
-    count === 0 ? `nothing runs in ${dataDir}\n` : `stopped ${count} processes; data stay in ${dataDir}\n`,
+    count === 0 ? `nothing is running in ${dataDir}\n` : `stopped ${count} processes; data is kept in ${dataDir}\n`,
   );
 }
 
@@ -160,6 +159,6 @@ async function reset({ dataDir, yes }: Options): Promise<void> {
 
 function agreesToDelete(dataDir: string): Promise<boolean> {
   if (!process.stdin.isTTY)
-    throw new RheaError("INVALID_ARGUMENT", "--reset asks on a terminal; without one give --yes");
+    throw new RheaError("INVALID_ARGUMENT", "--reset asks for confirmation; without a terminal, pass --yes");
   return agrees(`Stop the cluster and delete all data in ${dataDir}? [y/N] `, process.stdin, process.stdout);
 }

@@ -40,22 +40,22 @@ function makeCommand(env: MainContext["env"]): Command {
     return value;
   };
   return new Command("rhea-operator")
-    .description("Keeps the Rhea clusters of a Kubernetes as their RheaCluster objects describe them.")
+    .description("Runs the Rhea clusters that RheaCluster objects describe.")
     .requiredOption(
       "--default-image <IMAGE>",
-      "image of new pods where a RheaCluster names none; its repository is that of spec.version [RHEA_DEFAULT_IMAGE]",
+      "image for a RheaCluster that sets none; spec.version uses its repository [RHEA_DEFAULT_IMAGE]",
       env["RHEA_DEFAULT_IMAGE"],
     )
-    .option("--watch-namespaces <LIST>", "namespaces to look after, comma-separated; empty: all", list, [])
-    .option("--leader-election-namespace <NAMESPACE>", "where the Lease is (default: the namespace this runs in)")
+    .option("--watch-namespaces <LIST>", "namespaces to watch, comma-separated; empty: all", list, [])
+    .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
     .option("--health-address <HOST:PORT>", "where /livez, /readyz and /metrics are served", "0.0.0.0:8081")
     .addOption(
-      new Option("--log-level <LEVEL>", "least level that is logged")
+      new Option("--log-level <LEVEL>", "minimum log level")
         .choices(["error", "warn", "info", "debug"])
         .default("info"),
     )
     .option("--kubeconfig <FILE>", "default: KUBECONFIG, ~/.kube/config, or the service account of the pod")
-    .option("--workers <COUNT>", "clusters that are worked on at the same time", count, 4)
+    .option("--workers <COUNT>", "clusters reconciled concurrently", count, 4)
     .helpOption("--help", "print this")
     .exitOverride()
     .configureOutput({ writeErr: () => undefined });
@@ -71,7 +71,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     ...environment,
     fieldManager: MANAGER,
     onRequest: (report) => runtime.requested(report),
-    onWarning: (warning) => logger.log("warn", "the API server warns", { warning }),
+    onWarning: (warning) => logger.log("warn", "warning from the API server", { warning }),
   });
   const operator = startOperator({
     ...environment,

@@ -58,7 +58,7 @@ export function readCertificates(text: string | undefined): readonly string[] | 
   if (text === undefined || text === "") return "is missing";
   const certificates = splitPem(text);
   if (certificates.length === 0 || certificates.length !== text.split("-----BEGIN ").length - 1) {
-    return "is no list of whole PEM certificates";
+    return "is not a list of complete PEM certificates";
   }
   try {
     certificates.forEach((certificate) => describe(certificate));
@@ -77,7 +77,7 @@ export function readAuthority(secret: SecretContent | undefined, given: Authorit
     const [issuer = ""] = certificates;
     const facts = describe(issuer);
     const own = secret.data[`${prefix}.key`];
-    if (own !== undefined && !isPair(issuer, own)) return `${prefix}.key does not belong to ${prefix}.crt`;
+    if (own !== undefined && !isPair(issuer, own)) return `${prefix}.key does not match ${prefix}.crt`;
     const isGiven = given?.facts.fingerprint === facts.fingerprint;
     return { certificates, facts, keyPem: own ?? (isGiven ? given.keyPem : undefined) };
   };
@@ -98,14 +98,14 @@ export function readGiven(secret: SecretContent | undefined, nowMs: number): Aut
   const [issuer = ""] = certificates;
   const keyPem = secret.data["tls.key"];
   if (keyPem === undefined || keyPem === "") return "tls.key is missing: the operator needs it to issue certificates";
-  if (!isPair(issuer, keyPem)) return "tls.key does not belong to tls.crt";
+  if (!isPair(issuer, keyPem)) return "tls.key does not match tls.crt";
   const facts = describe(issuer);
   if (!facts.isCa) {
-    return `tls.crt (${facts.subject}) is no CA: it needs basicConstraints CA:TRUE and key usage keyCertSign (cert-manager: isCA: true)`;
+    return `tls.crt (${facts.subject}) is not a CA: it needs basicConstraints CA:TRUE and key usage keyCertSign (cert-manager: isCA: true)`;
   }
   const date = (ms: number): string => new Date(ms).toISOString();
   if (facts.notAfterMs <= nowMs) return `tls.crt (${facts.subject}) expired at ${date(facts.notAfterMs)}: renew it`;
-  if (facts.notBeforeMs > nowMs) return `tls.crt (${facts.subject}) is valid from ${date(facts.notBeforeMs)} only`;
+  if (facts.notBeforeMs > nowMs) return `tls.crt (${facts.subject}) is not valid before ${date(facts.notBeforeMs)}`;
   if (facts.isSelfSigned) return { certificates: [issuer], facts, keyPem };
   const roots = readCertificates(secret.data["ca.crt"]);
   if (typeof roots === "string") return `tls.crt is an intermediate CA, so its root is needed, but ca.crt ${roots}`;

@@ -223,7 +223,7 @@ describe("mutual TLS", function () {
 
   it("refuses plain text, and says that TLS is wanted", async () => {
     const address = await serve(secured(place("server", await contents(ca))));
-    await assert.rejects(call(grpcNet(), address), { code: "UNAVAILABLE", message: /it may want TLS/ });
+    await assert.rejects(call(grpcNet(), address), { code: "UNAVAILABLE", message: /it may require TLS/ });
     const plain = await serve(grpcNet());
     await assert.rejects(call(secured(place("client", await contents(ca))), plain), {
       code: "UNAVAILABLE",
@@ -351,10 +351,13 @@ describe("mutual TLS", function () {
     const complaints = (pattern: RegExp): number => lines.filter((line) => pattern.test(line)).length;
 
     writeFileSync(files.certFile, first["tls.crt"].slice(0, 200));
-    await until("a complaint", () => complaints(/tls\.crt: 0 whole PEM certificates in 1 PEM blocks.*stays/) === 1);
+    await until(
+      "a complaint",
+      () => complaints(/tls\.crt: 0 whole PEM certificates in 1 PEM blocks.*keeping the current/) === 1,
+    );
     writeFileSync(files.certFile, first["tls.crt"]);
     writeFileSync(files.keyFile, (await contents(ca))["tls.key"]);
-    await until("a complaint", () => complaints(/tls\.key: the key does not belong to the certificate/) === 1);
+    await until("a complaint", () => complaints(/tls\.key: the key does not match the certificate/) === 1);
     rmSync(files.caFile);
     await until("a complaint", () => complaints(/no such file/) === 1);
     assert.equal(await shownSerial(address, first), serial);
@@ -384,7 +387,7 @@ describe("mutual TLS", function () {
       message: /tls\.key: it holds no/,
     });
     const key = (await contents(ca))["tls.key"];
-    assert.throws(() => secured(place("4", { ...good, "tls.key": key })), { code, message: /tls\.key: .*not belong/ });
+    assert.throws(() => secured(place("4", { ...good, "tls.key": key })), { code, message: /tls\.key: .*not match/ });
     const broken = good["tls.crt"].replace(/\n[A-Za-z0-9+/]{64}\n/, "\n");
     assert.throws(() => secured(place("5", { ...good, "tls.crt": broken })), {
       code,

@@ -63,8 +63,9 @@ function reasonToIssue(
   if (secret === undefined) return "there is none";
   const { "tls.crt": crt = "", "tls.key": key = "" } = secret.data;
   if (facts === undefined) return "tls.crt cannot be read";
-  if (!isPair(crt, key)) return "tls.key does not belong to tls.crt";
-  if (!isSignedBy(crt, active.certificates[0] ?? "")) return `it is of ${facts.issuer}, not of ${active.facts.subject}`;
+  if (!isPair(crt, key)) return "tls.key does not match tls.crt";
+  if (!isSignedBy(crt, active.certificates[0] ?? ""))
+    return `it was issued by ${facts.issuer}, not by ${active.facts.subject}`;
   if (!isSameSet(facts.dnsNames, wanted.dnsNames)) return `its names are ${facts.dnsNames.join(", ")}`;
   if (!isSameSet(facts.ipAddresses, (wanted.ipAddresses ?? []).map(canonicalAddress))) {
     return `its addresses are ${facts.ipAddresses.join(", ")}`;
@@ -104,8 +105,8 @@ export function judgeLeaf(
   const canIssue = active.keyPem !== undefined;
 
   const common = { kind: "write-leaf", name } as const;
-  const rest = trusts ? undefined : "its ca.crt is not what is to be trusted now";
-  const stale = rest ?? (writtenMs === undefined ? "it is not known since when it is so" : undefined);
+  const rest = trusts ? undefined : "its ca.crt is out of date";
+  const stale = rest ?? (writtenMs === undefined ? "it has no record of when it was written" : undefined);
   const { rotateCertificates } = input;
   let action: LeafAction | undefined;
   if (due !== undefined && canIssue) {

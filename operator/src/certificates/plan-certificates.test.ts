@@ -154,8 +154,8 @@ describe("the plan of certificates", function () {
       const edit = (data: Record<string, string>): SecretContent => ({ ...byA, data: { ...byA.data, ...data } });
       assert.match(of(undefined), /issue: there is none/);
       assert.match(of(edit({ "tls.crt": "garbage" })), /issue: tls.crt cannot be read/);
-      assert.match(of(edit({ "tls.key": byB.data["tls.key"] ?? "" })), /issue: tls.key does not belong/);
-      assert.match(of(trusting(byB, [a.certPem])), /issue: it is of CN=b .*, not of CN=a/);
+      assert.match(of(edit({ "tls.key": byB.data["tls.key"] ?? "" })), /issue: tls.key does not match/);
+      assert.match(of(trusting(byB, [a.certPem])), /issue: it was issued by CN=b .*, not by CN=a/);
       assert.match(of(byA, { wanted: [leafNamed(wanted.name, { dnsNames: ["x"] })] }), /issue: its names/);
       assert.match(of(byA, { wanted: [leafNamed(wanted.name, { ipAddresses: [] })] }), /issue: its addresses are ::1/);
       assert.match(of(byA, { wanted: [leafNamed(wanted.name, { usages: "client" })] }), /issue: it is for both/);
@@ -245,7 +245,7 @@ describe("the plan of certificates", function () {
     it("issues everything by the new one, trusting both", () => {
       const result = plan(state(), trusting(byA, [a.certPem, b.certPem]));
       assert.deepEqual([result.phase, words(result).join()], ["replacing", words(result).join()]);
-      assert.match(words(result).join(), /issue: it is of CN=a/);
+      assert.match(words(result).join(), /issue: it was issued by CN=a/);
       assert.deepEqual(splitPem(only(result).data["ca.crt"] ?? ""), both());
     });
     it("then keeps both for the overlap", () => {
@@ -271,10 +271,13 @@ describe("the plan of certificates", function () {
   describe("damaged", () => {
     it("stops, with what does not fit and what to do", () => {
       const cases: [Record<string, string>, RegExp][] = [
-        [{ "ca.crt": "garbage" }, /ca\.crt is no list/],
-        [{ "ca.crt": a.certPem, "ca.key": b.keyPem }, /ca\.key does not belong to ca\.crt/],
+        [{ "ca.crt": "garbage" }, /ca\.crt is not a list/],
+        [{ "ca.crt": a.certPem, "ca.key": b.keyPem }, /ca\.key does not match ca\.crt/],
         [{ "ca.key": a.keyPem }, /ca\.crt is missing/],
-        [{ "ca.crt": a.certPem, "ca.key": a.keyPem, "old-ca.crt": a.certPem.slice(0, 99) }, /old-ca\.crt is no list/],
+        [
+          { "ca.crt": a.certPem, "ca.key": a.keyPem, "old-ca.crt": a.certPem.slice(0, 99) },
+          /old-ca\.crt is not a list/,
+        ],
       ];
       for (const [data, pattern] of cases) {
         const result = plan(caSecret(data), byA);
@@ -305,8 +308,8 @@ describe("the plan of certificates", function () {
       const cases: [Partial<CertificateInput>, RegExp][] = [
         [given(undefined), /corp-ca cannot be the CA: it does not exist/],
         [given(expired), /expired at 2030-01-09/],
-        [given(leaf), /is no CA: it needs basicConstraints/],
-        [given(user, { "tls.key": a.keyPem }), /tls\.key does not belong/],
+        [given(leaf), /is not a CA: it needs basicConstraints/],
+        [given(user, { "tls.key": a.keyPem }), /tls\.key does not match/],
         [given(user, { "tls.key": "" }), /tls\.key is missing/],
       ];
       for (const [more, pattern] of cases) {

@@ -94,7 +94,7 @@ function decide(input: CertificateInput): CertificatePlan {
   const refusal = given.kind === "refused" ? given.reason : undefined;
   const idle = { actions: [], nextMs: Infinity, ca: undefined, leaves: [], blocked: refusal };
   if (state.kind === "damaged") {
-    const reason = `Secret ${input.caName}: ${state.reason}: restore it, or delete it to have a new CA brought in`;
+    const reason = `Secret ${input.caName}: ${state.reason}: restore it, or delete it to get a new CA`;
     return { ...idle, phase: "damaged", blocked: reason };
   }
   if (state.kind === "absent")
@@ -224,6 +224,6 @@ function activate(input: CertificateInput): CaAction {
 function drop(input: CertificateInput): CaAction {
   const { "old-ca.crt": _old, ...data } = input.ca?.data ?? {};
   const annotations = input.ca?.annotations ?? {};
-  const reason = "every certificate is of the new CA";
+  const reason = "every certificate is signed by the new CA";
   return { kind: "write-ca", step: "drop", name: input.caName, reason, data, annotations, make: undefined };
 }

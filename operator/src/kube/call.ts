@@ -83,7 +83,7 @@ export async function callJson(context: CallContext, call: Call): Promise<unknow
   try {
     return JSON.parse(text) as unknown;
   } catch (cause) {
-    throw new RheaError("KUBE_API", `${call.method} ${call.path}: malformed JSON in the answer: ${excerpt(text)}`, {
+    throw new RheaError("KUBE_API", `${call.method} ${call.path}: malformed JSON in the response: ${excerpt(text)}`, {
       cause,
     });
   }

@@ -171,9 +171,9 @@ describe("kube client", () => {
     nock(SERVER).get(PATH).query(true).reply(200, '{"items": [{"metadata": ');
     const error = await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }));
     assert.equal(error.code, "KUBE_API");
-    assert.match(error.message, /GET .*configmaps: malformed JSON in the answer: \{"items"/);
+    assert.match(error.message, /GET .*configmaps: malformed JSON in the response: \{"items"/);
     nock(SERVER).get(PATH).query(true).reply(200, { kind: "ConfigMapList", metadata: {}, items: [] });
-    assert.match((await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }))).message, /is no list/);
+    assert.match((await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }))).message, /is not a list/);
   });
 
   it("carries reason and message of a refusal", async () => {

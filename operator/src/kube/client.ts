@@ -199,7 +199,7 @@ export function createKubeClient(endpoint: KubeEndpoint, options: KubeClientOpti
   async function objectCall<T extends KubeObject>(call: Call): Promise<T> {
     const value = await callJson(context, call);
     if (isObject(value)) return value as T;
-    throw new RheaError("KUBE_API", `${call.method} ${call.path}: the answer is no object`);
+    throw new RheaError("KUBE_API", `${call.method} ${call.path}: the response is not an object`);
   }
 
   function writeQuery(write: WriteOptions): Record<string, string | undefined> {
@@ -276,7 +276,10 @@ export function createKubeClient(endpoint: KubeEndpoint, options: KubeClientOpti
     const rearm = (): { cancel(): void } =>
       options.scheduler.setTimer(given.idleTimeoutMs, () =>
         scope.abort(
-          new RheaError("DEADLINE_EXCEEDED", `${what}: the watch was silent for ${given.idleTimeoutMs} ms and is cut`),
+          new RheaError(
+            "DEADLINE_EXCEEDED",
+            `${what}: the watch was silent for ${given.idleTimeoutMs} ms and was closed`,
+          ),
         ),
       );
     let watchdog = rearm();
@@ -448,7 +451,7 @@ function parsePage<T extends KubeObject>(
   const items = isObject(value) ? (value["items"] ?? []) : undefined;
   const resourceVersion = metadata["resourceVersion"];
   if (!Array.isArray(items) || typeof resourceVersion !== "string") {
-    throw new RheaError("KUBE_API", `${call.method} ${call.path}: the answer is no list`);
+    throw new RheaError("KUBE_API", `${call.method} ${call.path}: the response is not a list`);
   }
   const next = metadata["continue"];
   const typed = items.map((item: T) => {

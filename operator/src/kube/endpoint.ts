@@ -111,7 +111,7 @@ function loadInCluster(): Loaded {
   if (!existsSync(SERVICE_ACCOUNT_TOKEN) || process.env["KUBERNETES_SERVICE_HOST"] === undefined) {
     throw new RheaError(
       "INVALID_CONFIG",
-      "no Kubernetes to talk to: there is no ~/.kube/config and no service account; set KUBECONFIG or pass a kubeconfig",
+      "no Kubernetes cluster found: there is no ~/.kube/config and no service account; set KUBECONFIG or pass a kubeconfig",
     );
   }
   config.loadFromCluster();

@@ -24,7 +24,7 @@ export function openScope(
 ): CallScope {
   const controller = new AbortController();
   const cancel = (): void => {
-    controller.abort(new RheaError("CANCELLED", `${what}: the caller gave up`, { cause: outer?.reason }));
+    controller.abort(new RheaError("CANCELLED", `${what}: cancelled by the caller`, { cause: outer?.reason }));
   };
   const timer = scheduler.setTimer(timeoutMs, () => {
     controller.abort(
@@ -76,7 +76,7 @@ export function orAborted<R>(work: Promise<R>, signal: AbortSignal): Promise<R> 
 export function reasonOf(signal: AbortSignal): RheaError {
   return signal.reason instanceof RheaError
     ? signal.reason
-    : new RheaError("CANCELLED", "the caller gave up", { cause: signal.reason });
+    : new RheaError("CANCELLED", "cancelled by the caller", { cause: signal.reason });
 }
 
 /** What to send. */
@@ -161,7 +161,7 @@ export async function readBody(
   }
   if (length > maxBytes) {
     response.destroy();
-    throw new RheaError("KUBE_API", `${describeRequest(request)}: the answer is over ${maxBytes} bytes`);
+    throw new RheaError("KUBE_API", `${describeRequest(request)}: the response is over ${maxBytes} bytes`);
   }
   return Buffer.concat(chunks).toString("utf8");
 }

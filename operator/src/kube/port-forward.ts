@@ -78,5 +78,5 @@ function describe(cause: unknown): string {
   if (cause instanceof Error) return cause.message;
   if (typeof cause === "string") return cause;
   const message = (cause as { message?: unknown } | null | undefined)?.message;
-  return typeof message === "string" ? message : "the web socket could not be opened";
+  return typeof message === "string" ? message : "the WebSocket could not be opened";
 }

@@ -44,7 +44,10 @@ describe("watch stream", () => {
   });
 
   it("reports a stream that ends inside a line", async () => {
-    await assert.rejects(linesOf([Buffer.from('{"a":1}\n{"ty')]), hasCode("UNAVAILABLE", /broke off .* after 4 bytes/));
+    await assert.rejects(
+      linesOf([Buffer.from('{"a":1}\n{"ty')]),
+      hasCode("UNAVAILABLE", /ended inside .* after 4 bytes/),
+    );
   });
 
   it("refuses a line over its bound", async () => {
@@ -63,8 +66,8 @@ describe("watch stream", () => {
       () => parseEvent("{oops", "watch of pods"),
       hasCode("KUBE_API", /watch of pods: malformed JSON .*\{oops/),
     );
-    assert.throws(event(null), hasCode("KUBE_API", /not an event/));
-    assert.throws(event({ type: "RENAMED", object: {} }), hasCode("KUBE_API", /not an event/));
+    assert.throws(event(null), hasCode("KUBE_API", /not a watch event/));
+    assert.throws(event({ type: "RENAMED", object: {} }), hasCode("KUBE_API", /not a watch event/));
     assert.throws(
       event({ type: "ADDED", object: { metadata: {} } }),
       hasCode("KUBE_API", /without a resource version/),

@@ -38,7 +38,7 @@ export async function* splitLines(
     if (length > maxBytes) throw new RheaError("KUBE_API", `${what}: an event is over ${maxBytes} bytes`);
   }
   if (length > 0) {
-    throw new RheaError("UNAVAILABLE", `${what}: the stream broke off inside an event, after ${length} bytes of it`);
+    throw new RheaError("UNAVAILABLE", `${what}: the stream ended inside an event, after ${length} bytes of it`);
   }
 }
 
@@ -62,6 +62,6 @@ export function parseEvent<T extends KubeObject>(line: string, what: string): Wa
       throw new RheaError("KUBE_API", `${what}: an event without a resource version: ${excerpt(line)}`);
     }
     default:
-      throw new RheaError("KUBE_API", `${what}: not an event of a watch: ${excerpt(line)}`);
+      throw new RheaError("KUBE_API", `${what}: not a watch event: ${excerpt(line)}`);
   }
 }

@@ -128,7 +128,7 @@ export function describeStep(step: Step): string {
     case "deleteStore":
       return `delete the data of ${step.name}`;
     case "replacePeer":
-      return `region ${step.regionId}: replace the peer on ${step.fromName} by one on ${step.toName}`;
+      return `region ${step.regionId}: replace the peer on ${step.fromName} with one on ${step.toName}`;
     case "reportDiskLost":
       return `tell pd that the disk of ${step.name} is lost`;
     case "setClusterConfig":

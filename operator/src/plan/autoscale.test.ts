@@ -57,13 +57,13 @@ describe("autoscaling", () => {
     const stores = [...lost.stores.slice(0, 3), record(3, { process: KILLED, directory: "missing" })];
     const decided = plan({ ...lost, stores }, scaled(), NOW);
     assert.equal(decided.autoscale?.wanted, 4);
-    assert.match(messageOf(decided), /stands aside: demo-store-3 is leaving or not serving/);
+    assert.match(messageOf(decided), /on hold: demo-store-3 is leaving or not serving/);
   });
 
   it("waits for the cool-down", () => {
     const seen = (agoMs: number) => cluster(4, 14, { wanted: 4, lastScaleMs: NOW - agoMs });
     assert.deepEqual(actionsOf(seen(29_000), scaled()), []);
-    assert.match(messageOf(plan(seen(29_000), scaled(), NOW)), /waits for the cool-down/);
+    assert.match(messageOf(plan(seen(29_000), scaled(), NOW)), /waiting for the cooldown/);
     assert.deepEqual(actionsOf(seen(30_000), scaled()), ["add demo-store-4"]);
   });
 
@@ -91,7 +91,7 @@ describe("autoscaling", () => {
   it("only says what it would do in mode Plan", () => {
     const decided = plan(cluster(3, 11), scaled({ mode: "Plan" }), NOW);
     assert.deepEqual(decided.actions, []);
-    assert.match(messageOf(decided), /4 stores are wanted; .*nothing is done/);
+    assert.match(messageOf(decided), /4 stores are wanted; .*no action taken/);
   });
 
   it("forgets nothing and changes nothing while the cluster is paused", () => {

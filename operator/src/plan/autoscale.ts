@@ -35,7 +35,7 @@ export function decideScaling(context: Context): Scaling {
     return {
       wanted: before,
       memory: memoryOf(lowBefore),
-      message: "stands aside: PD does not answer, or does not know all regions",
+      message: "on hold: PD is not responding, or does not know all regions",
     };
   }
   const peers = view.regions.reduce((sum, region) => sum + region.peers.length, 0);
@@ -46,16 +46,16 @@ export function decideScaling(context: Context): Scaling {
   const stay = (message: string): Scaling => ({ wanted: before, memory, regionsPerStore, message });
   const change = (wanted: number, why: string): Scaling => {
     const message = `${load}: ${wanted} stores are wanted; ${why}`;
-    if (autoscale.mode === "Plan") return stay(`${message}; autoscale.mode is Plan: nothing is done`);
+    if (autoscale.mode === "Plan") return stay(`${message}; autoscale.mode is Plan: no action taken`);
     if (desired.mode !== "Reconcile") return { ...stay(message), wanted };
     return { wanted, memory: { wanted, lastScaleMs: now }, regionsPerStore, message };
   };
   const obstacle = obstacleOf(context, before);
-  if (obstacle !== undefined) return stay(`${load}; stands aside: ${obstacle}`);
+  if (obstacle !== undefined) return stay(`${load}; on hold: ${obstacle}`);
   const isCoolingDown = lastScaleMs !== undefined && now - lastScaleMs < autoscale.cooldownMs;
   const needed = Math.min(autoscale.maxReplicas, Math.ceil(peers / autoscale.targetRegionsPerStore));
   if (needed > before) {
-    if (isCoolingDown) return stay(`${load}: ${needed} are needed; waits for the cool-down`);
+    if (isCoolingDown) return stay(`${load}: ${needed} are needed; waiting for the cooldown`);
     return change(Math.min(needed, before + autoscale.maxStep), "the target is exceeded");
   }
   if (memory.lowSinceMs === undefined) {
@@ -63,10 +63,10 @@ export function decideScaling(context: Context): Scaling {
     return stay(isAtLimit ? `${load}: more than the target, but maxReplicas is reached` : load);
   }
   if (now - memory.lowSinceMs < autoscale.scaleInDelayMs) {
-    return stay(`${load}: ${fewer} would do; waits for scaleInDelaySeconds`);
+    return stay(`${load}: ${fewer} would do; waiting for scaleInDelaySeconds`);
   }
-  if (isCoolingDown) return stay(`${load}: ${fewer} would do; waits for the cool-down`);
-  return change(fewer, `those that stay have at most ${LOW_RATIO * 100} % of the target`);
+  if (isCoolingDown) return stay(`${load}: ${fewer} would do; waiting for the cooldown`);
+  return change(fewer, `the remaining stores have at most ${LOW_RATIO * 100} % of the target`);
 }
 
 /** The number that holds until it is changed here: that of the last look, else the stores that are there, else `stores.replicas`; within the limits. */
@@ -99,7 +99,7 @@ function obstacleOf({ stores, view }: Context, wanted: number): string | undefin
   const outdated = stores.filter(({ record }) => outdatedOf(record.process) !== undefined).length;
   if (view?.isBootstrapped !== true) return "the cluster is not bootstrapped";
   if (unwell.length > 0) return `${unwell.join(", ")} ${unwell.length === 1 ? "is" : "are"} leaving or not serving`;
-  if (short > 0) return `${short} of ${view.regions.length} regions are below full health`;
-  if (members !== wanted) return `${members} of ${wanted} stores are there`;
-  return outdated > 0 ? `${outdated} stores are to be restarted with changed settings` : undefined;
+  if (short > 0) return `${short} of ${view.regions.length} regions are degraded`;
+  if (members !== wanted) return `${members} of ${wanted} stores exist`;
+  return outdated > 0 ? `${outdated} stores need a restart for changed settings` : undefined;
 }

@@ -25,6 +25,6 @@ describe("users in the plan", () => {
 
   it("are not told again and again to a PD that knows none: the cluster is blocked", () => {
     assert.deepEqual(actionsOf(observed(), wanted({ users: [ada] })), []);
-    assert.match(blockedOf(observed(), wanted({ users: [ada] })), /knows no users/);
+    assert.match(blockedOf(observed(), wanted({ users: [ada] })), /does not support users/);
   });
 });

@@ -16,7 +16,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
       .map((key) => `${key} is ${String(known[key])}, wanted ${wanted[key]}`),
     ...(known.users === undefined ? [] : userChanges(known.users.list, desired.users)),
   ];
-  const reason = "this version knows no users: set a newer spec.image or spec.version, or remove spec.users";
+  const reason = "this version does not support users: set a newer spec.image or spec.version, or remove spec.users";
   const blocked = known.users === undefined && desired.users.length > 0 ? [{ object: desired.name, reason }] : [];
   if (changes.length === 0) return blocked.length === 0 ? NOTHING : { actions: [], blocked };
   return {
@@ -26,7 +26,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
         config: known.users === undefined ? wanted : { ...wanted, users: { list: desired.users } },
         reason: changes.join("; "),
         proof: "PD applies it to new operations only",
-        undo: "change the spec back",
+        undo: "revert the spec",
       },
     ],
     blocked,

@@ -30,7 +30,7 @@ export function planCordons({ view, stores }: Context): PlanPart {
       ttlMs: LEASE_MS,
       reason: `its host ${record.host?.name ?? ""} is cordoned`,
       proof: `${canLead.length} of ${live.length} live stores can lead`,
-      undo: "uncordon the host: the lease ends by itself",
+      undo: "uncordon the host: the lease expires",
     })),
     blocked: [],
   };

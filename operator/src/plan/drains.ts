@@ -37,8 +37,8 @@ export function planDrains(context: Context, view: PdView, missing: number): Dra
     ...wantedBack.map((store) =>
       cancel(
         store,
-        `${missing} more stores are wanted: a drain in progress is taken back before a store is added`,
-        "lower the number of stores again: it drains on",
+        `${missing} more stores are wanted: a drain in progress is cancelled before a store is added`,
+        "lower the number of stores again: the drain resumes",
       ),
     ),
     ...(missing <= 0 ? ofScaleIn.map((store) => exchange(store, context)) : []),
@@ -56,12 +56,12 @@ function exchange(store: RegisteredStore, context: Context): PlanPart {
   const back: RegisteredStore = { ...store, verdict: { kind: "live" } };
   const victim = chooseVictim([...context.stores.filter(isMember).filter(isRegistered), back], context);
   if (victim === undefined || victim === back || victim.pd.regionCount * 2 > pd.regionCount) return NOTHING;
-  const reason = `${describeVictim(victim)}: it goes instead`;
+  const reason = `${describeVictim(victim)}: it is removed instead`;
   return cancel(store, reason, "mark the store: it is drained again");
 }
 
 function cancel({ record: { name }, pd }: RegisteredStore, reason: string, undo: string): PlanPart {
-  const proof = `it still has ${pd.regionCount} regions and is no tombstone`;
+  const proof = `it still has ${pd.regionCount} regions and is not a tombstone`;
   return act({ kind: "cancelDrain", name, storeId: pd.storeId, reason, proof, undo });
 }
 
@@ -75,7 +75,7 @@ function finish({ record, pd }: RegisteredStore, view: PdView): PlanPart {
     name: record.name,
     storeId: pd.storeId,
     force: false,
-    reason: "its drain has ended",
+    reason: "its drain has finished",
     proof: `0 of ${view.regions.length} regions have a peer on it`,
     undo: "none: the next store gets a new name and id",
   });
@@ -87,18 +87,17 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const next = stores.find(({ isLeaving, verdict }) => isLeaving && verdict.kind !== "draining");
   if (next === undefined) return NOTHING;
   const { record, pd, verdict } = next;
-  const why = record.wantsDrain ? "its user wants it replaced" : "its volume is being deleted";
+  const why = record.wantsDrain ? "a user asked to replace it" : "its volume is being deleted";
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
     const proof = "it has not run since PD was asked, and PD has never known it, so no region has a peer on it";
     if (neverRegistered(next, context)) return deletion(record.name, why, proof);
     return wait("it is drained once it has registered");
   }
-  if (draining.some((store) => store.record.drainedByOperator))
-    return wait("it is drained after the one that drains now");
+  if (draining.some((store) => store.record.drainedByOperator)) return wait("it is drained after the current drain");
   const live = stores.filter((store) => isMember(store) && isServing(store)).length;
   const proof = `${live} live stores without it, regions.replicas is ${desired.regionReplicas}`;
-  if (missing > 0) return wait(`${missing} more stores come first`);
+  if (missing > 0) return wait(`${missing} more stores must be added first`);
   if (live < desired.regionReplicas) {
     const isWaiting = stores.some(isInTransit);
     return blocked(record.name, `${why}: it is not drained: ${proof}`, isWaiting ? { isWaiting } : {});
@@ -107,8 +106,8 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
     kind: "drainStore",
     name: record.name,
     storeId: pd.storeId,
-    reason: `${why}${verdict.kind === "live" ? "" : "; it does not serve"}`,
+    reason: `${why}${verdict.kind === "live" ? "" : "; it is not serving"}`,
     proof,
-    undo: record.wantsDrain ? "take the mark back: the drain is cancelled" : "none: its volume goes when it stops",
+    undo: record.wantsDrain ? "remove the mark: the drain is cancelled" : "none: its volume is deleted when it stops",
   });
 }

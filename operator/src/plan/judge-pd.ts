@@ -63,14 +63,17 @@ function judgePd(
   if (hasLeader && initialised && member?.isHealthy === false) {
     const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
     const why = hostLoss ?? failure;
-    if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader does not hear it` };
+    if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader cannot reach it` };
   }
   if (process.kind === "pending") return { kind: "pending", why: process.why };
   if (process.kind !== "running") return { kind: "down", why: describeEnd(record) };
   if (member?.isVoter === true && member.isHealthy) return { kind: "live" };
   if (!hasLeader || member?.isVoter !== true || now - process.sinceMs < START_GRACE_MS) return { kind: "starting" };
   const why = hostLossOf(record);
-  return { kind: "silent", why: `it runs, but PD's leader does not hear it${why === undefined ? "" : `; ${why}`}` };
+  return {
+    kind: "silent",
+    why: `it is running, but PD's leader cannot reach it${why === undefined ? "" : `; ${why}`}`,
+  };
 }
 
 /** Whether nothing of a member is left: it served once, does not run, and its directory or volume does not exist any more. */
@@ -92,6 +95,6 @@ export function pdQuorum(view: PdView, without: readonly string[] = []): PdQuoru
   const voters = view.members.filter(({ isVoter, name }) => isVoter && !without.includes(name));
   const healthy = voters.filter(({ isHealthy }) => isHealthy).length;
   const needed = Math.floor(voters.length / 2) + 1;
-  const text = `${healthy} of ${voters.length} voters answer, a quorum is ${needed}`;
+  const text = `${healthy} of ${voters.length} voters are up, quorum is ${needed}`;
   return { voters: voters.length, healthy, needed, text };
 }

@@ -166,7 +166,7 @@ function judge(
   now: number,
 ): Verdict {
   if (pd?.state === "tombstone") return { kind: "removed" };
-  const lost = diskLossOf(record) ?? (pd?.diskLost === true ? "PD has its disk as lost" : undefined);
+  const lost = diskLossOf(record) ?? (pd?.diskLost === true ? "PD has marked its disk as lost" : undefined);
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const { process } = record;
   const silentMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
@@ -174,7 +174,7 @@ function judge(
   const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
   const cause = hostLossOf(record) ?? failure;
   if (silentMs >= deadAfterMs && cause !== undefined) {
-    const why = `${cause}, and PD has not heard it for longer than ${seconds(deadAfterMs)}`;
+    const why = `${cause}, and PD has had no heartbeat for more than ${seconds(deadAfterMs)}`;
     return { kind: "dead", isDiskLost: false, why };
   }
   const { host } = record;
@@ -193,5 +193,8 @@ function judge(
 
 function silent(record: StoreRecord): Verdict {
   const where = hostLossOf(record);
-  return { kind: "silent", why: `it runs, but PD does not hear it${where === undefined ? "" : `; ${where}`}` };
+  return {
+    kind: "silent",
+    why: `it is running, but PD gets no heartbeats from it${where === undefined ? "" : `; ${where}`}`,
+  };
 }

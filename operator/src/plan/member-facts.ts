@@ -27,7 +27,7 @@ export function hostLossOf({ host }: MemberRecord): string | undefined {
 /** Says that it has been failing for `deadAfterMs`; undefined if it has not. */
 export function failureOf({ process }: MemberRecord, deadAfterMs: number, now: number): string | undefined {
   if (!("failingSinceMs" in process) || now - process.failingSinceMs < deadAfterMs) return undefined;
-  return `it has been failing for longer than ${seconds(deadAfterMs)}`;
+  return `it has been failing for more than ${seconds(deadAfterMs)}`;
 }
 
 /** Says in words why a process does not run. */
@@ -42,7 +42,7 @@ export function describeEnd({ process }: Pick<MemberRecord, "process">): string 
     case "running":
       return "it runs";
     case "exited": {
-      if (process.signal !== null) return `it was ended by ${process.signal}`;
+      if (process.signal !== null) return `it was killed by ${process.signal}`;
       return process.code === null ? "it ended" : `it exited with code ${process.code}`;
     }
   }

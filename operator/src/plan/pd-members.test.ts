@@ -62,7 +62,7 @@ describe("PD members", () => {
     assert.ok(actionsOf(five, three).includes("take demo-pd-4 out of pd"));
     const two = pds([{}, leads], [{}, { isHealthy: false }], [{}, { isHealthy: false }]);
     assert.ok(!actionsOf(two).some((action) => action.startsWith("take")));
-    assert.match(blockedOf(two), /demo-pd-2 is not removed: 1 of 3 voters answer, a quorum is 2/);
+    assert.match(blockedOf(two), /demo-pd-2 is not removed: 1 of 3 voters are up, quorum is 2/);
   });
 
   for (const [what, change, isReplaced] of [
@@ -109,14 +109,14 @@ describe("PD members", () => {
   it("are not replaced without a quorum", () => {
     const seen = pds([{}, leads], [{ process: DISK_LOST }, { isHealthy: false }], [{}, { isHealthy: false }]);
     assert.ok(!actionsOf(seen, three).some((action) => action.startsWith("take")));
-    assert.match(blockedOf(seen, three), /demo-pd-1: .* it is not replaced: 1 of 3 voters answer, a quorum is 2/);
+    assert.match(blockedOf(seen, three), /demo-pd-1: .* it is not replaced: 1 of 3 voters are up, quorum is 2/);
   });
 
   it("do not count as answering when those that answered have stopped since", () => {
     const stopped = { process: { kind: "stopped" } } as const;
     const seen = { ...pds([{}, leads], [stopped, {}], [stopped, {}]), stores: [] };
     assert.deepEqual(actionsOf(seen, three), ["start demo-pd-1", "start demo-pd-2"]);
-    assert.match(blockedOf(seen, three), /PD does not answer/);
+    assert.match(blockedOf(seen, three), /PD is not responding/);
   });
 
   it("are not deleted on an answer of PD from before they joined", () => {
@@ -158,8 +158,8 @@ describe("PD members", () => {
         name: "demo-pd-3",
         ordinal: 3,
         isFirst: true,
-        reason: "the placement driver's data are gone everywhere",
-        proof: "nothing is left to restore, and the stores go on serving what they have",
+        reason: "the placement driver's data is gone on all members",
+        proof: "nothing is left to restore, and the stores keep serving their data",
         undo: "it is stopped with the cluster",
       },
     ]);
@@ -170,7 +170,7 @@ describe("PD members", () => {
     const joiner = { initialised: false, joins: true } as const;
     assert.deepEqual(actionsOf(lost(gone, gone, joiner), three), ["stop demo-pd-2"]); // it would wait for the others for ever
     assert.deepEqual(actionsOf(lost(gone, {}, joiner), three), []);
-    assert.match(blockedOf(lost(gone, gone, {}), three), /demo-pd-0: the placement driver's data are lost/);
+    assert.match(blockedOf(lost(gone, gone, {}), three), /demo-pd-0: the placement driver's data is lost/);
     assert.deepEqual(actionsOf(lost(gone, gone, { process: DISK_LOST }), three), []);
     assert.match(
       blockedOf(lost(gone, { process: DISK_LOST }), three),

@@ -18,8 +18,8 @@ export function planPdMembers(context: Context): PlanPart {
   if (pds.length === 0) return addMember(context, true, "the cluster needs a placement driver", "there is none");
   if (view === undefined) {
     // It does no harm: stores that hold data tell it that it knows nothing, and it waits for a person.
-    const proof = "nothing is left to restore, and the stores go on serving what they have";
-    const reason = "the placement driver's data are gone everywhere";
+    const proof = "nothing is left to restore, and the stores keep serving their data";
+    const reason = "the placement driver's data is gone on all members";
     if (pds.every(isGone)) return addMember(context, true, reason, proof);
     const hasBegunAnew =
       context.observed.view?.recordsLost !== undefined ||
@@ -61,8 +61,8 @@ function lostForGood({ record, verdict }: JudgedPd, _: number, pds: readonly Jud
   const second = others === 0 ? "it has no second member" : `its ${others} other members have no quorum`;
   return blocked(
     record.name,
-    `the placement driver's data are lost (${verdict.why}) and ${second}: restore its directory, or delete what is left of all members' directories ` +
-      "or volumes: a new one then learns everything from the stores; they go on serving meanwhile",
+    `the placement driver's data is lost (${verdict.why}) and ${second}: restore its directory, or delete what is left of all members' directories ` +
+      "or volumes: a new one is then rebuilt from the stores; they keep serving meanwhile",
   );
 }
 
@@ -70,9 +70,9 @@ function lostForGood({ record, verdict }: JudgedPd, _: number, pds: readonly Jud
 function bury({ record, verdict, member }: JudgedPd, { pds, now }: Context, view: PdView): PlanPart {
   if (verdict.kind !== "removed" || member !== undefined || view.ageMs >= JUST_ASKED_MS) return NOTHING; // it may have joined since
   const { name, process } = record;
-  const proof = `PD's ${pds.length - 1} other members do not count it any more`;
+  const proof = `PD's ${pds.length - 1} other members no longer list it`;
   if (process.kind === "running") {
-    return act({ kind: "stopProcess", name, reason: "it is out of PD's group", proof, undo: "none needed" });
+    return act({ kind: "stopProcess", name, reason: "it is no longer a PD member", proof, undo: "none needed" });
   }
   const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined;
   if (!isStuck && !hadEnded(process, view, now)) return NOTHING;
@@ -86,7 +86,7 @@ function replaceMember({ record, verdict, member }: JudgedPd, context: Context, 
   if (member === undefined) {
     // It has never been a voter, so nothing is lost with it.
     if (!hadEnded(record.process, view, context.now)) return NOTHING;
-    const proof = `PD's ${view.members.length} members do not count it`;
+    const proof = `PD's ${view.members.length} members do not list it`;
     return act({ kind: "deletePd", name, reason: why, proof, undo: "none: a new one joins" });
   }
   const { healthy, needed, text } = pdQuorum(view);
@@ -112,7 +112,7 @@ function relieve(going: JudgedPd, context: Context, view: PdView, members: reado
   const heir = others.find(({ verdict }) => verdict.kind === "live");
   const unwell = others.filter(({ verdict }) => verdict.kind !== "live").map(({ record }) => record.name);
   if (heir === undefined || unwell.length > 0) {
-    return blocked(name, `${reason}: it is taken out when ${unwell.join(", ")} is a healthy voter`, {
+    return blocked(name, `${reason}: it is removed when ${unwell.join(", ")} is a healthy voter`, {
       isWaiting: true,
     });
   }
@@ -121,7 +121,7 @@ function relieve(going: JudgedPd, context: Context, view: PdView, members: reado
     ? act({
         kind: "transferPdLeader",
         toName: heir.record.name,
-        reason: `${name} goes: ${reason}`,
+        reason: `${name} is removed: ${reason}`,
         proof,
         undo: "none needed",
       })
@@ -129,27 +129,27 @@ function relieve(going: JudgedPd, context: Context, view: PdView, members: reado
 }
 
 function grow(context: Context, view: PdView, members: readonly JudgedPd[], why = ""): PlanPart {
-  const goal = `pd.replicas is ${context.desired.pdReplicas} and ${members.length} are there${why === "" ? "" : `; ${why}`}`;
+  const goal = `pd.replicas is ${context.desired.pdReplicas} and ${members.length} exist${why === "" ? "" : `; ${why}`}`;
   const unwell = members.filter(({ verdict }) => verdict.kind !== "live");
   if (unwell.length === 0) return addMember(context, false, goal, pdQuorum(view).text);
   const names = unwell.map(({ record, verdict }) =>
     "why" in verdict ? `${record.name}: ${verdict.why}` : record.name,
   );
   const isWaiting = unwell.every(({ verdict }) => verdict.kind === "starting");
-  return blocked("pd", `${goal}: the next member joins when all are healthy voters; waits for ${names.join("; ")}`, {
+  return blocked("pd", `${goal}: the next member joins when all are healthy voters; waiting for ${names.join("; ")}`, {
     isWaiting,
   });
 }
 
 function shrink({ desired, now }: Context, view: PdView, members: readonly JudgedPd[]): PlanPart {
-  const goal = `pd.replicas is ${desired.pdReplicas} and ${members.length} are there`;
+  const goal = `pd.replicas is ${desired.pdReplicas} and ${members.length} exist`;
   const victim = [...members].sort((a, b) => rank(a) - rank(b) || b.record.ordinal - a.record.ordinal)[0];
   if (victim === undefined) return NOTHING;
   const { record, member, verdict } = victim;
   const { name, process } = record;
   if (member === undefined) {
     // It has not joined. Once it has stopped it cannot join any more, and when PD was asked after that, it is deleted.
-    const proof = "PD does not count it";
+    const proof = "PD does not list it";
     const undo = "raise pd.replicas: another one joins";
     if (process.kind === "running") return act({ kind: "stopProcess", name, reason: goal, proof, undo });
     if (!hadEnded(process, view, now)) return NOTHING;
@@ -192,8 +192,8 @@ function removeOrphans({ pds }: Context, view: PdView): PlanPart {
   const { name } = orphan;
   const { healthy, needed, text } = pdQuorum(view);
   const after = pdQuorum(view, [name]);
-  const reason = "it has no record, no process and no data any more";
-  if (healthy < needed || after.healthy < after.needed) return blocked(name, `${reason}; it is not taken out: ${text}`);
+  const reason = "it has no record, process or data left";
+  if (healthy < needed || after.healthy < after.needed) return blocked(name, `${reason}; it is not removed: ${text}`);
   return act({
     kind: "removePdMember",
     name,

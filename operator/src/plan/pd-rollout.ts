@@ -43,7 +43,7 @@ export function planPdRollout({ pds, view, desired }: Context): PlanPart {
     name,
     reason: `settings changed: ${changed}`,
     proof: others.length === 0 ? "regions are served without PD" : quorum,
-    undo: "change the settings back: it is restarted once more",
+    undo: "revert the settings: it is restarted again",
   });
 }
 

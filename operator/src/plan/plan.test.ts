@@ -159,7 +159,7 @@ describe("plan of processes", () => {
     assert.deepEqual(actionsOf(observed({ pds: [pdRecord(0, { directory: "missing" })], view: undefined })), []);
     const seen = observed({ pds: [pdRecord(0, { process: DISK_LOST })], view: undefined });
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(blockedOf(seen), /^demo-pd-0: the placement driver's data are lost/);
+    assert.match(blockedOf(seen), /^demo-pd-0: the placement driver's data is lost/);
   });
 
   it("touches nothing but processes while PD's view is stale", () => {
@@ -168,10 +168,10 @@ describe("plan of processes", () => {
       view: view({ ageMs: 5_001 }),
     });
     assert.deepEqual(actionsOf(seen, wanted({ storeReplicas: 5 })), ["start demo-store-1"]);
-    assert.match(blockedOf(seen), /demo-pd-0: PD does not answer/);
+    assert.match(blockedOf(seen), /demo-pd-0: PD is not responding/);
     assert.match(
       blockedOf({ ...seen, pdError: "UNAVAILABLE: refused" }),
-      /demo-pd-0: PD does not answer \(UNAVAILABLE: refused\): regions and stores are left as they are until it does/,
+      /demo-pd-0: PD is not responding \(UNAVAILABLE: refused\): regions and stores are left unchanged until it does/,
     );
   });
 
@@ -315,10 +315,7 @@ describe("status of a plan", () => {
 
   it("reports a store that fills its space without calling the cluster unready", () => {
     const seen = observed({ view: view({ stores: [pdStore(0), pdStore(1), pdStore(2, { usedBytes: 95 })] }) });
-    assert.match(
-      blockedOf(seen, wanted({ storageBytes: 100 })),
-      /demo-store-2: it uses more than 9 tenths of 100 bytes/,
-    );
+    assert.match(blockedOf(seen, wanted({ storageBytes: 100 })), /demo-store-2: it uses more than 90% of 100 bytes/);
     assert.equal(conditionOf(seen, "Ready", wanted({ storageBytes: 100 })), "True Ready");
   });
 

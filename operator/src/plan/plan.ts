@@ -56,7 +56,7 @@ function decide(context: Context, { wanted }: Scaling): PlanPart {
     const { untilMs, reason } = desired.pause ?? { reason: "" };
     const nextTryMs = untilMs === undefined ? {} : { nextTryMs: now + untilMs - observed.wallMs };
     const why = reason === "" ? "" : ` (${reason})`;
-    return blocked("cluster", `mode is Paused${why}: nothing is done until it is Reconcile`, nextTryMs);
+    return blocked("cluster", `mode is Paused${why}: no action is taken until it is Reconcile`, nextTryMs);
   }
   if (desired.suspend) return planSuspend(context);
   return reconcileParts(
@@ -75,7 +75,7 @@ function decide(context: Context, { wanted }: Scaling): PlanPart {
 /** What no region is known to need may be needed by one that is not known. */
 const PARTIAL = blocked(
   "stores",
-  "the placement driver's records were rebuilt, and not every key range has been reported by a leader yet: until then no store is moved, restarted or removed; if it stays so, " +
+  "the placement driver's records were rebuilt, and not every key range has been reported by a leader yet: until then no store is moved, restarted or removed; if this persists, " +
     "bring back the stores that are missing: some keys can be neither read nor written",
 );
 
@@ -117,7 +117,7 @@ function stalePd({ view, pds, desired, observed }: Context): PlanPart {
     return blocked(
       "pd",
       `run kubectl rhea pd ${desired.name} rebuild (without Kubernetes: rheactl pd rebuild): the placement driver has lost its data ` +
-        `(${observed.view.recordsLost}) and learns everything from the stores; they go on serving, and nothing is changed meanwhile`,
+        `(${observed.view.recordsLost}) and is rebuilt from the stores; they keep serving, and nothing is changed meanwhile`,
     );
   }
   const running = pds.filter(({ record }) => record.initialised && record.process.kind === "running");
@@ -125,7 +125,7 @@ function stalePd({ view, pds, desired, observed }: Context): PlanPart {
   if (first === undefined) return NOTHING;
   const object = running.length === 1 ? first.record.name : "pd";
   const why = pdError === undefined ? "" : ` (${pdError})`;
-  return blocked(object, `PD does not answer${why}: regions and stores are left as they are until it does`);
+  return blocked(object, `PD is not responding${why}: regions and stores are left unchanged until it does`);
 }
 
 /** Reports regions whose replicas differ where nobody can say which are right. */
@@ -148,7 +148,7 @@ function watchSpace({ stores, desired: { storageBytes } }: Context): PlanPart {
       pd !== undefined && pd.usedBytes > storageBytes * 0.9
         ? blocked(
             record.name,
-            `it uses more than ${Math.min(10, tenthOf(pd.usedBytes))} tenths of ${storageBytes} bytes: raise stores.storage.size or add stores`,
+            `it uses more than ${10 * Math.min(10, tenthOf(pd.usedBytes))}% of ${storageBytes} bytes: raise stores.storage.size or add stores`,
           )
         : NOTHING,
     ),

@@ -35,7 +35,7 @@ export function planSuspend({ observed, stores, pds }: Context): PlanPart {
         kind: "stopProcess",
         name,
         reason: "suspend is true",
-        proof: "its data stay on disk",
+        proof: "its data is kept",
         undo: "set suspend to false",
       }),
     ),
@@ -50,7 +50,7 @@ function keepPdRunning({ record, verdict }: JudgedPd, { now }: Context, isFirst:
     name: record.name,
     isFirst,
     reason: record.initialised ? describeEnd(record) : "the cluster needs a placement driver",
-    proof: record.initialised ? "its directory is there" : "it has never served",
+    proof: record.initialised ? "its directory exists" : "it has never served",
     undo: "it is stopped with the cluster",
   });
 }
@@ -72,7 +72,7 @@ function keepStoreRunning(store: JudgedStore, context: Context): PlanPart {
     kind: "startStore",
     name,
     reason: describeEnd(record),
-    proof: record.initialised ? "its directory is there" : "it has never served",
+    proof: record.initialised ? "its directory exists" : "it has never served",
     undo: "it is stopped with the cluster",
   });
 }
@@ -94,7 +94,7 @@ function endLost(store: JudgedStore, why: string, context: Context): PlanPart {
     const regions = unsure.length === 0 ? "regions" : `region ${unsure.map(({ regionId }) => regionId).join(", ")}`;
     return blocked(
       name,
-      `${why}; it is not stopped: nothing proves that ${regions} can do without it: bring other stores up`,
+      `${why}; it is not stopped: nothing proves that ${regions} can spare it: bring up other stores`,
     );
   }
   const proof = `the ${view.regions.length} regions have a quorum without it`;
@@ -117,8 +117,10 @@ function start(record: MemberRecord, now: number, action: PlanPart["actions"][nu
   const isGoing = initialised && directory === "terminating";
   if (process.kind === "exited" && process.restartsByItself === true) {
     if (process.failures <= 1) return NOTHING;
-    const advice = isGoing ? "; its volume is being deleted and goes with its pod: delete that if its data may go" : "";
-    return blocked(name, `${describeEnd(record)}, ${process.failures} times in a row: its log says why${advice}`);
+    const advice = isGoing
+      ? "; its volume is being deleted and goes with its pod: delete the pod if the data is not needed"
+      : "";
+    return blocked(name, `${describeEnd(record)}, ${process.failures} times in a row: see its log${advice}`);
   }
   if (isGoing) {
     return blocked(name, "its volume is being deleted: it is replaced when the volume is gone", { isWaiting: true });
@@ -166,7 +168,7 @@ function restartSilent(context: Context): PlanPart {
     kind: "restartProcess",
     name,
     reason,
-    proof: `no region that is known to serve needs it; of ${hung.length} silent stores one at a time`,
+    proof: `no region that is known to serve needs it; of ${hung.length} unresponsive stores, one is restarted at a time`,
     undo: "none needed: it keeps its identity and data",
   });
 }

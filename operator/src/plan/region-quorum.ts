@@ -25,7 +25,7 @@ export function quorumOf(
   const needed = Math.floor(voters.length / 2) + 1;
   return {
     holds: region.hasQuorum && live.length >= needed,
-    text: `${live.length} of ${voters.length} voters answer, a quorum is ${needed}`,
+    text: `${live.length} of ${voters.length} voters are up, quorum is ${needed}`,
   };
 }
 

@@ -26,7 +26,7 @@ describe("plan of replacement", () => {
   ];
   const withRegions = (...regions: ReturnType<typeof region>[]) =>
     observed({ ...spare, view: view({ stores: lostStores, regions }) });
-  const replace = (id: number, to = 3) => `region ${id}: replace the peer on demo-store-2 by one on demo-store-${to}`;
+  const replace = (id: number, to = 3) => `region ${id}: replace the peer on demo-store-2 with one on demo-store-${to}`;
 
   it("waits for no timeout when the disk is lost, and not at all for a store that may come back", () => {
     const lost = observed({ stores: [record(0), record(1), record(2, { process: DISK_LOST })] });
@@ -97,14 +97,14 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(seen), ["start demo-store-1"]);
     assert.match(
       blockedOf(seen),
-      /region 5: its peer on demo-store-2 is not replaced: 1 of 3 voters answer, a quorum is 2/,
+      /region 5: its peer on demo-store-2 is not replaced: 1 of 3 voters are up, quorum is 2/,
     );
   });
 
   it("does not count a peer that its leader calls down", () => {
     const seen = withRegions(region(5, [0, 1, 2], { downPeerIds: [501] }));
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(blockedOf(seen), /1 of 3 voters answer/);
+    assert.match(blockedOf(seen), /1 of 3 voters are up/);
   });
 
   it("does not act on an old report", () => {
@@ -121,7 +121,7 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(seen), []);
     assert.match(
       blockedOf(seen),
-      /region 5: its peer on demo-store-2 waits for a store to move to: every one of the 2 live stores/,
+      /region 5: its peer on demo-store-2 has no store to move to: each of the 2 live stores/,
     );
   });
 

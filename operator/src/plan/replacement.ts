@@ -79,7 +79,7 @@ function reportLoss({ record, pd, verdict }: JudgedStore): PlanPart {
         storeId: pd.storeId,
         reason: verdict.why,
         proof: "a store without its identity has lost its votes and must never serve under this id again",
-        undo: "none: the id is given up for ever",
+        undo: "none: the id is never reused",
       },
     ],
     blocked: [],
@@ -110,7 +110,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
       const live = context.stores.filter(({ verdict }) => verdict.kind === "live").length;
       blocked.push({
         object,
-        reason: `its peer on ${fromName} waits for a store to move to: every one of the ${live} live stores already has a peer of it`,
+        reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it`,
       });
       continue;
     }
@@ -212,7 +212,7 @@ export function keepUnknown({ record, pd }: JudgedStore): PlanPart {
   const { name, initialised, isMadeEmpty, directory } = record;
   if (pd !== undefined || initialised || isMadeEmpty === true || directory === "missing") return NOTHING;
   const reason =
-    "the placement driver does not know it, and its volume was not made by the operator, so it may hold data: let it start, or delete its volume yourself";
+    "the placement driver does not know it, and its volume was not created by the operator, so it may hold data: let it start, or delete its volume yourself";
   return { actions: [], blocked: [{ object: name, reason }] };
 }
 
@@ -220,7 +220,7 @@ function deleteRemoved({ record, pd }: JudgedStore): PlanPart {
   const { process } = record;
   if (process.kind === "running") return NOTHING;
   if (process.kind === "stopping" && hostLossOf(record) === undefined) return NOTHING; // on a lost host it would stop for ever
-  return deletion(record.name, "it has left the cluster", `PD has store ${pd?.storeId ?? 0} as a tombstone`);
+  return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }
 
 /** The deletion of a store's data. */

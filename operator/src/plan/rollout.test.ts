@@ -75,7 +75,7 @@ describe("rollout over the stores", () => {
     assert.deepEqual(actionsOf(back(50_000, false, 1)), []);
     assert.match(
       blockedOf(back(50_000, false, 1)),
-      /demo-store-0: its peers are catching up; 1 more stores wait for it/,
+      /demo-store-0: its peers are catching up; 1 more stores are waiting for it/,
     );
     assert.deepEqual(actionsOf(back(19_000, false, 1)), ["move leaders off demo-store-0"]);
     assert.deepEqual(actionsOf(back(50_000, true)), ["let demo-store-0 lead again"]);
@@ -87,7 +87,7 @@ describe("rollout over the stores", () => {
     const short = region(5, [0, 1, 2], { isFullyReplicated: false, downPeerIds: [501] });
     const seen = observed({ ...parts, view: { ...(parts.view ?? view()), regions: [short] } });
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(blockedOf(seen), /image v1 -> v2 waits: 0 other stores do not serve, 1 of 1 regions are below full/);
+    assert.match(blockedOf(seen), /image v1 -> v2 waits: 0 other stores are not serving, 1 of 1 regions are degraded/);
     const two = region(5, [0, 1], { isFullyReplicated: false });
     assert.deepEqual(actionsOf({ ...seen, view: { ...(parts.view ?? view()), regions: [two] } }), []);
   });
@@ -95,7 +95,7 @@ describe("rollout over the stores", () => {
   it("does not begin while PD's leader has not heard another store: a new leader takes the silent for live", () => {
     const seen = observed(stores([{ process: OLD }], [{}, { isConnected: false }], [{}]));
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(blockedOf(seen), /image v1 -> v2 waits: 1 other stores do not serve \(demo-store-1\)/);
+    assert.match(blockedOf(seen), /image v1 -> v2 waits: 1 other stores are not serving \(demo-store-1\)/);
   });
 
   it("stands still at a store that cannot start, with the fix, and is Stalled", () => {
@@ -107,10 +107,7 @@ describe("rollout over the stores", () => {
       ),
     );
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(
-      blockedOf(seen),
-      /demo-store-0: the rollout stands still: image v2 cannot be pulled: set another; 1 more/,
-    );
+    assert.match(blockedOf(seen), /demo-store-0: rollout stalled: image v2 cannot be pulled: set another; 1 more/);
     const { conditions } = plan(seen, wanted(), NOW).status;
     assert.equal(conditions.find(({ type }) => type === "Stalled")?.status, "True");
   });

@@ -40,9 +40,9 @@ function restartBroken({ stores, pds }: Context): PlanPart {
       return act({
         kind: "restartProcess",
         name,
-        reason: `it does not run, and its settings are outdated: ${outdated}`,
-        proof: "it does not run, so nothing is lost by it",
-        undo: "change the settings back: it is restarted once more",
+        reason: `it is not running, and its settings are outdated: ${outdated}`,
+        proof: "it is not running, so a restart costs nothing",
+        undo: "revert the settings: it is restarted again",
       });
     }),
   );
@@ -72,9 +72,9 @@ function rollStores(context: Context): PlanPart {
       kind: "releaseLeaders",
       name: current.record.name,
       storeId: current.pd.storeId,
-      reason: "it serves again with its new settings",
-      proof: `PD hears it and all ${view.regions.length} regions have their full number of healthy peers`,
-      undo: "none needed: the lease would end by itself",
+      reason: "it is serving again with its new settings",
+      proof: `PD gets its heartbeats and all ${view.regions.length} regions are fully replicated`,
+      undo: "none needed: the lease would expire anyway",
     });
   }
   return joinParts(renew(current), haltedBy(current, rest));
@@ -94,7 +94,7 @@ function takeDown(
   if (obstacle !== undefined) {
     return blocked(name, `the change of ${changed} waits: ${obstacle}`, { isWaiting: context.stores.some(isMending) });
   }
-  const health = `all other stores serve and all ${view.regions.length} regions have their full number of healthy peers`;
+  const health = `all other stores are serving and all ${view.regions.length} regions are fully replicated`;
   const isLed = context.stores.some(
     (other) => other.record.name !== name && isServing(other) && other.pd?.evictLeadersMsLeft === 0,
   );
@@ -111,14 +111,14 @@ function takeDown(
       name,
       storeId: pd.storeId,
       ttlMs: LEASE_MS,
-      reason: `settings changed: ${changed}; it is restarted when it leads nothing, ${rest} more after it`,
+      reason: `settings changed: ${changed}; it is restarted once it has no leaders, ${rest} more after it`,
       proof: health,
-      undo: "change the settings back: the lease ends by itself",
+      undo: "revert the settings: the lease expires",
     });
   }
   const hasWaited = lease <= LEASE_MS - PATIENCE_MS;
   if (canBeLed && pd.leaderCount > 0 && !hasWaited) {
-    return blocked(name, `it is restarted when its leaders have left: ${pd.leaderCount} are there`, {
+    return blocked(name, `it is restarted once its leaders have moved: ${pd.leaderCount} left`, {
       isWaiting: true,
     });
   }
@@ -127,7 +127,7 @@ function takeDown(
     name,
     reason: `settings changed: ${changed}`,
     proof: `${health}; it leads ${pd.leaderCount} regions`,
-    undo: "change the settings back: it is restarted once more",
+    undo: "revert the settings: it is restarted again",
   });
 }
 
@@ -138,20 +138,20 @@ function renew({ record, pd }: RegisteredStore): PlanPart {
     name: record.name,
     storeId: pd.storeId,
     ttlMs: LEASE_MS,
-    reason: "it is being restarted: it leads nothing until it serves again",
+    reason: "it is being restarted: it takes no leaders until it is serving again",
     proof: "the other voters of its regions can lead",
-    undo: "none needed: the lease ends by itself",
+    undo: "none needed: the lease expires",
   });
 }
 
 /** Says what stops the rollout at a store that was restarted. */
 function haltedBy({ record: { name }, verdict }: RegisteredStore, rest: number): PlanPart {
-  const more = rest === 0 ? "" : `; ${rest} more stores wait for it`;
+  const more = rest === 0 ? "" : `; ${rest} more stores are waiting for it`;
   switch (verdict.kind) {
     case "pending":
     case "down":
     case "silent":
-      return blocked(name, `the rollout stands still: ${verdict.why}${more}; change the settings back or mend them`);
+      return blocked(name, `rollout stalled: ${verdict.why}${more}; revert or fix the settings`);
     case "live":
       return blocked(name, `its peers are catching up${more}`, { isWaiting: true });
     default:
@@ -181,7 +181,7 @@ function obstacleOf({ stores }: Context, view: PdView, current: RegisteredStore)
   if (unwell.length + short.length === 0) return undefined;
   const names = unwell.map(({ record }) => record.name).join(", ");
   const notServing = unwell.length === 0 ? "" : ` (${names})`;
-  return `${unwell.length} other stores do not serve${notServing}, ${short.length} of ${view.regions.length} regions are below full health because of others`;
+  return `${unwell.length} other stores are not serving${notServing}, ${short.length} of ${view.regions.length} regions are degraded because of other stores`;
 }
 
 function isShort({ regions }: PdView, { pd }: RegisteredStore): boolean {

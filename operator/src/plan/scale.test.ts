@@ -130,7 +130,7 @@ describe("plan of scaling", () => {
       view: view({ stores: [...pdFour, pdStore(4, { state: "draining" })] }),
     });
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(blockedOf(seen), /the next store drains when demo-store-4 has gone/);
+    assert.match(blockedOf(seen), /the next store drains when demo-store-4 is gone/);
   });
 
   it("drains nothing while a store is dead", () => {

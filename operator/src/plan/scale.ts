@@ -48,7 +48,7 @@ function addStores({ observed, desired, view, stores }: Context, count: number, 
   const ordinals = known.filter((name) => name.startsWith(prefix)).map((name) => Number(name.slice(prefix.length)));
   const first = Math.max(observed.nextOrdinal, ...ordinals.filter(Number.isSafeInteger).map((ordinal) => ordinal + 1));
   const dead = stores.filter(({ verdict }) => verdict.kind === "dead").map(({ record }) => `${record.name} is dead`);
-  const leaving = stores.filter(({ isLeaving }) => isLeaving).map(({ record }) => `${record.name} is to be replaced`);
+  const leaving = stores.filter(({ isLeaving }) => isLeaving).map(({ record }) => `${record.name} is being replaced`);
   const actions = Array.from({ length: count }, (_, index): Action => ({
     kind: "addStore",
     name: `${prefix}${first + index}`,
@@ -67,7 +67,7 @@ function scaleIn(context: Context, members: readonly JudgedStore[], surplus: num
     ({ verdict, record }) => verdict.kind === "draining" && record.drainedByOperator,
   );
   if (draining.length > 0) {
-    return wait(`the next store drains when ${draining.map(({ record }) => record.name).join(", ")} has gone`);
+    return wait(`the next store drains when ${draining.map(({ record }) => record.name).join(", ")} is gone`);
   }
   const dead = context.stores.filter(({ verdict }) => verdict.kind === "dead");
   if (dead.length > 0) return wait(`no store drains while ${dead.map(({ record }) => record.name).join(", ")} is dead`);

@@ -103,9 +103,11 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
     actions: part.actions,
     blocked: part.blocked,
     counts: [
-      `${live} of ${wanted} stores serve${leaving > 0 ? `, ${leaving} leave` : ""}`,
-      ...(desired.pdReplicas === 1 && pds.length <= 1 ? [] : [`${livePds} of ${desired.pdReplicas} PD members serve`]),
-      ...(outdated === 0 ? [] : [`${outdated} to be restarted with changed settings`]),
+      `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,
+      ...(desired.pdReplicas === 1 && pds.length <= 1
+        ? []
+        : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
+      ...(outdated === 0 ? [] : [`${outdated} pending a restart for changed settings`]),
       ...(regions === undefined
         ? []
         : [
@@ -116,13 +118,14 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
 }
 
 function pdMessage({ observed, pds }: Context): string {
-  if (!pds.some(({ record }) => record.process.kind === "running")) return "it does not run";
+  if (!pds.some(({ record }) => record.process.kind === "running")) return "it is not running";
   if (observed.view?.recordsLost !== undefined) return "it has lost its data: see Blocked";
-  return observed.view === undefined ? "it has not answered yet" : "it does not answer any more";
+  return observed.view === undefined ? "it has not responded yet" : "it has stopped responding";
 }
 
 function pdStatus({ record, member, verdict }: JudgedPd): PdMemberStatus {
-  const learner = verdict.kind === "starting" && member?.isVoter === false ? "it catches up as a learner" : undefined;
+  const learner =
+    verdict.kind === "starting" && member?.isVoter === false ? "it is catching up as a learner" : undefined;
   const message = "why" in verdict ? verdict.why : learner;
   return {
     name: record.name,

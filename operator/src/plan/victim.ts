@@ -39,8 +39,8 @@ export function chooseVictim(
 
 /** Says in words why this one. */
 export function describeVictim({ record, pd, verdict }: RegisteredStore): string {
-  if (verdict.kind !== "live") return `${record.name} does not serve`;
-  const mark = record.removeFirst ? " is marked to go first and" : "";
+  if (verdict.kind !== "live") return `${record.name} is not serving`;
+  const mark = record.removeFirst ? " is marked for removal first and" : "";
   return `${record.name}${mark} has ${pd.regionCount} regions`;
 }
 

@@ -25,7 +25,7 @@ function keepVolume({ stores, pds, view, desired }: Context, action: Action): Pl
     pd !== undefined && pd.member === undefined && view?.members.some(({ isLeader }) => isLeader) === true;
   if (record === undefined || !isVolumeGoing(record) || store?.verdict.kind === "removed" || isOutOfPd)
     return act(action);
-  const what = `${reason}; it is not ${kind === "stopProcess" ? "stopped" : "restarted"}: its volume is being deleted, and its data go when it stops`;
+  const what = `${reason}; it is not ${kind === "stopProcess" ? "stopped" : "restarted"}: its volume is being deleted, and its data is lost when it stops`;
   return desired.suspend
     ? blocked(name, `${what}: set suspend to false until another one has taken its place`)
     : blocked(name, `${what}: another one takes its place first`, { isWaiting: true });

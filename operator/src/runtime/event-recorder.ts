@@ -163,7 +163,7 @@ export class EventRecorder {
   #push(series: Series): void {
     if (this.#pending.includes(series)) return;
     if (this.#pending.length >= MAX_PENDING) {
-      this.#options.logger.log("warn", "event dropped: too many wait for the API server", {
+      this.#options.logger.log("warn", "event dropped: too many are queued for the API server", {
         reason: series.input.reason,
       });
       return;

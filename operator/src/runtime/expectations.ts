@@ -52,7 +52,7 @@ export function createExpectations(options: {
 
   function relist(key: string, id: string, write: Write, view: InformerView<KubeObject>): void {
     write.isRelisting = true;
-    logger.log("warn", "cache has not shown an own write in time: listing anew", {
+    logger.log("warn", "the cache has not caught up with our write: relisting", {
       key,
       object: id,
       waitedMs: clock.monotonicMs() - write.atMs,
@@ -64,7 +64,7 @@ export function createExpectations(options: {
       },
       (thrown: unknown) => {
         write.isRelisting = false;
-        logger.log("debug", "listing anew failed", { error: RheaError.from(thrown).message });
+        logger.log("debug", "relist failed", { error: RheaError.from(thrown).message });
       },
     );
   }

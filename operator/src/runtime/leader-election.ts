@@ -201,7 +201,7 @@ export class LeaderElection {
       if (this.#lifetime.signal.aborted) return;
       const error = RheaError.from(thrown);
       const level = error.code === "KUBE_CONFLICT" || error.code === "ALREADY_EXISTS" ? "info" : "warn";
-      logger.log(level, "leader election: could not take or renew", {
+      logger.log(level, "leader election: could not acquire or renew the lease", {
         lease: this.#key.name,
         code: error.code,
         error: error.message,
@@ -248,7 +248,7 @@ export class LeaderElection {
         { timeoutMs: RENEW_DEADLINE_MS / 2 },
       );
     } catch (thrown) {
-      logger.log("warn", "leader election: the lease could not be given back; a successor waits for its end", {
+      logger.log("warn", "leader election: could not release the lease; a successor must wait for it to expire", {
         error: RheaError.from(thrown).message,
       });
     }

@@ -50,7 +50,7 @@ export function createRuntimeMetrics(): RuntimeMetrics {
     ["verb", "host"],
     SECONDS,
   );
-  const master = gauge("leader_election_master_status", "1 while this process leads", ["name"]);
+  const master = gauge("leader_election_master_status", "1 if this process is the leader", ["name"]);
 
   return {
     registry,

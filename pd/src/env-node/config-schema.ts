@@ -50,7 +50,7 @@ export const PD_CONFIG = {
     type: "string",
     default: "info",
     values: ["error", "warn", "info", "debug"],
-    doc: "least level that is logged",
+    doc: "minimum log level",
   },
   ...MEMBER_CONFIG,
   ...SETTING_KEYS,

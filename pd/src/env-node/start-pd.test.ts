@@ -23,7 +23,7 @@ describe("startPd", () => {
   const logger: Logger = {
     ...silentLogger,
     log: (level, message, fields) => {
-      if (message === "a store is told that its peer is no member") orders.push({ level, ...fields });
+      if (message === "a store is told that its peer is not a member") orders.push({ level, ...fields });
       if (level === "warn") warnings.push(message);
     },
   };
@@ -192,7 +192,7 @@ describe("startPd", () => {
     const rpc = await start("--schedule.disconnected-after-ms", "5000", "--schedule.max-down-time-ms", "5500");
     const { config } = await rpc.unary(PdMethods.ClusterInfo, {}, deadline);
     assert.deepEqual([config?.disconnectedAfterMs, config?.maxDownTimeMs], [6000, 6000]);
-    assert.equal(warnings.filter((message) => message.includes("it is raised")).length, 1);
+    assert.equal(warnings.filter((message) => message.includes("raising it")).length, 1);
   });
 
   it("refuses a lost disk, another cluster's directory, and replicas that are not odd", async () => {

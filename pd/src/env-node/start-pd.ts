@@ -60,7 +60,11 @@ function settingsOf(config: PdConfig, logger: Logger): ClusterSettings {
   const { maxDownTimeMs, disconnectedAfterMs } = given;
   if (Math.min(maxDownTimeMs, disconnectedAfterMs) < MIN_DISCONNECTED_MS) {
     const fields = { leastMs: MIN_DISCONNECTED_MS, maxDownTimeMs, disconnectedAfterMs };
-    logger.log("warn", "healthy stores are silent for longer than a time set in schedule: it is raised", fields);
+    logger.log(
+      "warn",
+      "a timeout in schedule is shorter than the heartbeat interval of healthy stores: raising it",
+      fields,
+    );
   }
   try {
     return mergeSettings(base, raiseTimes(given));

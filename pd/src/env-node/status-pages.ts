@@ -32,7 +32,7 @@ export function statusPages(
 const withoutKeys = (name: string, value: unknown): unknown => (name.endsWith("Key") ? undefined : value);
 
 function readinessOf(member: Pd | undefined): Readiness {
-  return member?.readiness ?? { isReady: false, reason: "starts, or asks PD's members to be taken in" };
+  return member?.readiness ?? { isReady: false, reason: "starting, or asking to join PD" };
 }
 
 const MAX_REGIONS_SHOWN = 1000;
@@ -68,7 +68,7 @@ function pdMetrics(member: Pd | undefined, refusals: ReadonlyMap<string, number>
     gauge("rhea_pd_is_leader", "1 while this member leads.", leading !== undefined),
     gauge("rhea_pd_is_ready", "1 while this member leads or hears the leader as a voter.", readinessOf(member).isReady),
     ...(leading === undefined ? [] : leaderMetrics(leading)),
-    counter("rhea_pd_refused_calls_total", "Calls that were refused for who called.", refused),
+    counter("rhea_pd_refused_calls_total", "Calls refused as unauthorized.", refused),
   ];
 }
 
@@ -85,15 +85,19 @@ function leaderMetrics(coordinator: Coordinator): readonly string[] {
   const totals = operations.totals().map(({ kind, state, count }) => [{ kind, state }, count] as const);
   return [
     gauge("rhea_pd_records_lost", "1 while PD has lost its records: run rheactl pd rebuild.", loss.isOpen),
-    gauge("rhea_pd_members", "PD's members by state; unreachable: not heard of lately.", countStates(members)),
+    gauge("rhea_pd_members", "PD's members by state; unreachable: no recent contact.", countStates(members)),
     gauge("rhea_pd_feature_level", "Feature level in force.", coordinator.featureLevel()),
     gauge("rhea_pd_regions", "Regions known.", cluster.regions.size),
-    gauge("rhea_pd_regions_reported", "Regions that reported since this member leads.", cluster.regions.reportedCount),
+    gauge(
+      "rhea_pd_regions_reported",
+      "Regions that have reported since this member became leader.",
+      cluster.regions.reportedCount,
+    ),
     gauge("rhea_pd_stores", "Stores by state.", countStates(stores)),
     gauge("rhea_pd_sessions", "Open heartbeat streams.", coordinator.sessions.size),
-    counter("rhea_pd_region_reports_total", "Region reports taken in.", counters.reports),
+    counter("rhea_pd_region_reports_total", "Region reports accepted.", counters.reports),
     counter("rhea_pd_region_reports_refused_total", "Region reports refused as stale or malformed.", counters.refused),
-    counter("rhea_pd_heartbeat_handler_failures_total", "Throws by heartbeat handler.", failures),
+    counter("rhea_pd_heartbeat_handler_failures_total", "Exceptions by heartbeat handler.", failures),
     gauge("rhea_pd_operations_running", "Running operations.", operations.runningCount),
     counter("rhea_pd_operations_total", "Finished operations by kind and state.", totals),
     gauge("rhea_pd_metadata_writes_pending", "Metadata changes that are not durable yet.", writeBehind.pending),

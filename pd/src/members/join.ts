@@ -37,7 +37,7 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
   let hint: string | undefined;
   for (let attempt = 0; ; attempt++) {
     const address = hint ?? addresses[attempt % addresses.length];
-    if (address === undefined) throw new RheaError("INVALID_CONFIG", "join names no address of a PD member");
+    if (address === undefined) throw new RheaError("INVALID_CONFIG", "join lists no PD address");
     hint = undefined;
     try {
       return await ask(options, address);
@@ -47,7 +47,11 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
       const leader = error.details.leader?.address;
       if (leader !== address) hint = leader;
       if (attempt % LOG_EVERY === 0)
-        logger.log("info", "waits for PD's leader to join", { address, code: error.code, error: error.message });
+        logger.log("info", "waiting for PD's leader in order to join", {
+          address,
+          code: error.code,
+          error: error.message,
+        });
     }
     if (hint === undefined) await new Promise<void>((resolve) => scheduler.setTimer(PAUSE_MS, resolve));
   }

@@ -36,7 +36,7 @@ export class MemberBook {
       const members = JSON.parse((await readWholeFile(disk, path)).toString()) as MemberView[];
       for (const member of members) this.#members.set(member.memberId, member);
     } catch (error) {
-      this.#logger.log("warn", "the kept list of PD's members is unreadable", { error: String(error) });
+      this.#logger.log("warn", "the saved list of PD's members is unreadable", { error: String(error) });
     }
   }
 
@@ -89,7 +89,7 @@ export class MemberBook {
     try {
       await replaceFile(disk, directory, FILE, Buffer.from(`${JSON.stringify(this.all())}\n`));
     } catch (error) {
-      this.#logger.log("warn", "could not keep the list of PD's members", { error: String(error) });
+      this.#logger.log("warn", "could not save the list of PD's members", { error: String(error) });
     }
   }
 }

@@ -101,7 +101,7 @@ export class MemberKeeper {
       }
       const memberId = await this.#options.allocateId();
       await this.#save({ ...asking, memberId, incarnation: 0, state: "joining" });
-      this.#options.logger.log("info", "a PD member joins", { memberId, name: asking.name, address: asking.address });
+      this.#options.logger.log("info", "adding a PD member", { memberId, name: asking.name, address: asking.address });
       return memberId;
     });
   }
@@ -120,7 +120,7 @@ export class MemberKeeper {
       if (known === undefined || !this.knows(told)) {
         throw new RheaError(
           "STALE_IDENTITY",
-          `PD member ${told.memberId} (${told.name}) is not one of this cluster's: its data directory is of another`,
+          `PD member ${told.memberId} (${told.name}) is not in this cluster: its data directory belongs to another`,
         );
       }
       requirePresent(known);
@@ -139,16 +139,16 @@ export class MemberKeeper {
       const refusal = removalRefusal(record.memberId, group.progress());
       if (refusal !== undefined)
         throw new RheaError("OPERATION_REFUSED", `PD member ${name} cannot be removed: ${refusal}`);
-      logger.log("info", "a PD member is to be removed", { memberId: record.memberId, name, origin });
+      logger.log("info", "removing a PD member", { memberId: record.memberId, name, origin });
       await this.#save({ ...record, state: "removing" });
     });
     const untilMs = clock.monotonicMs() + REMOVAL_WAIT_MS;
     for (;;) {
       await this.#reconcile();
-      if (this.#isClosed) throw new RheaError("NOT_LEADER", "leadership of PD moved during the removal: ask again");
+      if (this.#isClosed) throw new RheaError("NOT_LEADER", "leadership of PD moved during the removal: retry");
       if (this.#byName(name) === undefined) return;
       if (clock.monotonicMs() >= untilMs) {
-        throw new RheaError("CONF_CHANGE_BUSY", `PD member ${name} is not out yet: ask again`);
+        throw new RheaError("CONF_CHANGE_BUSY", `PD member ${name} is not removed yet: retry`);
       }
       await new Promise<void>((resolve) => scheduler.setTimer(REMOVAL_LOOK_MS, resolve));
     }
@@ -163,7 +163,7 @@ export class MemberKeeper {
     const peer = group.progress().find(({ memberId }) => memberId === record.memberId);
     if (peer?.isVoter !== true || !isHeard(peer)) {
       const why =
-        peer?.isVoter === true ? `was not heard of for ${Math.round(peer.silentMs)} ms` : "is not a voter yet";
+        peer?.isVoter === true ? `has been unreachable for ${Math.round(peer.silentMs)} ms` : "is not a voter yet";
       throw new RheaError("OPERATION_REFUSED", `PD member ${name} cannot lead: it ${why}`);
     }
     await group.transferTo(record.memberId);

@@ -56,7 +56,7 @@ export class IdSource {
     await this.#refilling;
     if (end <= this.#window.end) return;
     if (!(await this.#records.moveIdEnd(this.#window.end, end))) {
-      throw new RheaError("PD_NOT_LEADER", `the id window no longer ends at ${this.#window.end}: ask again`);
+      throw new RheaError("PD_NOT_LEADER", `the id window no longer ends at ${this.#window.end}: retry`);
     }
     this.#window = new IdWindow(end);
   }

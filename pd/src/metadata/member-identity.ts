@@ -137,13 +137,13 @@ function parse(text: string, path: string): IdentityFile {
       return { format, clusterId, memberId, name, uuid, incarnation, isReady: isReady === true };
     }
   } catch (cause) {
-    throw damaged(path, "is no JSON", cause);
+    throw damaged(path, "is not JSON", cause);
   }
   throw damaged(path, "lacks a field");
 }
 
 function damaged(path: string, what: string, cause?: unknown): RheaError {
   const advice =
-    "restore it, or delete the whole directory: other members replace this one, and where there is none, rheactl pd rebuild learns everything from the stores";
+    "restore it, or delete the whole directory: other members replace this one, and where there is none, rheactl pd rebuild recovers the records from the stores";
   return new RheaError("CORRUPTION", `${path} ${what}: ${advice}`, { cause, details: { file: path } });
 }

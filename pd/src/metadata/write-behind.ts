@@ -80,7 +80,7 @@ export class WriteBehind {
   #onFailure(thrown: unknown): void {
     if (this.#isClosed) return;
     const error = RheaError.from(thrown);
-    this.#logger.log("warn", "metadata write failed, tries again", {
+    this.#logger.log("warn", "metadata write failed, retrying", {
       code: error.code,
       error: error.message,
       pending: this.pending,

@@ -178,7 +178,7 @@ describe("OperationTable", () => {
     assert.equal(table.runningCount, 1);
     assert.equal(table.misfits(7, 4, NOW), 0);
     table.tick(NOW + 30_001);
-    assert.match(table.finished()[0]!.message, /peer 704 on store 4 does not answer/);
+    assert.match(table.finished()[0]!.message, /peer 704 on store 4 is not responding/);
     const fault = { regionId: 7, peerId: 704, code: "CORRUPTION", message: "bad" };
     addSampleStore(cluster, 4, { stats: { faults: [fault] } });
     assert.equal(begin(), "added");

@@ -54,7 +54,7 @@ const HOLD_MS = 300;
 const RESEND_MS = 2000;
 /** A step that was handed out and never seen done may still be carried out for this long after its operation ended, ms. */
 const STRAY_MS = 30_000;
-const NO_IDS = "no ids are at hand this moment";
+const NO_IDS = "no ids are available right now";
 const NO_INFLUENCE: Influence = { regions: 0, leaders: 0, sizeScore: 0, incoming: 0 };
 
 export class OperationTable {
@@ -295,7 +295,7 @@ export class OperationTable {
     if (fault?.peerId === peerId) {
       this.#finish(operation, "failed", `${head} is broken (${fault.code}: ${fault.message})`, nowMs);
     } else if (isDeaf && nowMs - operation.deafSinceMs >= DEAF_MS) {
-      this.#finish(operation, "failed", `${head} does not answer, though its store does`, nowMs);
+      this.#finish(operation, "failed", `${head} is not responding, though its store is`, nowMs);
     }
   }
 

@@ -59,7 +59,7 @@ export function nextCommand(
     case "transferLeader": {
       const peer = peerById(region, step.peerId);
       const refusal =
-        peer === undefined ? `peer ${step.peerId} is no member` : leaderRefusal(region, peer, view, nowMs);
+        peer === undefined ? `peer ${step.peerId} is not a member` : leaderRefusal(region, peer, view, nowMs);
       return refusal === undefined ? { kind: "send", step } : { kind: "wait", reason: refusal };
     }
     case "removePeer": {

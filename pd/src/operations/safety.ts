@@ -40,7 +40,7 @@ export function proveLiveMajority(region: RegionView, view: ClusterView, nowMs: 
 /** Proves that the voters and the learner `peerId` together have a live majority. */
 export function provePromotion(region: RegionView, peerId: number, view: ClusterView, nowMs: number): Proof {
   const learner = peerById(region, peerId);
-  if (learner === undefined) return { holds: false, reason: `peer ${peerId} is no member` };
+  if (learner === undefined) return { holds: false, reason: `peer ${peerId} is not a member` };
   const voters = votersOf(region).filter((peer) => peer.peerId !== peerId);
   return proveQuorum(region, [...voters, learner], `with peer ${peerId}`, view, nowMs);
 }
@@ -69,7 +69,7 @@ export function leaderRefusal(
   const store = view.stores.get(peer.storeId);
   if (store === undefined || !isLivePeer(region, peer, view, nowMs)) return `peer ${peer.peerId} is down or pending`;
   if (store.stats?.isBusy === true) return `store ${store.storeId} is busy`;
-  return isEvictingLeaders(store, nowMs) ? `leaders leave store ${store.storeId}` : undefined;
+  return isEvictingLeaders(store, nowMs) ? `leaders are being evicted from store ${store.storeId}` : undefined;
 }
 
 /** The voters that may take the leadership now, without the present leader; those with the fewest leaders first. */

@@ -41,7 +41,7 @@ function validate({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
       if (region === null || leader === null || region.epoch === null) return "region, epoch or leader is missing";
       if (leader.storeId !== report.storeId) return `leader is on store ${leader.storeId}, not on the reporting one`;
       if (!region.peers.some((peer) => peer.peerId === leader.peerId))
-        return `leader ${leader.peerId} is no peer of the region`;
+        return `leader ${leader.peerId} is not a peer of the region`;
       const known = cluster.regions.get(region.regionId);
       const { confVer, version } = region.epoch;
       if (known?.confVer === confVer && known.version === version) {

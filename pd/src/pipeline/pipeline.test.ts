@@ -94,7 +94,7 @@ describe("HeartbeatPipeline", () => {
     assert.equal(report(base, 1), "gate failed");
     assert.deepEqual(failures, ["broken", "gate"]);
     assert.equal(pipeline.counters().find(({ name }) => name === "broken")?.failed, 1);
-    assert.throws(() => pipeline.registerHandler(broken), /is there already/);
+    assert.throws(() => pipeline.registerHandler(broken), /already exists/);
     assert.throws(() => pipeline.registerHandler({ ...broken, name: "x" }, "nowhere"), /no heartbeat handler/);
   });
 

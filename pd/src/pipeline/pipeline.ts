@@ -53,7 +53,7 @@ export class HeartbeatPipeline {
   /** Adds a handler at the end, or before the one named `before`. Names are unique; an unknown `before` is a mistake of the caller. */
   registerHandler(handler: HeartbeatHandler, before?: string): void {
     if (this.#stages.some((stage) => stage.handler.name === handler.name)) {
-      throw new RangeError(`a heartbeat handler named ${handler.name} is there already`);
+      throw new RangeError(`a heartbeat handler named ${handler.name} already exists`);
     }
     const at =
       before === undefined ? this.#stages.length : this.#stages.findIndex((stage) => stage.handler.name === before);

@@ -35,7 +35,7 @@ export function judgeStore(store: StoreIdentity, hasHistory: boolean, knowledge:
   const isKnown = knownUuid === store.uuid;
   if (!isBootstrapped) {
     if (hasHistory) return { kind: "lost", why: `${who} holds data, and PD knows of no region` };
-    return isKnown || wasGivenOut ? FINE : { kind: "lost", why: `${who} has an id that this PD never gave out` };
+    return isKnown || wasGivenOut ? FINE : { kind: "lost", why: `${who} has an id that this PD never allocated` };
   }
   if (isKnown || !hasHistory) return FINE;
   if (wasRebuilt) return wasGivenOut ? FINE : { kind: "lost", why: `${who} holds data and has an id above all known` };
@@ -54,7 +54,7 @@ export function judgeReport(
   isKnownStore: (storeId: number) => boolean,
 ): string | undefined {
   const show = (verb: string, regionId: number, peerId: number): string =>
-    `store ${storeId} ${verb} peer ${peerId} of region ${regionId}, and PD has given out no id from ${nextId} on`;
+    `store ${storeId} ${verb} peer ${peerId} of region ${regionId}, and PD has allocated no id from ${nextId} on`;
   for (const { regionId, peerId, confVer } of heldPeers)
     if (confVer > 0 && (regionId >= nextId || peerId >= nextId)) return show("holds", regionId, peerId);
   for (const { region } of regions)

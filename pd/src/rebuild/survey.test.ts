@@ -136,7 +136,7 @@ describe("survey of what stores know", () => {
     ];
     const survey = makeSurvey([...words, says(identity(3), [])], [], 2);
     assert.deepEqual([names(survey), isIncomplete(survey)], [["s1", "s2", "s3"], true]);
-    assert.match(survey.stores.find(({ store }) => store.uuid === "new")?.problem ?? "", /given out twice/);
+    assert.match(survey.stores.find(({ store }) => store.uuid === "new")?.problem ?? "", /allocated twice/);
   });
 
   it("believes the stores, not PD's own records, about who is silent", () => {
@@ -168,7 +168,7 @@ describe("survey of what stores know", () => {
     const survey = makeSurvey(words, [], 2);
     const [first] = survey.stores;
     assert.deepEqual([first?.store.incarnation, first?.isTaken], [3, true]);
-    assert.match(first?.problem ?? "", /older disk: incarnation 2, others have seen 3/);
+    assert.match(first?.problem ?? "", /disk is stale: incarnation 2, others have seen 3/);
     assert.deepEqual(survey.regions, [region(7, "", "")]);
   });
 

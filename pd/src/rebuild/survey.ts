@@ -101,9 +101,7 @@ function surveyStores(testimonies: readonly Testimony[], recorded: readonly Stor
     const isEmpty = held.length === 0;
     const isTwin = [...(bearers.get(store.storeId) ?? [])].some((uuid) => uuid !== store.uuid);
     const isOld = incarnation > store.incarnation;
-    let problem = isOld
-      ? `it came with an older disk: incarnation ${store.incarnation}, others have seen ${incarnation}`
-      : "";
+    let problem = isOld ? `its disk is stale: incarnation ${store.incarnation}, others have seen ${incarnation}` : "";
     if (tombstones.has(store.uuid)) problem = "it was removed from the cluster for good";
     else if (isEmpty && isTwin) problem = GIVEN_TWICE;
     const rival = rivals.find((other) => !isEmpty && other.held.length > 0 && other.store.uuid > store.uuid);
@@ -120,7 +118,7 @@ function surveyStores(testimonies: readonly Testimony[], recorded: readonly Stor
 }
 
 const GIVEN_TWICE =
-  "its id was given out twice and it holds nothing: delete its directory, and it comes back as a new store";
+  "its id was allocated twice and it holds nothing: delete its directory, and it comes back as a new store";
 
 /** The stores that are, or are known, under each id: more than one where it was given out twice. */
 function bearersOfIds(testimonies: readonly Testimony[]): ReadonlyMap<number, ReadonlySet<string>> {

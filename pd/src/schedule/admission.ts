@@ -24,7 +24,7 @@ export class Admission {
   /** Admits a proposal and takes its tokens, or says what it has to wait for. */
   admit(proposal: Proposal, running: number, settings: ClusterSettings, nowMs: number): string | undefined {
     const limit = limitOf(proposal.kind, settings);
-    if (running >= limit) return `${running} ${proposal.kind} operations run, ${limit} allowed`;
+    if (running >= limit) return `${running} ${proposal.kind} operations are running, ${limit} allowed`;
     const stores = new Set<number>();
     for (const step of proposal.steps) {
       if (step.kind === "addLearner" || step.kind === "removePeer") stores.add(step.storeId);

@@ -46,7 +46,7 @@ export function emptinessDoubt(
   if (regions.size === 0) return hasBegun ? "no region has been reported yet: any may have a peer here" : "";
   const unheard = regions.size - regions.reportedCount;
   if (unheard > 0 && !(isForced && hasWaited)) {
-    return `${unheard} of ${regions.size} regions have not been reported since this PD leads: one may have a peer here`;
+    return `${unheard} of ${regions.size} regions have not been reported since this PD became leader: one may have a peer here`;
   }
   const hole = regions.findHole();
   if (hole === undefined || (hasWaited && holdsNothing(stores.get(storeId)))) return "";
@@ -73,7 +73,7 @@ export function voteDoubt(
   }
   if (stats?.peers === null) return "";
   if (stats === undefined || departuresAtStats !== regions.departures(storeId)) {
-    return "it has not said what it holds since a peer left it";
+    return "it has not reported its peers since one was removed";
   }
   const { count } = stats.peers;
   return count === 0 ? "" : `${count} removed ${count === 1 ? "peer" : "peers"} here may still be needed for a vote`;

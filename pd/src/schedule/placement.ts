@@ -26,9 +26,9 @@ export function placementRefusal(store: StoreView, context: ScheduleContext): st
   if (stats.drainingLeaders) return "shutting down";
   if (isFull(stats.capacity, stats.available)) return `full (${mebibytes(stats.available)} free)`;
   const snapshots = stats.receivingSnapCount + stats.applyingSnapCount;
-  if (snapshots >= SNAPSHOT_LIMIT) return `${snapshots} snapshots under way`;
+  if (snapshots >= SNAPSHOT_LIMIT) return `${snapshots} snapshots in progress`;
   const { incoming } = context.influence(store.storeId);
-  return incoming >= INCOMING_LIMIT ? `${incoming} peers on their way` : undefined;
+  return incoming >= INCOMING_LIMIT ? `${incoming} peers being added` : undefined;
 }
 
 /** Whether leaders may be sent to the store. */

@@ -53,7 +53,7 @@ describe("planRequest", () => {
 
   it("refuses a replacement by a voter that is there already: the region would have one less", () => {
     const { plan } = setUp();
-    assert.throws(() => plan({ kind: "replace-peer", fromStoreId: 3, storeId: 2 }), /has voter 702 of it already/);
+    assert.throws(() => plan({ kind: "replace-peer", fromStoreId: 3, storeId: 2 }), /has voter 702 already/);
   });
 
   it("goes on with the learner of an earlier replacement", () => {

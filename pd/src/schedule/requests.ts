@@ -56,7 +56,7 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
     default:
       throw new RheaError(
         "INVALID_ARGUMENT",
-        `operation kind ${request.kind} cannot be asked for: add-peer, remove-peer, replace-peer, transfer-leader or split`,
+        `operation kind ${request.kind} cannot be requested: use add-peer, remove-peer, replace-peer, transfer-leader or split`,
       );
   }
 }
@@ -84,9 +84,9 @@ function planAdd(request: OperationRequest, region: RegionView, context: Schedul
       );
     const placement = chooseStore(region, [], context);
     if (placement.kind === "none") refuse(region, placement.reason);
-    return propose(request, addVoterSteps(placement.store.storeId), `adds a peer on ${placement.fact}`);
+    return propose(request, addVoterSteps(placement.store.storeId), `adding a peer on ${placement.fact}`);
   }
-  return proposeOn(request, region, [], `adds a peer on store ${request.storeId}`, context);
+  return proposeOn(request, region, [], `adding a peer on store ${request.storeId}`, context);
 }
 
 /** Adds a voter on the store that was named, then goes on with `after`. Done if it is a voter and nothing follows. */
@@ -121,29 +121,29 @@ function planRemove(request: OperationRequest, region: RegionView, context: Sche
   return propose(
     request,
     [removePeerStep(peer)],
-    `removes peer ${peer.peerId} from store ${peer.storeId}, ${proof.fact}`,
+    `removing peer ${peer.peerId} from store ${peer.storeId}, ${proof.fact}`,
   );
 }
 
 function planReplace(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
   const { fromStoreId, storeId } = request;
   if (fromStoreId === 0)
-    throw new RheaError("INVALID_ARGUMENT", "replace-peer needs fromStoreId: the store whose peer goes");
+    throw new RheaError("INVALID_ARGUMENT", "replace-peer needs fromStoreId: the store whose peer is replaced");
   if (storeId === fromStoreId)
     throw new RheaError("INVALID_ARGUMENT", `replace-peer: store ${storeId} is both source and target`);
   const leaving = peerOnStore(region, fromStoreId);
   if (leaving === undefined) return { kind: "done", fact: `store ${fromStoreId} has no peer of the region` };
   requireLiveMajority(region, context);
-  const fact = `replaces peer ${leaving.peerId} of store ${fromStoreId}`;
+  const fact = `replacing peer ${leaving.peerId} of store ${fromStoreId}`;
   const hasSurplus =
     votersOf(region).length > context.view.settings.replicas ||
     (!isVoter(leaving) && votersOf(region).length >= context.view.settings.replicas);
   const present = storeId === 0 ? undefined : peerOnStore(region, storeId);
   if (!hasSurplus && present !== undefined && isVoter(present)) {
-    refuse(region, `store ${storeId} has voter ${present.peerId} of it already, the others would be one less`);
+    refuse(region, `store ${storeId} has voter ${present.peerId} already, so the region would lose a voter`);
   }
   if (storeId !== 0 && !hasSurplus)
-    return proposeOn(request, region, [removePeerStep(leaving)], `${fact} by one on store ${storeId}`, context);
+    return proposeOn(request, region, [removePeerStep(leaving)], `${fact} with one on store ${storeId}`, context);
   const plan =
     isVoter(leaving) || hasSurplus
       ? planReplacement(region, leaving, context)
@@ -192,7 +192,7 @@ function planSplit(request: OperationRequest, region: RegionView, context: Sched
     }
   }
   const step: Step = { kind: "split", splitKey, childRegionId: 0, childPeerIds: [] };
-  return propose(request, [step], splitKey === "" ? "splits near the middle" : "splits at the given key");
+  return propose(request, [step], splitKey === "" ? "splitting near the middle" : "splitting at the given key");
 }
 
 /** Whether a running operation is what the request asks for. */

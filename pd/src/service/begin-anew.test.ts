@@ -31,7 +31,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     const [old, other] = stores as [VirtualStore, VirtualStore];
     world.kill(old);
     world.kill(other);
-    assert.match(await ask(world, old), /PD has heard store \d+ a moment ago/);
+    assert.match(await ask(world, old), /PD heard from store \d+ a moment ago/);
     await world.time.advance(5000);
     assert.match(await ask(world, old), /region \d+.* (1 of 2 voters are live, 2 needed|no live leader)/);
     assert.equal(world.leading.cluster.stores.get(old.storeId)?.diskLost, false);
@@ -51,7 +51,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     for (const store of stores) world.kill(store);
     await world.restartPd();
     await world.time.advance(5000);
-    assert.match(await ask(world, stores[0]!), /have not been reported since this PD leads/);
+    assert.match(await ask(world, stores[0]!), /have not been reported since this PD became leader/);
   });
 
   it("is known by its shorter log after a restart of PD too, and leaves its place to the newest disk", async () => {
@@ -95,7 +95,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
   it("is refused where its newest disk runs, where it is another store, and where an operator replaces stores", async () => {
     const { world, stores } = await startCluster();
     const [store] = stores as [VirtualStore];
-    await assert.rejects(ask(world, store), /another process of it runs: this disk is a copy/);
+    await assert.rejects(ask(world, store), /another process of it is running: this disk is a copy/);
     await assert.rejects(ask(world, store, { uuid: Buffer.alloc(16) }), /not the registered one/);
     await assert.rejects(ask(world, store, { name: "another" }), /not the registered one/);
     await assert.rejects(ask(world, store, { storeId: 900 }), /PD does not know it/);

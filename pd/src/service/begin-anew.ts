@@ -30,7 +30,7 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
     waitsFor = whoNeeds(known, cluster, coordinator.nowMs());
     const wasTold = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
     if (waitsFor !== "" || wasTold) return undefined;
-    coordinator.logger.log("warn", "store with an older disk begins anew under another id", { storeId, name });
+    coordinator.logger.log("warn", "store with a stale disk starts over under a new id", { storeId, name });
     return leftBehind(cluster.regions.usage(storeId).regionIds.size);
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");
@@ -41,7 +41,7 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
 }
 
 function refusal(storeId: number, why: string): RheaError {
-  return new RheaError("OPERATION_REFUSED", `store ${storeId} cannot begin anew by itself: ${why}`);
+  return new RheaError("OPERATION_REFUSED", `store ${storeId} cannot start over by itself: ${why}`);
 }
 
 /** Throws where the store is not to be replaced by its own process: an operator cares for stores, it is gone for good, or its newest disk runs. */
@@ -56,13 +56,13 @@ function requireOwnDecision(
   if (known.uuid !== uuid || known.name !== name) throw refusal(storeId, "its identity is not the registered one");
   if (known.lifecycle === "tombstone") throw refusal(storeId, "it was removed from the cluster for good");
   if (connected !== undefined && connected !== bootNonce)
-    throw refusal(storeId, "another process of it runs: this disk is a copy");
+    throw refusal(storeId, "another process of it is running: this disk is a copy");
 }
 
 /** Why the data of a store may still be needed; empty if every region has a leader and a live majority without it, and no range is missing. */
 function whoNeeds({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, nowMs: number): string {
   // Its newest disk may be there and only be on its way back to PD. Should it take longer, it is taken back.
-  if (nowMs - lastHeartbeatMs < RECONNECT_MS) return `PD has heard store ${storeId} a moment ago`;
+  if (nowMs - lastHeartbeatMs < RECONNECT_MS) return `PD heard from store ${storeId} a moment ago`;
   const never = { mayGainPeer: false, hasBegun: true, hasWaited: false, isForced: false };
   const doubt = emptinessDoubt(storeId, view, never);
   if (doubt !== "") return doubt;

@@ -32,7 +32,7 @@ export async function putStore(coordinator: Coordinator, request: PutStoreReques
 /** Gives out consecutive ids, never given out before. */
 export async function allocId(coordinator: Coordinator, request: AllocIdRequest): Promise<AllocIdResponseInit> {
   const count = request.count === 0 ? 1 : request.count;
-  if (count > MAX_IDS) throw new RheaError("INVALID_ARGUMENT", `AllocId: ${count} ids asked for, ${MAX_IDS} allowed`);
+  if (count > MAX_IDS) throw new RheaError("INVALID_ARGUMENT", `AllocId: ${count} ids requested, ${MAX_IDS} allowed`);
   const firstId = await coordinator.ids.allocate(count);
   return { firstId, count, clusterId: coordinator.clusterId };
 }

@@ -11,7 +11,7 @@ export function requireCluster(header: PdHeader | null, clusterId: number): void
   }
   throw new RheaError(
     "CLUSTER_MISMATCH",
-    `the request is for cluster ${named}, this PD serves cluster ${clusterId}; one that takes the place of a PD whose data were lost ` +
+    `the request is for cluster ${named}, this PD serves cluster ${clusterId}; one that takes the place of a PD whose data was lost ` +
       `is started with an empty dataDir, clusterId ${named} and initialState lost`,
   );
 }

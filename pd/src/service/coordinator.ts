@@ -181,10 +181,7 @@ export class Coordinator {
     requireLevel(identity, this.#level.required);
     const known = stores.get(identity.storeId);
     if (known === undefined && !this.ids.wasGivenOut(identity.storeId)) {
-      throw new RheaError(
-        "INVALID_ARGUMENT",
-        `store id ${identity.storeId} was never given out: ask for one by AllocId`,
-      );
+      throw new RheaError("INVALID_ARGUMENT", `store id ${identity.storeId} was never allocated: get one from AllocId`);
     }
     const isNewStart = known !== undefined && identity.bootNonce !== known.bootNonce;
     if (known?.diskLost === true) {
@@ -416,7 +413,12 @@ export class Coordinator {
         if (this.loss.holdsScheduling) return;
         const { regionId, confVer, version, peers } = region;
         const proof = { confVer, version, members: peers.map((peer) => peer.peerId).join() };
-        this.logger.log("info", "a store is told that its peer is no member", { storeId, regionId, peerId, ...proof });
+        this.logger.log("info", "a store is told that its peer is not a member", {
+          storeId,
+          regionId,
+          peerId,
+          ...proof,
+        });
         this.sessions.sendDestroy(storeId, { region: regionToProto(region), peerId });
       },
       takeClaims: (region) => this.#claims.take(region.regionId, this.nowMs()),
@@ -511,7 +513,7 @@ export class Coordinator {
     this.buryStore(storeId, (store) => store.lifecycle === "draining" && this.#isDrained(storeId))
       .catch((thrown: unknown) => {
         const error = RheaError.from(thrown);
-        this.logger.log("warn", "a drained store could not be recorded as a tombstone, tries again", {
+        this.logger.log("warn", "a drained store could not be recorded as a tombstone, retrying", {
           storeId,
           code: error.code,
           error: error.message,

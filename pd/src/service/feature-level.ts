@@ -34,11 +34,11 @@ export class FeatureLevel {
     try {
       await this.#save(least);
       this.#inForce = least;
-      this.#logger.log("info", "the cluster's feature level rises", { level: least });
+      this.#logger.log("info", "raising the cluster's feature level", { level: least });
       this.#onRaised();
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
-      this.#logger.log("warn", "the feature level could not be raised, tries again", { code, error: message });
+      this.#logger.log("warn", "the feature level could not be raised, retrying", { code, error: message });
     } finally {
       this.#raisingTo = 0;
     }

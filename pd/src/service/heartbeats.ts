@@ -37,7 +37,7 @@ export function serveHeartbeats(
       await coordinator.putStore(identity);
       if (isClosed) return;
       // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
-      if (leading() !== coordinator) throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, connect again");
+      if (leading() !== coordinator) throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
       coordinator.openSession(identity, sender);
       const { storeId } = identity;
       admitted = {
@@ -68,7 +68,7 @@ export function serveHeartbeats(
 
 function identityOf(first: StoreToPd): StoreIdentity {
   if (first.store === null)
-    throw new RheaError("INVALID_ARGUMENT", "heartbeats: the first message of a stream names the store");
+    throw new RheaError("INVALID_ARGUMENT", "heartbeats: the first message of a stream must name the store");
   return identityFromProto(first.store);
 }
 
@@ -76,7 +76,7 @@ function requireRegistered(identity: StoreIdentity, coordinator: Coordinator): S
   if (coordinator.cluster.stores.get(identity.storeId) === undefined) {
     throw new RheaError(
       "NOT_FOUND",
-      `store ${identity.storeId} is not registered with this cluster: PutStore comes before heartbeats`,
+      `store ${identity.storeId} is not registered with this cluster: call PutStore first`,
     );
   }
   return identity;

@@ -43,7 +43,7 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
   if (known.lifecycle === "tombstone") throw stale("it was removed from the cluster for good");
   if (known.uuid !== identity.uuid) throw stale(`uuid ${identity.uuid} is not the registered one`);
   // The name is what a certificate proves; stores know each other's uuid.
-  if (known.name !== identity.name) throw stale(`a store keeps its name, and this one says ${identity.name}`);
+  if (known.name !== identity.name) throw stale(`a store cannot be renamed, and this one is called ${identity.name}`);
   if (identity.incarnation < known.incarnation) {
     throw stale(
       `incarnation ${identity.incarnation} is older than ${known.incarnation}: a newer process of this store has started`,
@@ -57,9 +57,7 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
   const logEnd = logEndAfter({ ...lifeOf(identity), logEnd: ownLogEnd }, heard);
   if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
-    throw stale(
-      `${log}: its disk is an older image; bring its newest disk back, or replace the store under a new name`,
-    );
+    throw stale(`${log}: its disk is stale; restore its latest disk, or replace the store under a new name`);
   }
 }
 

@@ -6,7 +6,7 @@ export const DRAIN_ORIGIN = "store";
 
 /** It counts as lost and drains. `drainTotal`: regions that have a peer on it. */
 export function leftBehind(drainTotal: number): StoreIntent {
-  const diskLostReason = "its process found that its disk is an older image";
+  const diskLostReason = "its process found that its disk is stale";
   return { diskLost: true, diskLostReason, lifecycle: "draining", drainTotal, drainOrigin: DRAIN_ORIGIN };
 }
 

@@ -85,7 +85,7 @@ export async function removeMember(coordinator: Coordinator, request: MemberRequ
 
 /** Moves PD's leadership. */
 export async function transferPdLeader(coordinator: Coordinator, request: MemberRequest): Promise<MemberResponseInit> {
-  coordinator.logger.log("info", "PD's leadership is to move", { to: request.name, origin: request.origin });
+  coordinator.logger.log("info", "transferring PD's leadership", { to: request.name, origin: request.origin });
   await coordinator.members.transferTo(request.name);
   return { members: coordinator.members.list() };
 }

@@ -116,9 +116,9 @@ class PdMember implements Pd {
     const { group } = this.#options.metadata;
     const { memberId } = this.#options.self();
     const peer = group.peers().find((one) => one.memberId === memberId);
-    if (peer === undefined) return { isReady: false, reason: "waits to be taken into PD's group" };
-    if (!peer.isVoter) return { isReady: false, reason: "is a learner: catches up" };
-    if (group.leaderId === 0) return { isReady: false, reason: "hears no leader" };
+    if (peer === undefined) return { isReady: false, reason: "waiting to join PD" };
+    if (!peer.isVoter) return { isReady: false, reason: "catching up as a learner" };
+    if (group.leaderId === 0) return { isReady: false, reason: "has no contact with a leader" };
     return group.leaderId === memberId ? { isReady: false, reason: "is about to lead" } : { isReady: true };
   }
 
@@ -220,7 +220,7 @@ class PdMember implements Pd {
       : address === ""
         ? "no leader is known"
         : `ask ${address}`;
-    return new RheaError("PD_NOT_LEADER", `PD ${name} does not lead: ${hint}`, {
+    return new RheaError("PD_NOT_LEADER", `PD ${name} is not the leader: ${hint}`, {
       cause,
       details: address === "" ? {} : { leader: { peerId: 0, storeId: 0, address } },
     });
@@ -244,8 +244,11 @@ class PdMember implements Pd {
     const reign = ++this.#reign;
     this.#retry?.cancel();
     if (this.#leading !== undefined) {
-      this.#options.logger.log("info", "PD leadership ends", {});
-      this.#leading.close({ code: "PD_NOT_LEADER", message: `PD ${this.#options.self().name} no longer leads` });
+      this.#options.logger.log("info", "lost PD leadership", {});
+      this.#leading.close({
+        code: "PD_NOT_LEADER",
+        message: `PD ${this.#options.self().name} is no longer the leader`,
+      });
       this.#leading = undefined;
     }
     if (isLeader && !this.#isClosed) void this.#takeOver(reign);
@@ -264,7 +267,7 @@ class PdMember implements Pd {
       const recorded = persisted.bootstrap?.clusterId ?? clusterId;
       if (persisted.bootstrap !== undefined && copyOf.includes(recorded)) {
         await records.saveBootstrap({ ...persisted.bootstrap, clusterId });
-        logger.log("info", "the copy of a cluster is a cluster of its own now", { clusterId, copyOf: recorded });
+        logger.log("info", "this copy of a cluster is now a separate cluster", { clusterId, copyOf: recorded });
       } else if (recorded !== clusterId) {
         logger.log("error", "the metadata belongs to another cluster: check clusterId and dataDir", {
           clusterId,
@@ -292,7 +295,7 @@ class PdMember implements Pd {
     } catch (thrown) {
       if (reign !== this.#reign) return;
       const error = RheaError.from(thrown);
-      logger.log("warn", "taking over PD leadership failed, tries again", { code: error.code, error: error.message });
+      logger.log("warn", "taking over PD leadership failed, retrying", { code: error.code, error: error.message });
       this.#retry = scheduler.setTimer(RETRY_MS, () => void this.#takeOver(reign));
     }
   }
@@ -302,7 +305,7 @@ class PdMember implements Pd {
     const since = Math.floor(this.#options.clock.wallMs());
     return {
       since,
-      evidence: "it was started anew because its data were gone",
+      evidence: "it was started empty because its data was gone",
       rebuiltAt: 0,
       whole: false,
     };

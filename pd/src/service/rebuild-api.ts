@@ -22,7 +22,7 @@ export async function rebuildRecords(
   const survey = loss.survey();
   if (!request.preview) {
     requireDecided(survey, request.incomplete);
-    logger.log("warn", "PD's records are to be rebuilt", { origin: request.origin, incomplete: request.incomplete });
+    logger.log("warn", "rebuilding PD's records", { origin: request.origin, incomplete: request.incomplete });
     await loss.rebuild(survey);
   }
   return { survey: surveyToProto(survey, state) };
@@ -37,7 +37,7 @@ function requireDecided(survey: Survey, mayBeIncomplete: boolean): void {
   const silent = stores.filter(({ isHeard }) => !isHeard).map(({ store }) => store.name);
   throw new RheaError(
     "OPERATION_REFUSED",
-    `not everything is here: ${gaps.length} key ranges have no leader, silent stores: ${silent.join(", ") || "none"}; ` +
-      "bring them back, or ask for an incomplete rebuild: what comes later is taken in",
+    `the survey is incomplete: ${gaps.length} key ranges have no leader, silent stores: ${silent.join(", ") || "none"}; ` +
+      "bring them back, or request an incomplete rebuild: stores that return later are added then",
   );
 }

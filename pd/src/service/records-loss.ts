@@ -74,7 +74,7 @@ export class RecordsLoss {
   /** What is the matter and the way out, in words. */
   describe(): string {
     return (
-      `PD has lost its records (${this.#state?.evidence ?? ""}): the stores go on serving what they have; ` +
+      `PD has lost its records (${this.#state?.evidence ?? ""}): the stores keep serving their data; ` +
       "run rheactl pd rebuild (on Kubernetes: kubectl rhea pd NAME rebuild)"
     );
   }
@@ -120,7 +120,7 @@ export class RecordsLoss {
     if (evidence === undefined) return false;
     this.declare(evidence).catch((thrown: unknown) => {
       const { code, message } = RheaError.from(thrown);
-      this.#options.logger.log("warn", "the loss of PD's records could not be noted", { code, error: message });
+      this.#options.logger.log("warn", "could not record the loss of PD's records", { code, error: message });
     });
     return true;
   }
@@ -169,7 +169,9 @@ export class RecordsLoss {
         logger.log("info", "every range has been reported again", { regions: regions.size });
       })
       .catch((thrown: unknown) => {
-        logger.log("warn", "that PD's records are whole could not be noted", { error: RheaError.from(thrown).message });
+        logger.log("warn", "could not record that PD's records are complete", {
+          error: RheaError.from(thrown).message,
+        });
       })
       .finally(() => (this.#isSaving = false));
   }

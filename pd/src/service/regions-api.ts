@@ -46,7 +46,7 @@ export function scanRegions(coordinator: Coordinator, request: ScanRegionsReques
 
 function requireBootstrapped({ isBootstrapped, clusterId }: Coordinator): void {
   if (!isBootstrapped)
-    throw new RheaError("NOT_BOOTSTRAPPED", `cluster ${clusterId} has no region yet: its first store makes one`);
+    throw new RheaError("NOT_BOOTSTRAPPED", `cluster ${clusterId} has no region yet: its first store creates one`);
 }
 
 function answer(

@@ -156,7 +156,7 @@ describe("the life of a store", () => {
       region!.confVer++;
       world.report(region!);
     }
-    assert.match(world.leading.doubtOfEmptiness(storeId), /since a peer left it/);
+    assert.match(world.leading.doubtOfEmptiness(storeId), /since one was removed/);
   });
 
   it("goes on when its drain was cancelled just before it ended", async () => {

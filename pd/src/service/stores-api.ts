@@ -86,7 +86,7 @@ export async function drainStore(coordinator: Coordinator, request: StoreRequest
       throw new RheaError("OPERATION_REFUSED", `store ${storeId} is a tombstone: it cannot drain`);
     if (lifecycle === "draining") return undefined;
     const drainTotal = coordinator.cluster.regions.usage(storeId).regionIds.size;
-    coordinator.logger.log("info", "store is to drain", { storeId, regions: drainTotal, origin });
+    coordinator.logger.log("info", "draining store", { storeId, regions: drainTotal, origin });
     return { lifecycle: "draining", drainTotal, drainOrigin: origin };
   });
   coordinator.broadcastStore(storeId);
@@ -102,11 +102,11 @@ export async function cancelDrain(coordinator: Coordinator, request: StoreReques
     if (lifecycle === "tombstone") {
       throw new RheaError(
         "OPERATION_REFUSED",
-        `store ${storeId} is a tombstone: its drain has ended, start a store with a new id`,
+        `store ${storeId} is a tombstone: its drain has finished, start a store with a new id`,
       );
     }
     if (lifecycle === "up") return undefined;
-    coordinator.logger.log("info", "drain is cancelled", { storeId, origin: request.origin });
+    coordinator.logger.log("info", "drain cancelled", { storeId, origin: request.origin });
     return { lifecycle: "up", drainTotal: 0, drainOrigin: "" };
   });
   const { operations, cluster } = coordinator;
@@ -152,7 +152,8 @@ function requireEmpty(storeId: number, isForced: boolean, coordinator: Coordinat
   const left = coordinator.cluster.regions.usage(storeId).regionIds.size;
   const doubt = coordinator.doubtOfEmptiness(storeId, isForced);
   if (left === 0 && doubt === "") return;
-  const why = left > 0 ? `has peers of ${left} regions: drain it, or replace them, first` : `cannot go yet: ${doubt}`;
+  const why =
+    left > 0 ? `has peers of ${left} regions: drain it, or replace them, first` : `cannot be removed yet: ${doubt}`;
   throw new RheaError("OPERATION_REFUSED", `store ${storeId} ${why}`);
 }
 
@@ -194,7 +195,7 @@ export async function setStoreLabels(
       wanted.length !== Object.keys(setLabels).length || wanted.some(([name, value]) => setLabels[name] !== value);
     if (!hasChanged) return undefined;
     const change = Object.fromEntries(wanted);
-    coordinator.logger.log("info", "labels of a store are set", { storeId, labels: JSON.stringify(change), origin });
+    coordinator.logger.log("info", "store labels set", { storeId, labels: JSON.stringify(change), origin });
     return { setLabels: change };
   });
   if (store.setLabels !== before) {

@@ -266,9 +266,7 @@ export class Admission {
       const verdict = this.#judge(groupId);
       if (verdict.kind === "older") {
         const why = `it is the only voter of group ${groupId} there, which has others by now; replace the store under a new name`;
-        this.#options.onFatal(
-          new RheaError("STALE_IDENTITY", `the disk of store ${this.#storeId} is an older image: ${why}`),
-        );
+        this.#options.onFatal(new RheaError("STALE_IDENTITY", `the disk of store ${this.#storeId} is stale: ${why}`));
         return;
       }
       if (verdict.kind === "admitted") {
@@ -321,7 +319,7 @@ export class Admission {
     this.#waiting.delete(groupId);
     begin();
     if (this.#waiting.size === 0 && this.#hasComplained)
-      this.#options.logger.log("info", "all groups of this store take part again");
+      this.#options.logger.log("info", "all groups of this store have resumed");
   }
 
   async #ask(storeId: number, groupIds: readonly number[], inquiry: Inquiry): Promise<void> {
@@ -396,7 +394,7 @@ export class Admission {
     if (this.#state !== "asking" || this.waitingCount === 0) return;
     this.#hasComplained = true;
     const advice = `${whomToStart(this.#doubt, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
-    this.#options.logger.log("warn", `groups wait until it is sure that this disk is no older image: ${advice}`, {
+    this.#options.logger.log("warn", `groups are held until this disk is known to be current: ${advice}`, {
       groups: this.waitingCount,
       stores: this.#missingStores().join(","),
     });
@@ -420,7 +418,7 @@ export class Admission {
     caller: Caller | undefined,
   ): Promise<AdmissionResponseInit> {
     const { identities, logger, membersOf } = this.#options;
-    if (handshake === null) throw new RheaError("INVALID_ARGUMENT", "a question without a handshake");
+    if (handshake === null) throw new RheaError("INVALID_ARGUMENT", "a request without a handshake");
     this.#requireOpen();
     const { storeId } = handshake;
     const refusal = identities.check(handshake, caller);
@@ -458,11 +456,11 @@ export class Admission {
     if (isOther || (storeId !== 0 && storeId !== local.storeId)) {
       const wanted = `store ${storeId} of cluster ${clusterId}`;
       const here = `store ${local.storeId} of cluster ${local.clusterId}`;
-      throw new RheaError("NOT_FOUND", `${wanted} was asked for, this is ${here}: check the address`);
+      throw new RheaError("NOT_FOUND", `${wanted} was expected, this is ${here}: check the address`);
     }
     const waiting = { storeId: local.storeId, regions: this.waitingCount, missingStores: this.#missingStores() };
     if (storeId === 0) return waiting;
-    const what = "the wait for others ends by a person's word: the groups here take part from now on";
+    const what = "the wait was ended manually: resuming all groups";
     this.#options.logger.log("warn", what, { origin, groups: waiting.regions });
     this.#takesPart();
     await this.#noting;
@@ -485,7 +483,7 @@ function whomToStart(doubt: Doubt, isAccepted: boolean): string {
   if (doubt.isCopy) return "its files are copies, so start all of these stores, and PD";
   if (!isAccepted) return "start PD or these stores";
   return witnessSets(doubt).length > 0
-    ? "PD was away when it last ran, so start these stores"
+    ? "PD was unreachable when it last ran, so start these stores"
     : "start one of these stores";
 }
 

@@ -4,11 +4,11 @@ import { RheaError } from "@rhea/common";
 export type DropReason = "removed" | "transferring" | "noLeader" | "forwardingDisabled" | "uncommittedLimit";
 
 const DROP_TEXT: Record<DropReason, string> = {
-  removed: "this peer is no member of its own group any more: ask another peer",
-  transferring: "a leadership transfer is in progress: repeat once it is over",
-  noLeader: "the group has no leader known here: repeat later",
-  forwardingDisabled: "this peer does not lead and does not forward: ask the leader",
-  uncommittedLimit: "the uncommitted entries reached their size limit: repeat once some are committed",
+  removed: "this peer is no longer a member of its group: ask another peer",
+  transferring: "a leadership transfer is in progress: retry when it has finished",
+  noLeader: "no leader is known: retry later",
+  forwardingDisabled: "this peer is not the leader and does not forward: ask the leader",
+  uncommittedLimit: "the uncommitted entries reached their size limit: retry once some are committed",
 };
 
 /** Thrown by `propose*` when the proposal definitely did not enter the log here; it is safe to retry. */
@@ -42,7 +42,7 @@ export class StorageUnavailableError extends RheaError {
 /** Thrown by `Storage.snapshot` while the snapshot is being built; the core asks again when it next needs one. */
 export class SnapshotTemporarilyUnavailableError extends RheaError {
   constructor() {
-    super("UNAVAILABLE", "the snapshot is being made: ask again later");
+    super("UNAVAILABLE", "the snapshot is being created: retry later");
     this.name = "SnapshotTemporarilyUnavailableError";
   }
 }

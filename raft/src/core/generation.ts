@@ -25,7 +25,7 @@ export function generationOf(term: number): number {
 export function nextGenerationTerm(term: number, lot: number): number {
   const generation = (Math.floor(generationOf(term) / LOTS) + 1) * LOTS + (lot % LOTS);
   if (generation > MAX_GENERATION) {
-    throw new RheaError("OPERATION_REFUSED", `the group was reset ${MAX_GENERATION >> 8} times: make a new one`);
+    throw new RheaError("OPERATION_REFUSED", `the group was reset ${MAX_GENERATION >> 8} times: create a new one`);
   }
   return generation * TERMS;
 }

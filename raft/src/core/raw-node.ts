@@ -160,7 +160,7 @@ export class RawNode {
     const index = this.#propose([{ term: 0, index: 0, type, data }]);
     if (index !== 0 && this.#raft.pendingConfIndex !== index) {
       const why = wasBusy
-        ? "another one may still be unapplied: repeat later"
+        ? "another one may still be unapplied: retry later"
         : "it does not fit the membership in effect";
       throw new RheaError(
         wasBusy ? "CONF_CHANGE_BUSY" : "OPERATION_REFUSED",

@@ -31,13 +31,9 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     const lock = await tryLock(directory);
     if (lock !== undefined) return lock;
     if (attempt === ATTEMPTS) {
-      throw new RheaError(
-        "LOCKED",
-        `${directory} is in use by another process: end that one, or use another directory`,
-        {
-          details: { file: directory },
-        },
-      );
+      throw new RheaError("LOCKED", `${directory} is in use by another process: stop it, or use another directory`, {
+        details: { file: directory },
+      });
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS * (0.5 + Math.random())));
   }

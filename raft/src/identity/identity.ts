@@ -63,12 +63,14 @@ export async function readIdentity(
     throw lost(`${places.dataDirectory}/${FILE} is missing, ${places.logDirectory}/${FILE} is there`);
   }
   if (log.storeId !== data.storeId || log.uuid !== data.uuid || log.clusterId !== data.clusterId) {
-    throw lost(`the log is of store ${log.storeId} (${log.uuid}), the data of store ${data.storeId} (${data.uuid})`);
+    throw lost(
+      `the log belongs to store ${log.storeId} (${log.uuid}), the data to store ${data.storeId} (${data.uuid})`,
+    );
   }
   const ahead = log.incarnation - data.incarnation;
   if (ahead !== 0 && ahead !== 1) {
     throw lost(
-      `the log is of incarnation ${log.incarnation}, the data of ${data.incarnation}: one of them is an older image`,
+      `the log is from incarnation ${log.incarnation}, the data from ${data.incarnation}: one of them is stale`,
     );
   }
   return { log, data };
@@ -100,7 +102,7 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
     (vainBoots === undefined || vainBoots.frame !== undefined);
   if (!isWhole && hasRun)
     throw lost(
-      `the log has run in incarnation ${identity.incarnation}, the data are of ${previousIncarnation}: they are an older image`,
+      `the log has run in incarnation ${identity.incarnation}, the data is from ${previousIncarnation}: it is stale`,
     );
   const earlierBoots = isWhole && bootNonce !== undefined ? marksOf(previousIncarnation, vainBoots) : [];
   const incarnation = earlierBoots.length > 0 ? previousIncarnation : previousIncarnation + 1;
@@ -208,7 +210,7 @@ async function readFile(disk: Disk, directory: string): Promise<Identity | undef
   if (typeof body !== "string" || crc !== crc32(Buffer.from(body))) throw damaged(path);
   const { version, ...identity } = parse(path, body) as Identity & { version: number };
   if (version !== VERSION)
-    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is unknown here`);
+    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is not supported`);
   return identity;
 }
 
@@ -227,5 +229,5 @@ function damaged(path: string): RheaError {
 }
 
 function lost(what: string): RheaError {
-  return new RheaError("DISK_LOST", `${what}; a store without its disk is replaced under a new name, never continued`);
+  return new RheaError("DISK_LOST", `${what}; a store that lost its disk cannot resume: replace it under a new name`);
 }

@@ -15,7 +15,7 @@ describe("life book", () => {
     equal(first.meet(3, life(5)), undefined);
     await first.whenDurable(3);
     for (const book of [first, await open(disk)]) {
-      match(book.meet(3, life(4))?.message ?? "", /incarnation 4 after 5 was met.*replace the store/);
+      match(book.meet(3, life(4))?.message ?? "", /incarnation 4 after 5 was seen.*replace the store/);
       equal(book.meet(3, life(5, "b"))?.code, "STALE_IDENTITY");
       equal(book.meet(3, life(5)), undefined);
       equal(book.meet(4, life(1)), undefined);

@@ -120,17 +120,14 @@ export class LifeBook {
     const logEnd = heard === undefined ? 0 : logEndAfter(life, heard);
     if (heard !== undefined && logEnd > 0 && isEarlier(heard, life) && logEnd <= heard.frame) {
       const log = `a log that ends before frame ${logEnd} after ${heard.frame} was durable`;
-      return stale(storeId, `${log}: its disk is an older image`);
+      return stale(storeId, `${log}: its disk is stale`);
     }
     const known = this.#newest.get(storeId);
     if (known !== undefined && incarnation < known.incarnation) {
-      return stale(
-        storeId,
-        `incarnation ${incarnation} after ${known.incarnation} was met: its disk is an older image`,
-      );
+      return stale(storeId, `incarnation ${incarnation} after ${known.incarnation} was seen: its disk is stale`);
     }
     if (known !== undefined && isOfAnotherDisk(life, known))
-      return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is an older image, or a copy`);
+      return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is stale, or a copy`);
     if (known !== undefined && this.isNewest(storeId, life)) return undefined;
     this.#newest.set(storeId, { incarnation, bootNonce: Uint8Array.from(bootNonce) });
     if (this.#place === undefined) return undefined;
@@ -210,7 +207,7 @@ function isEarlier(heard: HeardLog, { incarnation, bootNonce }: Life): boolean {
 }
 
 function stale(storeId: number, why: string): RheaError {
-  const advice = "bring its newest disk back, or replace the store under a new name";
+  const advice = "restore its latest disk, or replace the store under a new name";
   return new RheaError("STALE_IDENTITY", `store ${storeId} comes with ${why}; ${advice}`);
 }
 
@@ -245,7 +242,7 @@ function seal(content: Content): Buffer {
 function decode(path: string, bytes: Buffer): Content {
   const content = openSealed(path, bytes);
   if (content.version !== VERSION)
-    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${content.version} is unknown here`);
+    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${content.version} is not supported`);
   return content;
 }
 

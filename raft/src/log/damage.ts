@@ -78,13 +78,13 @@ export function boundDamage(place: BadPlace, end: number, endSequence: number | 
   frames.push(...fromEnd.reverse());
   frames.forEach((frame, i) => {
     if (frame.sequence === place.sequence + i) return;
-    throw unreadable(place, frame.offset, `frame ${frame.sequence} stands where ${place.sequence + i} was due`);
+    throw unreadable(place, frame.offset, `frame ${frame.sequence} found where ${place.sequence + i} was expected`);
   });
   if (endSequence !== undefined && place.sequence + frames.length !== endSequence) {
     throw unreadable(
       place,
       end,
-      `the log goes on with frame ${endSequence} where ${place.sequence + frames.length} was due`,
+      `the log continues with frame ${endSequence} where ${place.sequence + frames.length} was expected`,
     );
   }
   return frames;

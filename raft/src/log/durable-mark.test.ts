@@ -32,9 +32,15 @@ describe("the durable mark", () => {
       if (isClosed) await log.close();
       const left = disk.clone();
       left.files.delete(segmentFile(2));
-      await assert.rejects(openTestLog(left), { code: "CORRUPTION", message: /0002\.wal .*missing, the newest/ });
+      await assert.rejects(openTestLog(left), {
+        code: "CORRUPTION",
+        message: /0002\.wal .*newest segment of the log is missing/,
+      });
       left.files.delete(segmentFile(1));
-      await assert.rejects(openTestLog(left), { code: "CORRUPTION", message: /0001\.wal .*missing, the newest/ });
+      await assert.rejects(openTestLog(left), {
+        code: "CORRUPTION",
+        message: /0001\.wal .*newest segment of the log is missing/,
+      });
     }
   });
 
@@ -97,7 +103,7 @@ describe("the durable mark", () => {
     const other = new TestDisk();
     await openTestLog(other, { clock: { monotonicMs: () => 1, wallMs: () => 2_000 } });
     forgetDurableSince(disk, other);
-    await assert.rejects(openTestLog(disk), { code: "CORRUPTION", message: /durable\.mark .*another log/ });
+    await assert.rejects(openTestLog(disk), { code: "CORRUPTION", message: /durable\.mark .*a different log/ });
   });
 
   it("is written behind the log's back: no append waits for it, and one write is under way at a time", async () => {

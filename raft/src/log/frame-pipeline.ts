@@ -262,7 +262,7 @@ export class FramePipeline {
     this.fail(
       new RheaError(
         "DISK_FAILED",
-        `log: writing ${what} failed (${reason}): the process stops; check the disk before it starts again`,
+        `log: writing ${what} failed (${reason}): stopping the process; check the disk before restarting it`,
         {
           cause,
         },

@@ -161,7 +161,7 @@ function checkEntries(group: GroupBounds, record: Extract<LogRecord, { kind: "en
   }
   let due = first.index;
   for (const { index, term } of record.entries) {
-    if (index !== due) throw new InvariantError(`${nameOf(record)}: index ${index} where ${due} was due`);
+    if (index !== due) throw new InvariantError(`${nameOf(record)}: index ${index} where ${due} was expected`);
     if (term > MAX_U48) throw new InvariantError(`${nameOf(record)}: term ${term} is over ${MAX_U48}`);
     due++;
   }

@@ -196,7 +196,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
       for (const [record, why] of [
         [entries(7, 7, 8), /first index 7 does not fit \(2, 6\]/],
         [entries(7, 2, 3), /first index 2 does not fit/],
-        [gap, /index 8 where 7 was due/],
+        [gap, /index 8 where 7 was expected/],
         [{ kind: "truncate", groupId: 7, index: 6, term: 1 }, /after the last index 5/],
         [hardState(9, 1, 1, 1), /group is absent/],
         [created(0), /group id must be/],

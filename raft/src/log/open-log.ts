@@ -113,7 +113,7 @@ function segmentPlanner(
 function markFailed(directory: string, cause: unknown): RheaError {
   const reason = cause instanceof Error ? cause.message : String(cause);
   const what = `log: writing ${markPath(directory)} failed (${reason})`;
-  return new RheaError("DISK_FAILED", `${what}: the process stops; check the disk before it starts again`, { cause });
+  return new RheaError("DISK_FAILED", `${what}: stopping the process; check the disk before restarting it`, { cause });
 }
 
 function* summaries(table: GroupTable): Generator<GroupSummary> {

@@ -63,11 +63,11 @@ export async function recover(options: RecoveryOptions): Promise<Recovered> {
   if (mark.state === "bad")
     options.logger.log(
       "warn",
-      `${markPath(options.directory)}: unreadable, it is written anew; the log itself is not concerned`,
+      `${markPath(options.directory)}: unreadable, rewriting it; the log itself is not affected`,
     );
   const newest = sequences.at(-1) ?? 0;
   if (marked !== undefined && newest < marked.segment) {
-    throw refuseLog(segmentPath(options.directory, newest + 1), 0, "the segment is missing, the newest of the log");
+    throw refuseLog(segmentPath(options.directory, newest + 1), 0, "the newest segment of the log is missing");
   }
   const opened: DiskFile[] = [];
   try {
@@ -93,7 +93,7 @@ async function recoverSegments(
   }
   const { logId, firstFrame } = segment.reading.head;
   if (marked !== undefined && !isSameLog(marked.logId, logId))
-    throw refuseLog(markPath(options.directory), 0, "it belongs to another log than the segments beside it");
+    throw refuseLog(markPath(options.directory), 0, "it belongs to a different log than its neighbours");
   const replay = new Replay(table, logger, firstFrame);
   let newestIncarnation = 0;
   let nextSegment = segment.sequence + 1;
@@ -252,7 +252,7 @@ function checkHead({ sequence, path, reading }: GoodSegment, logId: LogId, nextF
     throw refuseLog(
       path,
       0,
-      `the segment begins with frame ${head.firstFrame} where ${nextFrame} was due: frames are missing before it, or it is stale`,
+      `the segment begins with frame ${head.firstFrame} where ${nextFrame} was expected: frames are missing before it, or it is stale`,
     );
   }
 }

@@ -86,7 +86,7 @@ export class Replay {
       if (header !== undefined && header.version !== FORMAT_VERSION)
         throw unsupportedVersion(path, offset, header.version);
       if (header !== undefined && header.sequence !== this.nextFrame) {
-        throw refuseLog(path, offset, `frame ${header.sequence} stands where ${this.nextFrame} was due`);
+        throw refuseLog(path, offset, `frame ${header.sequence} found where ${this.nextFrame} was expected`);
       }
       if (header !== undefined && isPayloadIntact(bytes, header, salt)) {
         this.#applyFrame(segment, header);

@@ -275,7 +275,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await world.time.advance(5_000);
     a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
     await world.time.advance(3_000);
-    equal(a.lines.filter((line) => line.includes("groups wait until")).length, 1);
+    equal(a.lines.filter((line) => line.includes("groups are held until")).length, 1);
   });
 
   it("is a disk like any other once its copied files have been accepted", async () => {
@@ -318,7 +318,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await world.time.advance(10_000);
     equal(world.leader(), undefined);
     deepEqual([waitsFor(b), waitsFor(c)], [[1], [1]]);
-    const lines = b.lines.filter((line) => line.includes("groups wait until"));
+    const lines = b.lines.filter((line) => line.includes("groups are held until"));
     equal(lines.length, 1);
     match(lines[0] ?? "", /end-wait.*stores.*1/);
     b.host.admit();

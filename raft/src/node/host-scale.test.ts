@@ -68,7 +68,7 @@ describe("raft host: a thousand groups in one process", () => {
       world
         .store(1)
         .host.describe()
-        .includes(`and ${COUNT - 500} groups more`),
+        .includes(`and ${COUNT - 500} more groups`),
     );
   }).timeout(120_000);
 });

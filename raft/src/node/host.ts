@@ -148,7 +148,7 @@ class Host implements RaftHost, GroupHost<Group> {
 
   createGroup(options: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode {
     const { groupId, peerId, campaignAtOnce = false } = options;
-    if (this.#groups.has(groupId)) throw new RheaError("ALREADY_EXISTS", `group ${groupId} is running here already`);
+    if (this.#groups.has(groupId)) throw new RheaError("ALREADY_EXISTS", `group ${groupId} is already running here`);
     const snapshots = resolveSnapshotOptions(options);
     const { lifecycle } = this.options.log.group(groupId) ?? {};
     const created = createdRecords(lifecycle, groupId, peerId, start ?? defaultStart(options));
@@ -502,8 +502,7 @@ class Host implements RaftHost, GroupHost<Group> {
     const { tickMs, electionTicks, heartbeatTicks } = this.limits;
     const wasStalled = this.isDiskStalled;
     this.isDiskStalled = this.#disk.isStalled(this.options.log.stats());
-    if (this.isDiskStalled && !wasStalled)
-      this.#logger.log("warn", "the log does not answer: leaderships are given up");
+    if (this.isDiskStalled && !wasStalled) this.#logger.log("warn", "log writes are stalled: giving up leadership");
     if (isLate || this.isDiskStalled) this.#voidLeases();
     // Whoever cannot take over is found by its own timeout, as heartbeats are held back.
     if (this.isDiskStalled && (!wasStalled || this.tick % electionTicks === 0)) this.conditions.giveUp();

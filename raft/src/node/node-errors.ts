@@ -9,13 +9,13 @@ const RETRY_AFTER_MS = 50;
 /** This peer does not lead. */
 export function notLeader(groupId: number, leader: PeerPlace, maybeApplied = false): RheaError {
   const place = leader.address === undefined ? `on store ${leader.storeId}` : `at ${leader.address}`;
-  const where = leader.peerId === 0 ? "its leader is unknown" : `peer ${leader.peerId} ${place} does`;
+  const where = leader.peerId === 0 ? "its leader is unknown" : `peer ${leader.peerId} ${place} is`;
   const details = {
     regionId: groupId,
     ...(leader.peerId === 0 ? {} : { leader }),
     ...(maybeApplied ? { maybeApplied } : {}),
   };
-  return new RheaError("NOT_LEADER", `group ${groupId}: this peer does not lead, ${where}`, { details });
+  return new RheaError("NOT_LEADER", `group ${groupId}: this peer is not the leader, ${where}`, { details });
 }
 
 /** Leadership was lost with the proposal in the log. */
@@ -28,7 +28,7 @@ export function leadershipLost(groupId: number, leader: PeerPlace): RheaError {
 /** Bounds on what may wait are reached. */
 export function busy(groupId: number, why: string): RheaError {
   const details = { regionId: groupId, retryAfterMs: RETRY_AFTER_MS };
-  return new RheaError("SERVER_BUSY", `group ${groupId}: ${why}: repeat later`, { details });
+  return new RheaError("SERVER_BUSY", `group ${groupId}: ${why}: retry later`, { details });
 }
 
 /** One entry's data is more than a message can carry. */
@@ -39,20 +39,20 @@ export function tooLarge(groupId: number, bytes: number, maxBytes: number): Rhea
 
 /** No leader is known to ask. */
 export function noLeader(groupId: number, what: string): RheaError {
-  return new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId}: ${what}: no leader answers, repeat later`, {
+  return new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId}: ${what}: no leader is responding, retry later`, {
     details: { regionId: groupId },
   });
 }
 
 /** A read knows what it has to show, but that does not get here, or is not applied. */
 export function notApplied(groupId: number): RheaError {
-  const why = "this peer does not get as far as its leader: ask another one, or repeat later";
+  const why = "this peer cannot catch up with its leader: ask another one, or retry later";
   return new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId}: read: ${why}`, { details: { regionId: groupId } });
 }
 
 /** The peer does not serve: not yet, or not any more. */
 export function away(groupId: number, isStarting: boolean): RheaError {
-  return isStarting ? noLeader(groupId, "this peer does not take part yet") : closing(groupId);
+  return isStarting ? noLeader(groupId, "this peer has not started yet") : closing(groupId);
 }
 
 /** The peer is going away. */
@@ -69,14 +69,14 @@ export function perhapsApplied(error: RheaError): RheaError {
 
 /** Another membership change has to end first. */
 export function changeBusy(groupId: number): RheaError {
-  return new RheaError("CONF_CHANGE_BUSY", `group ${groupId}: another membership change is in progress: repeat later`, {
+  return new RheaError("CONF_CHANGE_BUSY", `group ${groupId}: another membership change is in progress: retry later`, {
     details: { regionId: groupId },
   });
 }
 
 /** No voter is near enough to take leadership over. */
 export function noSuccessor(groupId: number): RheaError {
-  const why = "no other voter answers and follows closely: look at its peers' progress";
+  const why = "no other voter is reachable and up to date: check its peers' progress";
   return new RheaError("TRANSFER_FAILED", `group ${groupId}: leadership cannot move: ${why}`, {
     details: { regionId: groupId },
   });
@@ -84,7 +84,7 @@ export function noSuccessor(groupId: number): RheaError {
 
 /** The process of the peer that is to lead is in no condition to. */
 export function takesNoLeadership(groupId: number, peerId: PeerId, storeId: number): RheaError {
-  const why = `the process of peer ${peerId} on store ${storeId} stops, cannot be reached, or is short of disk space: choose another`;
+  const why = `the process of peer ${peerId} on store ${storeId} is shutting down, cannot be reached, or is short of disk space: choose another`;
   return new RheaError("TRANSFER_FAILED", `group ${groupId}: leadership cannot move: ${why}`, {
     details: { regionId: groupId },
   });
@@ -93,7 +93,7 @@ export function takesNoLeadership(groupId: number, peerId: PeerId, storeId: numb
 /** A reset by force is not for a group that has a leader. */
 export function hasLeader(groupId: number, { peerId, storeId }: PeerPlace): RheaError {
   const why = `peer ${peerId} on store ${storeId} leads it: change its peers there`;
-  return new RheaError("OPERATION_REFUSED", `group ${groupId}: its peers are not reset by force: ${why}`, {
+  return new RheaError("OPERATION_REFUSED", `group ${groupId}: cannot force a reset of its peers: ${why}`, {
     details: { regionId: groupId, leader: { peerId, storeId } },
   });
 }

@@ -88,7 +88,7 @@ describe("raft node: what its user sees", () => {
         onStartFollowing: (peer: number, term: number) => told.push(`${store.storeId} follows ${peer} in ${term}`),
         onStopFollowing: (peer: number, term: number) => told.push(`${store.storeId} leaves ${peer} in ${term}`),
         onLeaderStart: (term: number) => told.push(`${store.storeId} leads ${term}`),
-        onLeaderStop: () => told.push(`${store.storeId} stops`),
+        onLeaderStop: () => told.push(`${store.storeId} is shutting down`),
       });
     }
     const old = leader.node().term;
@@ -106,7 +106,7 @@ describe("raft node: what its user sees", () => {
     ]);
     last.node().shutdown();
     next.node().shutdown();
-    equal(of(next).at(-1), `${next.storeId} stops`);
+    equal(of(next).at(-1), `${next.storeId} is shutting down`);
     equal(of(last).at(-1), `${last.storeId} leaves ${10 + next.storeId} in ${term}`);
   });
 

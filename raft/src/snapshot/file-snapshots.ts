@@ -83,7 +83,7 @@ class FileSnapshotStorage implements SnapshotStorage {
       await this.disk.removeTree(directory);
       await this.disk.mkdir(directory);
     } catch (error) {
-      throw diskError(`cannot make ${directory}`, error);
+      throw diskError(`cannot create ${directory}`, error);
     }
     return directory;
   }
@@ -139,7 +139,7 @@ class FileSnapshotStorage implements SnapshotStorage {
     const owner = this.#owner;
     if (groupId === owner.groupId) return peerId === owner.peerId;
     const what = `${this.name} keeps snapshots of group ${groupId}, not of group ${owner.groupId}`;
-    throw new RheaError("INVALID_ARGUMENT", `${what}: use a directory of its own for each group`);
+    throw new RheaError("INVALID_ARGUMENT", `${what}: use a separate directory for each group`);
   }
 
   #stored(directory: string, { index, term, confState, peers, files }: Manifest): StoredSnapshot {

@@ -114,7 +114,10 @@ export class IdentityBook {
     const { incarnation, bootNonce } = handshake;
     if (handshake.storeId === 0 || incarnation > MAX_INCARNATION || bootNonce.length > MAX_NONCE_BYTES) {
       const life = `incarnation ${incarnation} with a boot nonce of ${bootNonce.length} bytes`;
-      return new RheaError("INVALID_ARGUMENT", `${from} says that it is in ${life}: no store can be, check who calls`);
+      return new RheaError(
+        "INVALID_ARGUMENT",
+        `${from} says that it is in ${life}: that is impossible, check the caller`,
+      );
     }
     const refusal = this.#lives.meet(handshake.storeId, handshake);
     if (refusal === undefined && handshake.address !== "") this.#addresses.set(handshake.storeId, handshake.address);

@@ -248,7 +248,7 @@ export class PeerLink {
       if (reply.error !== null && refusal.code === "STALE_IDENTITY") this.#options.onStale(refusal);
       return;
     }
-    if (this.#complaint.level !== undefined) this.#options.logger.log("info", "reached store again", { storeId });
+    if (this.#complaint.level !== undefined) this.#options.logger.log("info", "store is reachable again", { storeId });
     this.#complaint.level = undefined;
     this.#isAnswered = true;
     this.#wasReset = false;

@@ -177,7 +177,7 @@ describe("calls on several keys", () => {
     const { applied, unknown, notApplied } = error.outcome;
     const names = (targets: typeof applied) => targets.map(({ index, key }) => `${index} ${key.toString()}`);
     assert.deepEqual([applied, unknown, notApplied].map(names), [["1 a", "3 b"], ["2 h"], ["0 z", "4 q"]]);
-    assert.match(error.message, /^putAll: 2 written; 1 perhaps written: "h"; 2 not written: "z", "q" \(region/);
+    assert.match(error.message, /^putAll: 2 written; 1 possibly written: "h"; 2 not written: "z", "q" \(region/);
     assert.equal(error.details.maybeApplied, true);
 
     front.intercept = () => wireError("PROPOSAL_DROPPED");

@@ -39,7 +39,7 @@ export class DiskRoom {
   async #require(path: string, bytes: number): Promise<void> {
     const { freeBytes } = await this.#disk.space(path);
     if (freeBytes >= bytes) return;
-    const what = `${freeBytes} bytes are free, ${bytes} are needed for the log, the engine and what is under way`;
+    const what = `${freeBytes} bytes are free, ${bytes} are needed for the log, the engine and writes in flight`;
     throw new RheaError("DISK_FULL", `${path}: ${what}`);
   }
 }

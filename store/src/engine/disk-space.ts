@@ -48,9 +48,11 @@ export class SpaceWatch {
     const space = judgeSpace(this.#space, freeBytes, reserveBytes);
     if (space === this.#space) return;
     this.#space = space;
-    if (space === "enough") env.logger.log("info", "disk space is back", { freeBytes });
+    if (space === "enough") env.logger.log("info", "disk space has recovered", { freeBytes });
     else
-      env.logger.log("error", "short of disk space: only deletes are taken, leaderships move to others", { freeBytes });
+      env.logger.log("error", "short of disk space: accepting only deletes and transferring leadership away", {
+        freeBytes,
+      });
     onChanged(space);
   }
 }

@@ -104,8 +104,8 @@ async function openOwnLog(options: StoreEngineOptions, raft: RaftConstructors, o
     await log.close();
     throw new RheaError(
       "DISK_LOST",
-      `${options.logDirectory}: the log was written by incarnation ${log.newestIncarnation}, the data know only ${newestLogIncarnation}: ` +
-        "one of them is an older image; replace this store under a new name",
+      `${options.logDirectory}: the log was written by incarnation ${log.newestIncarnation}, but the data only by ${newestLogIncarnation}: ` +
+        "one of them is stale; replace this store under a new name",
     );
   }
   // What is written before this start takes part makes its disk no newer: it is neither claimed at the next start nor told to anybody now.

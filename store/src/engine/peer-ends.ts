@@ -13,7 +13,7 @@ import type { RangeIndex } from "./range-index.js";
 /** Why a peer ended whose data are kept. */
 const REMOVED = "it was removed from the region";
 const FORKED = "it has acknowledged writes that the region went on without";
-const REMOVED_HALFWAY = `${REMOVED} while its data were replaced or deleted: a part of them may be missing`;
+const REMOVED_HALFWAY = `${REMOVED} while its data was being replaced or deleted: some may be missing`;
 
 /** A member that is only behind has applied the split by then. */
 const IN_THE_WAY_MS = 500;
@@ -106,7 +106,7 @@ export class PeerEnds {
     if (region.state === "destroyed" || this.#store.isClosing()) return;
     const wasLive = region.state === "live";
     let isLanding = false;
-    this.#store.options.env.logger.log("info", "a peer ends: its region goes on without it", {
+    this.#store.options.env.logger.log("info", "removing a peer: its region continues without it", {
       regionId: region.regionId,
       peerId: region.peerId,
       ...epoch,

@@ -126,7 +126,7 @@ describe("peers that come and go", () => {
     const logger: Logger = {
       ...silentLogger,
       log: (level, text, fields) => {
-        if (text.startsWith("a peer ends")) lines.push({ level, ...fields });
+        if (text.startsWith("removing a peer")) lines.push({ level, ...fields });
       },
     };
     const answers = new Map<number, RegionDescriptor[]>();

@@ -78,13 +78,13 @@ function judgeStored(stored: StoredRegion, log: GroupLog | undefined, markers: M
   if (log === undefined || (log.lifecycle.state === "destroyed" && log.lifecycle.peerId < record.peerId)) {
     if (record.awaitingSnapshot) return { kind: "drop", stored };
     if (!record.logStarted) return { kind: "startAnew", stored };
-    return fault(corrupt("its data are here but the log does not know it"), false);
+    return fault(corrupt("its data is here, but the log has no record of it"), false);
   }
   const { lifecycle } = log;
   if (lifecycle.state === "destroyed") return { kind: "finishDestroy", stored };
   if (lifecycle.state === "condemned") return fault(corrupt(lifecycle.reason), false);
   if (lifecycle.peerId !== record.peerId) {
-    return fault(corrupt(`the log is of peer ${lifecycle.peerId}, the data of peer ${record.peerId}`), true);
+    return fault(corrupt(`the log belongs to peer ${lifecycle.peerId}, the data to peer ${record.peerId}`), true);
   }
   if (record.awaitingSnapshot) return { kind: "await", regionId, peerId: record.peerId, stored };
   if (markers.kind === "lostAny" || (markers.kind === "lost" && markers.regions.has(regionId))) {
@@ -129,5 +129,5 @@ function judgeUnknown(group: GroupLog): Recovery | undefined {
   if (isEmpty || group.pendingInstall !== undefined) {
     return { kind: "await", regionId: groupId, peerId: lifecycle.peerId, stored: undefined };
   }
-  return fault(`the log has it up to ${group.lastIndex} but its data are gone`, true);
+  return fault(`the log has it up to ${group.lastIndex} but its data is gone`, true);
 }

@@ -330,7 +330,7 @@ export class StoreEngineCore implements StoreEngine {
     this.comparisons.close();
     await this.#fixedStates.close();
     for (const region of this.#regions.values()) {
-      region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} stops`));
+      region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
     }
     await this.host.close();
     await this.#parts.overlay.flush();
@@ -530,7 +530,7 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   readonly #warnUnmeasured = (error: unknown): void => {
-    this.#parts.options.env.logger.log("warn", "could not measure the store", { error: String(error) });
+    this.#parts.options.env.logger.log("warn", "could not collect store statistics", { error: String(error) });
   };
 
   #expireSessions(): void {

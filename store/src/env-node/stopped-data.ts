@@ -63,7 +63,7 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
     if (engine === "memory") return openMemoryKv({ disk: nodeDisk, directory: scratch });
     return openLevelKv({ directory: scratch });
   }
-  throw new RheaError("NOT_FOUND", `${storeDirectory}: no data of a store are there`);
+  throw new RheaError("NOT_FOUND", `${storeDirectory}: no store data found`);
 }
 
 async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<StoppedReplica[]> {

@@ -63,7 +63,7 @@ describe("the lock of a stopped store", function () {
     child = openElsewhere(directory());
     assert.equal(await firstWord(child), "open");
     const before = contents();
-    await assert.rejects(lockStoppedStore(root), { code: "LOCKED", message: /a store process runs on it/ });
+    await assert.rejects(lockStoppedStore(root), { code: "LOCKED", message: /a store process is using it/ });
     child.kill();
     await once(child, "exit");
     await (await lockStoppedStore(root))?.release();

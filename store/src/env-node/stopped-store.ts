@@ -31,7 +31,7 @@ export async function lockStoppedStore(storeDirectory: string): Promise<HeldLock
   } catch (cause) {
     await release();
     if (isLocked(cause)) {
-      throw new RheaError("LOCKED", `${storeDirectory}: a store process runs on it: stop it first`, { cause });
+      throw new RheaError("LOCKED", `${storeDirectory}: a store process is using it: stop it first`, { cause });
     }
     throw new RheaError("DISK_FAILED", `${lock}: the lock cannot be taken: it must be writable`, { cause });
   }

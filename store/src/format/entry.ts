@@ -17,13 +17,13 @@ export function decodeEntry(entry: Uint8Array, index: number): EntryPayload {
   if (entry[0] !== FIRST_VERSION && entry[0] !== LEVELLED_VERSION) {
     throw new RheaError(
       "VERSION_UNSUPPORTED",
-      `entry ${index}: format version ${entry[0] ?? 0} is unknown here; upgrade this store`,
+      `entry ${index}: format version ${entry[0] ?? 0} is not supported; upgrade this store`,
     );
   }
   const payload = EntryPayload.decode(entry.subarray(1));
   if (payload.featureLevel <= FEATURE_LEVEL) return payload;
   throw new RheaError(
     "VERSION_UNSUPPORTED",
-    `entry ${index}: it is of feature level ${payload.featureLevel}, this build speaks ${FEATURE_LEVEL}; upgrade this store`,
+    `entry ${index}: it needs feature level ${payload.featureLevel}, this build speaks ${FEATURE_LEVEL}; upgrade this store`,
   );
 }

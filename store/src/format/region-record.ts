@@ -86,7 +86,7 @@ export function sealed(bytes: Buffer, version = VERSION): Buffer {
 /** Checks and strips what {@link sealed} put. `what` names the record for the error. */
 export function unsealed(record: Buffer, what: string, version = VERSION): Buffer {
   if (record[0] !== version)
-    throw new RheaError("VERSION_UNSUPPORTED", `${what}: format version ${record[0] ?? 0} is unknown here`);
+    throw new RheaError("VERSION_UNSUPPORTED", `${what}: format version ${record[0] ?? 0} is not supported`);
   const bytes = record.subarray(5);
   if (crc32(bytes) !== record.readUInt32LE(1)) throw new RheaError("CORRUPTION", `${what}: checksum does not match`);
   return bytes;

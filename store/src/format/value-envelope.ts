@@ -29,14 +29,14 @@ export function encodeEnvelope(key: string, value: Uint8Array, revision: number)
 export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
   if (envelope.length < HEADER_BYTES) throw damaged(key, envelope, `only ${envelope.length} bytes long`);
   if (envelope[0] !== VERSION) {
-    throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: format version ${envelope[0] ?? 0} is unknown here`);
+    throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: format version ${envelope[0] ?? 0} is not supported`);
   }
   const stored = envelope.readUInt32LE(CRC_AT);
   const computed = crc32(envelope.subarray(FLAGS_AT), crc32(fromLatin1(key)));
   if (stored !== computed) throw damaged(key, envelope, `checksum ${computed}, stored ${stored}`);
   const flags = envelope[FLAGS_AT] ?? 0;
   if ((flags & ~KNOWN_FLAGS) !== 0) {
-    throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: flags ${flags} are unknown here`);
+    throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: flags ${flags} are not supported`);
   }
   return envelope.subarray((flags & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + 8);
 }

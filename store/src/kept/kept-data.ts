@@ -202,7 +202,7 @@ export class KeptData {
   #require(id: number): Kept {
     const kept = this.#kept.get(id);
     if (kept === undefined || kept.isGoing)
-      throw new RheaError("NOT_FOUND", `kept data ${id} are not on this store, or not any more`);
+      throw new RheaError("NOT_FOUND", `kept data ${id} is not, or no longer, on this store`);
     return kept;
   }
 
@@ -244,11 +244,15 @@ export class KeptData {
   #askLater(kept: Kept): void {
     if (kept.askAfterMs === 0) {
       const { descriptor, reason } = kept.record;
-      this.#options.env.logger.log("warn", "kept data are due, but no quorum elsewhere holds their range: they stay", {
-        id: kept.id,
-        regionId: descriptor.regionId,
-        reason,
-      });
+      this.#options.env.logger.log(
+        "warn",
+        "kept data has expired, but no quorum elsewhere holds its range: keeping it",
+        {
+          id: kept.id,
+          regionId: descriptor.regionId,
+          reason,
+        },
+      );
     }
     kept.askAfterMs = this.#time.now() + kept.pauseMs;
     kept.pauseMs = Math.min(kept.pauseMs * 2, LONGEST_PAUSE_MS);

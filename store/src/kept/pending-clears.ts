@@ -136,7 +136,7 @@ export class PendingClears {
     const { owned: ownedOf, kept } = this.#options;
     const owned = ownedOf({ start, end });
     if (owned.length > 0) {
-      this.#options.logger.log("error", "a range that was to be cleared belongs to live regions: their part stays", {
+      this.#options.logger.log("error", "a range that was to be cleared overlaps live regions: keeping their part", {
         regions: owned.length,
       });
     }
@@ -167,7 +167,7 @@ export function subtractRanges(range: KeyRange, others: readonly KeyRange[]): Ke
   return left;
 }
 
-const stopping = (): RheaError => new RheaError("SHUTTING_DOWN", "the store stops before the range is cleared");
+const stopping = (): RheaError => new RheaError("SHUTTING_DOWN", "the store shut down before the range was cleared");
 
 function makeClear(sequence: number, range: KeyRange): Clear {
   let finish = (): void => undefined;

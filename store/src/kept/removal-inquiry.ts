@@ -76,7 +76,7 @@ export class RemovalInquiries {
       contradictions = verdict.kind === "member" ? contradictions + 1 : 0;
       if (contradictions === MAX_CONTRADICTIONS) {
         const confirmedAt = verdict.kind === "member" ? verdict.by.epoch.confVer : 0;
-        this.#logger.log("warn", "a peer was said to be removed, but its region's quorum has it: it stays", {
+        this.#logger.log("warn", "a peer was reported as removed, but its region's quorum still lists it: keeping it", {
           regionId,
           peerId,
           confVer: confirmedAt,
@@ -84,7 +84,7 @@ export class RemovalInquiries {
         return undefined;
       }
       if (pauseMs >= 1_000 && pauseMs < 2_000) {
-        this.#logger.log("info", "a peer is said to be removed; it stays until a quorum of its region confirms that", {
+        this.#logger.log("info", "a peer was reported as removed; keeping it until a quorum of its region confirms", {
           regionId,
           peerId,
           confVer,

@@ -11,7 +11,7 @@ export function whoAnswers(
 ): Promise<number> {
   return new Promise((resolve, reject) => {
     const stream = channel.stream(KvMethods.Operations);
-    const late = new RheaError("DEADLINE_EXCEEDED", `${channel.address} does not say who it is`);
+    const late = new RheaError("DEADLINE_EXCEEDED", `${channel.address} did not identify itself`);
     const timer = scheduler.setTimer(timeoutMs, () => {
       reject(late);
       stream.close();

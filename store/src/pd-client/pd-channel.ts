@@ -105,7 +105,10 @@ export class PdChannel {
     const found = `${address}: ${message}`;
     if (found === this.#stranger) return;
     this.#stranger = found;
-    this.#options.logger.log("warn", "not our PD at this address, looks elsewhere", { address, why: message });
+    this.#options.logger.log("warn", "another cluster's PD is at this address, trying the others", {
+      address,
+      why: message,
+    });
   }
 
   #open(): RpcChannel {
@@ -113,7 +116,7 @@ export class PdChannel {
     const { net } = this.#options;
     const addresses = [...this.#options.addresses, ...this.#learned];
     const address = this.#hint ?? addresses[this.#at % addresses.length];
-    if (address === undefined) throw new RheaError("INVALID_CONFIG", "no address of PD is configured");
+    if (address === undefined) throw new RheaError("INVALID_CONFIG", "no PD address is configured");
     this.#channel = net.connect(address);
     return this.#channel;
   }

@@ -146,7 +146,7 @@ export class PdClient {
           return;
         }
         if (!this.#isClosed)
-          this.#logger.log("warn", "no heartbeats with PD", { error: error.message, code: error.code });
+          this.#logger.log("warn", "heartbeats to PD are failing", { error: error.message, code: error.code });
         pd.moveOn(error);
       }
       if (this.#isOpen()) await pd.pause(RECONNECT_MS);
@@ -268,7 +268,7 @@ export class PdClient {
     try {
       stats = await this.#options.measure();
     } catch (error) {
-      this.#logger.log("warn", "could not measure the store", { error: String(error) });
+      this.#logger.log("warn", "could not collect store statistics", { error: String(error) });
       return;
     }
     this.#wasBusy = (stats.keysWritten ?? 0) > 0 || (stats.keysRead ?? 0) > 0;

@@ -33,7 +33,7 @@ export class StepExecutor {
       () => report(undefined),
       (thrown: unknown) => {
         const error = RheaError.from(thrown);
-        this.#logger.log("info", "a step of PD did not succeed", {
+        this.#logger.log("info", "a step from PD failed", {
           regionId: step.regionId,
           kind: step.kind,
           error: error.message,

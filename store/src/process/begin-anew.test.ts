@@ -10,7 +10,7 @@ import { createVirtualEnv } from "../testing/virtual-env.js";
 import { beginAnew } from "./begin-anew.js";
 
 describe("a store that was refused as an older image", () => {
-  const refusal = new RheaError("STALE_IDENTITY", "its disk is an older image");
+  const refusal = new RheaError("STALE_IDENTITY", "its disk is stale");
   const identity = { clusterId: 1, storeId: 5, name: "a", uuid: "1f", incarnation: 0 };
 
   let folder = "";

@@ -32,8 +32,8 @@ export async function beginAnew(options: {
   const logger = seldomLogger(env.logger, env.clock);
   const { storeId = 0, name } = store;
   const wait = async (why: string): Promise<void> => {
-    onPhase(`its disk is an older image (${refusal.message}); it begins anew as soon as nobody needs its data: ${why}`);
-    logger.log("warn", "this disk is an older image: waits until nobody needs its data", { storeId, name, why });
+    onPhase(`its disk is stale (${refusal.message}); it starts over as soon as its data is no longer needed: ${why}`);
+    logger.log("warn", "this disk is stale: waiting until its data is no longer needed", { storeId, name, why });
     await pd.pause(PAUSE_MS);
   };
   try {
@@ -44,10 +44,10 @@ export async function beginAnew(options: {
         continue;
       }
       await setAside(places, identity, isPinned);
-      logger.log("warn", "the data of an older disk are set aside: begins anew", {
+      logger.log("warn", "set the stale disk's data aside: starting over", {
         storeId,
         name,
-        ...(isPinned ? { pinned: `delete them by hand in ${places.dataDirectory} when nobody needs them` } : {}),
+        ...(isPinned ? { pinned: `delete it by hand in ${places.dataDirectory} when it is no longer needed` } : {}),
       });
       return true;
     }

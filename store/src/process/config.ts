@@ -47,7 +47,7 @@ export const STORE_CONFIG = {
     type: "string",
     default: "info",
     values: ["error", "warn", "info", "debug"],
-    doc: "least level that is logged",
+    doc: "minimum log level",
   },
   ...MEMBER_CONFIG,
   "raft.tickMs": { type: "integer", default: 75, min: 1, max: 10_000, doc: "ms per raft tick" },

@@ -11,6 +11,6 @@ export async function claimEngine(disk: Disk, directory: string, uuid: string, i
   const file = `${directory}/${FILE}`;
   if (isNew || (await disk.stat(file)) === undefined) return replaceFile(disk, directory, FILE, Buffer.from(uuid));
   if ((await readWholeFile(disk, file)).toString() === uuid) return;
-  const advice = "bring this store's own back, or replace the store under a new name";
-  throw new RheaError("DISK_LOST", `${directory} is another store's: ${advice}`, { details: { file } });
+  const advice = "restore this store's own directory, or replace the store under a new name";
+  throw new RheaError("DISK_LOST", `${directory} belongs to another store: ${advice}`, { details: { file } });
 }

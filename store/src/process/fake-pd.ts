@@ -31,14 +31,15 @@ export function parseFakePd(file: string, text: string): FakePd {
   const object = (value: unknown, what: string): Record<string, unknown> =>
     typeof value === "object" && value !== null && !Array.isArray(value)
       ? (value as Record<string, unknown>)
-      : fail(`${what} is no object`);
-  const list = (value: unknown, what: string): unknown[] => (Array.isArray(value) ? value : fail(`${what} is no list`));
+      : fail(`${what} is not an object`);
+  const list = (value: unknown, what: string): unknown[] =>
+    Array.isArray(value) ? value : fail(`${what} is not a list`);
   const id = (value: unknown, what: string): number =>
     typeof value === "number" && Number.isSafeInteger(value) && value >= 1
       ? value
-      : fail(`${what} is no whole number above 0`);
+      : fail(`${what} is not a whole number above 0`);
   const string = (value: unknown, what: string): string =>
-    typeof value === "string" ? value : fail(`${what} is no string`);
+    typeof value === "string" ? value : fail(`${what} is not a string`);
   const known = (value: Record<string, unknown>, what: string, keys: readonly string[]): void => {
     for (const key of Object.keys(value)) {
       if (!keys.includes(key)) fail(`${what} has an unknown key "${key}"; allowed: ${keys.join(", ")}`);

@@ -87,14 +87,14 @@ export async function deleteOlderLater(options: {
   const look = async (): Promise<void> => {
     if (waitedMs >= keepMs || (await isShort())) {
       for (const directory of found) await disk.removeTree(directory);
-      logger.log("info", "data that an older disk had brought are deleted", { directories: found.join(", ") });
+      logger.log("info", "deleted the data of a stale disk", { directories: found.join(", ") });
       return;
     }
     const pauseMs = Math.min(LOOK_MS, keepMs - waitedMs);
     timer = scheduler.setTimer(pauseMs, () => {
       waitedMs += pauseMs;
       look().catch((error: unknown) => {
-        logger.log("warn", "data that an older disk had brought could not be deleted", { error: String(error) });
+        logger.log("warn", "could not delete the data of a stale disk", { error: String(error) });
       });
     });
   };

@@ -86,7 +86,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");
   }
   const replaces = await prepareDirectories(config, places);
-  onPhase?.("opens its data");
+  onPhase?.("opening its data");
   const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
   const pd = fakePd === undefined ? new PdChannel({ net, clock, scheduler, logger, addresses: config.pd }) : undefined;
   return withClosers(async (closers) => {
@@ -97,7 +97,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const watch = closers.keep(watchIdentity(() => verifyIdentity(places, identity), scheduler, dependencies.onFatal));
     const books = await loadBooks(dependencies, dataDirectory);
     let client: PdClient | undefined = undefined;
-    onPhase?.("recovers its log");
+    onPhase?.("recovering its log");
     const engine = await openEngine({
       ...engineOptions(config, dependencies, claimed, books),
       kv,
@@ -109,7 +109,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const { ports, store } = await openPorts(config, dependencies, claimed, engine);
     books.addresses.update([fullStore(store)]);
 
-    onPhase?.("asks PD to be accepted");
+    onPhase?.("registering with PD");
     const { clusterId, storeId } = identity;
     client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, dataDirectory });
     closers.add(() => client?.close());
@@ -169,7 +169,7 @@ async function prepareDirectories(config: StoreConfig, places: IdentityDirectori
   if ((await disk.stat(`${dataDirectory}/${other}`)) !== undefined) {
     throw new RheaError(
       "INVALID_CONFIG",
-      `${dataDirectory} was made with engine ${other}; a store's engine cannot be changed`,
+      `${dataDirectory} was created with engine ${other}; a store's engine cannot be changed`,
     );
   }
   return replaces;
@@ -185,7 +185,7 @@ async function claim(
 ): Promise<Claimed> {
   if (config.clusterId !== undefined) await moveIdentity(places, config.clusterId, config.copyOf.map(Number));
   const isNew = (await readIdentity(places)) === undefined;
-  if (isNew) dependencies.onPhase?.("asks PD for a store id");
+  if (isNew) dependencies.onPhase?.("asking PD for a store id");
   if (isNew) await makeIdentity(config, dependencies, places, kv, pd, replaces);
   if (replaces !== undefined) await forgetNote(places);
   const random = dependencies.env.rng.bytes(16);
@@ -193,10 +193,16 @@ async function claim(
   const bootNonce = bootNonceAfter(identity.earlierBoots, random);
   const { clusterId } = identity;
   if (config.clusterId !== undefined && clusterId !== config.clusterId) {
-    throw new RheaError("CLUSTER_MISMATCH", `${config.dataDir} is of cluster ${clusterId}, not ${config.clusterId}`);
+    throw new RheaError(
+      "CLUSTER_MISMATCH",
+      `${config.dataDir} belongs to cluster ${clusterId}, not ${config.clusterId}`,
+    );
   }
   if (identity.name !== config.name) {
-    throw new RheaError("INVALID_CONFIG", `${config.dataDir} is of store "${identity.name}", not "${config.name}"`);
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `${config.dataDir} belongs to store "${identity.name}", not "${config.name}"`,
+    );
   }
   await claimEngine(places.disk, `${places.dataDirectory}/${config.engine}`, identity.uuid, isNew);
   return { places, identity, bootNonce, isNew };
@@ -252,7 +258,7 @@ function engineOptions(
     storeName: (storeId) => addresses.nameOf(storeId),
     storeBook: () => addresses.all(),
     reachOf: (user) => users.reachOf(user),
-    onRecovering: (segment, segments) => onPhase?.(`recovers its log, segment ${segment} of ${segments}`),
+    onRecovering: (segment, segments) => onPhase?.(`recovering its log, segment ${segment} of ${segments}`),
   };
 }
 
@@ -343,8 +349,8 @@ async function makeIdentity(
       pd,
       () => enlist(pd, places, who, env.rng),
       (why) => {
-        onPhase?.(`waits for a store id: ${why}`);
-        logger.log("warn", "waits for a store id", { why });
+        onPhase?.(`waiting for a store id: ${why}`);
+        logger.log("warn", "waiting for a store id", { why });
       },
     );
     return;

@@ -147,7 +147,7 @@ describe("three store processes with a fake PD", function () {
       renameSync(join(root, "aside"), engineOf(1));
     };
     swap();
-    await assert.rejects(start(1), /leveldb is another store's/);
+    await assert.rejects(start(1), /leveldb belongs to another store/);
     swap();
     await Promise.all([start(2), start(1)]);
   });

@@ -32,7 +32,7 @@ export function notLeaderError(region: RegionView): RheaError {
   const address = leader === undefined ? undefined : region.context.clientAddress(leader.storeId);
   return new RheaError(
     "NOT_LEADER",
-    `region ${region.regionId}: the peer on store ${region.context.storeId} does not lead`,
+    `region ${region.regionId}: the peer on store ${region.context.storeId} is not the leader`,
     {
       details: {
         regionId: region.regionId,

@@ -124,7 +124,7 @@ export class ProposalQueue implements TurnTask {
     const { level, grows } = ruleOf(command);
     if (level > featureLevel) {
       const why = `the cluster is at ${featureLevel} until all its stores and PD members run a version that speaks it`;
-      return new RheaError("OPERATION_REFUSED", `this takes feature level ${level}: ${why}`);
+      return new RheaError("OPERATION_REFUSED", `this requires feature level ${level}: ${why}`);
     }
     const present = region.descriptor.epoch;
     if (epoch !== undefined && !isCheckedFor(command, epoch, present)) {

@@ -117,7 +117,7 @@ function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): Re
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isIncomplete) {
     const why = `store ${region.context.storeId} is still replacing or deleting its data`;
-    throw new RheaError("LEADER_NOT_AVAILABLE", `region ${region.regionId}: ${why}: ask another, or repeat later`, {
+    throw new RheaError("LEADER_NOT_AVAILABLE", `region ${region.regionId}: ${why}: ask another, or retry later`, {
       details: { regionId: region.regionId },
     });
   }

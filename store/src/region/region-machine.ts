@@ -36,7 +36,8 @@ export function createRegionMachine(region: Region): StateMachine {
     onSnapshotLoad: (files, snapshot) => loadSnapshot(region, files, snapshot),
     durableIndex: () => region.durableIndex,
     onError: (error) => region.reportFault(error),
-    onShutdown: () => region.failPending(new RheaError("SHUTTING_DOWN", `region ${region.regionId}: its peer stops`)),
+    onShutdown: () =>
+      region.failPending(new RheaError("SHUTTING_DOWN", `region ${region.regionId}: its peer is stopping`)),
   };
 }
 

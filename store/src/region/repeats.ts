@@ -23,12 +23,12 @@ export function answerToRepeat(
         expired(region, command, "was applied, but its result was too large to keep")
       );
     case "acknowledged":
-      return expired(region, command, "was given up by its client; its outcome is unknown");
+      return expired(region, command, "was abandoned by its client; its outcome is unknown");
     case "expired":
       return expired(
         region,
         command,
-        "is older than what is remembered; its outcome is unknown",
+        "is too old to be deduplicated; its outcome is unknown",
         timeToIssueAt(region, user),
       );
   }

@@ -92,7 +92,7 @@ function planSplit(
     return refuse("the split key is not inside the region's range");
   }
   if (parent.confState.votersOutgoing.length > 0)
-    return refuse("its membership is changing; retry when that has ended");
+    return refuse("its membership is changing; retry when that has finished");
   if (split.childPeerIds.length !== descriptor.peers.length) {
     return refuse(`it has ${descriptor.peers.length} peers, the command brings ${split.childPeerIds.length} peer ids`);
   }

@@ -63,7 +63,7 @@ export function admitCommand(
     return new RheaError("INVALID_ARGUMENT", "a command's bytes are malformed", { cause });
   }
   if (ruleOf(command).from === "store")
-    return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} comes from the store itself alone`);
+    return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} is internal to the store`);
   if (reach === undefined) return command;
   if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
     return new RheaError(
@@ -82,7 +82,7 @@ export function tooManyKeys(most: number): RheaError {
 function reachOf(caller: Caller | undefined, options: StoreEngineOptions): Reach | RheaError | undefined {
   if (caller === undefined || caller.role === "admin" || caller.role === "operator") return undefined;
   const reach = caller.role === "client" ? options.reachOf?.(caller.name) : undefined;
-  return reach ?? denied(caller, "is no user of this cluster");
+  return reach ?? denied(caller, "is not a user of this cluster");
 }
 
 function denied(caller: Caller | undefined, why: string): RheaError {

@@ -106,7 +106,7 @@ export class Answers implements TurnTask {
       const details = { retryAfterMs: 100, maybeApplied: result.read === undefined };
       this.error(
         result.id,
-        new RheaError("SERVER_BUSY", "too many large answers wait for this user's clients; retry", { details }),
+        new RheaError("SERVER_BUSY", "too many large responses are queued for this user's clients; retry", { details }),
       );
       return;
     }

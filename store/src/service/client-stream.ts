@@ -171,7 +171,7 @@ export class ClientStream implements Worker {
       return true;
     }
     if (this.#state === "new" && part?.kind !== "hello")
-      this.#refuse(new RheaError("INVALID_ARGUMENT", "a client's stream begins with its hello"));
+      this.#refuse(new RheaError("INVALID_ARGUMENT", "a client stream must begin with a hello"));
     else if (part !== undefined) this.#take(part, current.sink);
     else {
       this.#current = undefined;
@@ -241,12 +241,12 @@ export class ClientStream implements Worker {
 
   #regionOf(regionId: number): Region | RheaError {
     const { engine } = this.#store;
-    if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} stops`);
+    if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
     if (
       this.#share.open > USER_OPEN ||
       (this.#share.openBytes > USER_OPEN_BYTES && this.#current?.sink !== this.#sink)
     ) {
-      const why = `store ${engine.storeId}: ${this.#share.open} operations of this user with ${this.#share.openBytes} bytes wait for their answers; retry later`;
+      const why = `store ${engine.storeId}: ${this.#share.open} operations of this user with ${this.#share.openBytes} bytes are outstanding; retry later`;
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 100 } });
     }
     const region = engine.internal(regionId);

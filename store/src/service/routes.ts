@@ -16,7 +16,7 @@ export function clusterMismatch(
   if (named === 0 || named === clusterId) return undefined;
   return new RheaError(
     "CLUSTER_MISMATCH",
-    `store ${storeId} of cluster ${clusterId} answers here, but cluster ${named} is looked for: the address is out of date`,
+    `store ${storeId} of cluster ${clusterId} answers here, but cluster ${named} was expected: the address is out of date`,
   );
 }
 

@@ -4,7 +4,7 @@ import { createPages } from "./pages.js";
 
 describe("status pages of a store that starts", () => {
   it("say that it lives, that it is not ready, and what it is at", async () => {
-    let phase = "opens its data";
+    let phase = "opening its data";
     const pages = createPages(
       () => undefined,
       createVirtualEnv(),
@@ -12,8 +12,8 @@ describe("status pages of a store that starts", () => {
     );
     const page = (path: string) => pages[path]?.(new URLSearchParams());
     assert.equal((await page("/livez"))?.status, 200);
-    assert.deepEqual(await page("/readyz"), { status: 503, body: "starting: opens its data\n" });
-    phase = "recovers its log, segment 2 of 7";
+    assert.deepEqual(await page("/readyz"), { status: 503, body: "starting: opening its data\n" });
+    phase = "recovering its log, segment 2 of 7";
     assert.match((await page("/readyz"))?.body ?? "", /segment 2 of 7/);
     assert.equal((await page("/metrics"))?.status, 503);
   });

@@ -86,7 +86,7 @@ function describeWait({ engine, hasJoined }: RunningStore): string {
   if (waiting.length === 0) return "all regions take part";
   const stores = [...new Set(waiting.flatMap((group) => group.stores))].sort((a, b) => a - b);
   const whom = [...(hasJoined() ? [] : ["PD"]), ...(stores.length === 0 ? [] : [`stores ${stores.join(", ")}`])];
-  return `${waiting.length} regions wait for ${whom.join(" or ")} to say that this disk is the newest`;
+  return `${waiting.length} regions wait for ${whom.join(" or ")} to confirm that this disk is current`;
 }
 
 function describeRegions({ engine }: RunningStore): unknown[] {

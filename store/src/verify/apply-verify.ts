@@ -35,7 +35,7 @@ export async function applyQuarantine(
   const own = odd.find((other) => other.peerId === peerId);
   if (!holdsQuorum(confState, agreeing)) {
     region.advance(entry.index, entry.term);
-    const why = `peers ${agreeing.join(", ")} are no quorum of it any more`;
+    const why = `peers ${agreeing.join(", ")} are no longer a quorum of it`;
     pending?.sink.error(
       pending.id,
       new RheaError("OPERATION_REFUSED", `region ${regionId}: nothing is quarantined: ${why}`),
@@ -54,5 +54,5 @@ export async function applyQuarantine(
       .transferLeadershipTo("any")
       .catch(() => undefined);
   }
-  throw context.condemn(region, `quarantined, its data stay until it is replaced: ${own.reason}`);
+  throw context.condemn(region, `quarantined, its data is kept until it is replaced: ${own.reason}`);
 }

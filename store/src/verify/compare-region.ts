@@ -126,7 +126,7 @@ async function gather(
         const isMoving = answer.status === DigestStatus.DIGEST_READING || answer.applied > applied;
         if (isMoving) movedMs = clock.monotonicMs();
         applied = answer.applied;
-        why = `it stands at index ${applied}, ${request.index} is needed`;
+        why = `it is at index ${applied}, ${request.index} is needed`;
       } catch (error) {
         why = RheaError.from(error).message;
       }

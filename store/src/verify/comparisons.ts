@@ -83,7 +83,7 @@ export class Comparisons {
   requireCluster(clusterId: number): void {
     const { storeId, clusterId: own } = this.#options;
     if (clusterId === 0 || clusterId === own) return;
-    throw new RheaError("CLUSTER_MISMATCH", `store ${storeId} is of cluster ${own}, not ${clusterId}`);
+    throw new RheaError("CLUSTER_MISMATCH", `store ${storeId} belongs to cluster ${own}, not ${clusterId}`);
   }
 
   /** Answers another store's question for a digest. */
@@ -132,7 +132,7 @@ export class Comparisons {
     if (regionId === undefined) return;
     this.compare(regionId).catch((error: unknown) => {
       const why = RheaError.from(error).message;
-      env.logger.log("info", "replicas were not compared; they will be later", { regionId, why });
+      env.logger.log("info", "could not compare replicas, will retry", { regionId, why });
     });
   }
 
@@ -150,7 +150,7 @@ export class Comparisons {
     const outcomeText =
       verdict === "disputed"
         ? "no quorum agrees on either state, so nothing was changed: compare what the stores hold and remove the wrong peer"
-        : "the odd replica is quarantined and will be replaced";
+        : "the divergent replica is quarantined and will be replaced";
     logger.log("error", `region ${regionId}: its replicas differ: ${found}: ${outcomeText}`, { regionId });
   }
 }

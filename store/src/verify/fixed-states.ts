@@ -128,7 +128,7 @@ export class FixedStates {
       if (state === undefined || entry.end.signal.aborted) return;
       const rest = createBackgroundPacer(this.#clock, this.#scheduler);
       const ended = new Promise<never>((_resolve, reject) => {
-        const why = new RheaError("CANCELLED", "nobody asks for it any more");
+        const why = new RheaError("CANCELLED", "it is no longer needed");
         entry.end.signal.addEventListener("abort", () => reject(why));
       });
       const pace = (): Promise<void> => Promise.race([rest(), ended]);
@@ -146,7 +146,7 @@ export class FixedStates {
 
   /** The others only hear that this replica was not compared, as if it were away. */
   #logUnreadable({ descriptor: { regionId } }: Entry, why: string): void {
-    const what = `region ${regionId}: its data here could not be read for a comparison: ${why}: look at the disk`;
+    const what = `region ${regionId}: its data here could not be read for a comparison: ${why}: check the disk`;
     this.#logger.log("error", what, { regionId });
   }
 

@@ -110,7 +110,7 @@ export function execute(cluster: SimCluster, action: Action, desired: DesiredClu
     case "addStore": {
       const present = stores.filter(({ lifecycle }) => lifecycle === "up").length;
       const most = Math.max(desired.storeReplicas, desired.autoscale?.maxReplicas ?? 0) + desired.maxReplacements;
-      if (present >= most) throw new Error(`${present} stores are there and one is added; the most is ${most}`);
+      if (present >= most) throw new Error(`${present} stores exist and one is added; the most is ${most}`);
       const store: SimStore = {
         ...newProcess(cluster, action),
         storeId: 100 + cluster.usedNames.size,

@@ -237,9 +237,9 @@ function outcome({ ca, leaves, phase, blocked }: CertificatePlan, { identity }: 
   const ends = leaves.map(({ notAfterMs }) => notAfterMs);
   const rotation =
     phase === "distributing"
-      ? "a new CA is being made known to all processes and clients before it signs"
+      ? "a new CA is being distributed to all processes and clients before it is used"
       : phase === "replacing"
-        ? "certificates are of the new CA; the old one stays trusted for a while"
+        ? "certificates are signed by the new CA; the old one stays trusted for a while"
         : undefined;
   return {
     state: { caExpiresMs: ca?.notAfterMs, nextExpiryMs: ends.length === 0 ? undefined : Math.min(...ends), rotation },

@@ -149,7 +149,7 @@ async function confirmClaims({ objects, deps }: ExecuteContext, component: Compo
     if (live?.metadata?.uid === seen.uid && live?.metadata?.deletionTimestamp === undefined) continue;
     throw new RheaError(
       "OPERATION_REFUSED",
-      `the claim ${seen.name} was deleted just now, and its data go with the pod`,
+      `the claim ${seen.name} was deleted just now, and its data goes with the pod`,
     );
   }
 }

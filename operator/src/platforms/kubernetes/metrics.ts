@@ -30,13 +30,13 @@ export function createPlatformMetrics(registry: Registry): PlatformMetrics {
   const gauge = (name: string, help: string) =>
     new Gauge({ name, help, labelNames: ["namespace", "name"] as const, registers: [registry] });
   const gauges = {
-    wanted: gauge("rhea_cluster_stores_wanted", "Stores that the RheaCluster asks for"),
-    ready: gauge("rhea_cluster_stores_ready", "Stores that serve"),
-    isReady: gauge("rhea_cluster_ready", "1 while the condition Ready holds"),
-    isBlocked: gauge("rhea_cluster_blocked", "Things that the operator holds back or cannot do"),
+    wanted: gauge("rhea_cluster_stores_wanted", "Desired stores"),
+    ready: gauge("rhea_cluster_stores_ready", "Serving stores"),
+    isReady: gauge("rhea_cluster_ready", "1 if the Ready condition is true"),
+    isBlocked: gauge("rhea_cluster_blocked", "Actions that are blocked"),
     regions: gauge("rhea_cluster_regions", "Regions"),
-    short: gauge("rhea_cluster_regions_under_replicated", "Regions without the wanted number of healthy peers"),
-    dead: gauge("rhea_cluster_regions_no_quorum", "Regions that cannot write"),
+    short: gauge("rhea_cluster_regions_under_replicated", "Under-replicated regions"),
+    dead: gauge("rhea_cluster_regions_no_quorum", "Regions without a quorum"),
     ca: gauge("rhea_cluster_ca_expiry_seconds", "Seconds until the certificate authority expires"),
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };

@@ -37,7 +37,7 @@ export function startOperator(options: OperatorOptions): Operator {
   let controllers: readonly ClusterController[] = [];
 
   const begin = () => {
-    logger.log("info", "leads", { identity });
+    logger.log("info", "started leading", { identity });
     const namespaces = options.namespaces ?? [];
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
       createClusterController({ ...options, kube: client, events, namespace, isLeader: () => election.isLeader() }),
@@ -62,7 +62,7 @@ export function startOperator(options: OperatorOptions): Operator {
       const running = controllers;
       controllers = [];
       await Promise.all(running.map((controller) => controller.close()));
-      logger.log("info", "does not lead any more", { identity });
+      logger.log("info", "stopped leading", { identity });
     },
     metrics: metrics?.runtime,
   });
@@ -73,7 +73,7 @@ export function startOperator(options: OperatorOptions): Operator {
     isLeader: () => election.isLeader(),
     readinessProblem() {
       const waiting = controllers.some(({ hasSynced }) => !hasSynced);
-      return waiting ? "the caches are not filled yet" : undefined;
+      return waiting ? "the caches have not synced yet" : undefined;
     },
     close() {
       closing ??= (async () => {

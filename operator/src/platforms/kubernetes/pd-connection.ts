@@ -32,7 +32,7 @@ export async function pollPd(deps: Deps, objects: ClusterObjects, memory: Cluste
       memory.pdFailures = 0;
     } catch (error) {
       const text = describeError(RheaError.from(error));
-      deps.logger.log("debug", "pd does not answer", { cluster: objects.key, error: text });
+      deps.logger.log("debug", "pd is not responding", { cluster: objects.key, error: text });
       memory.pdError = holdError(memory.pdError, text, clock.monotonicMs());
       dropPd(memory); // a fresh connection does not wait out the back-off of a broken one
       memory.pdFailures++; // and begins with another member: the first may be on a node that is gone

@@ -35,19 +35,19 @@ export function findProblem(
     if (volume !== undefined) return volume;
     return {
       cause: "unschedulable",
-      why: `no node can take it (${sentence(scheduled.message ?? scheduled.reason)}): add a node, free resources, or change resources, nodeSelector or tolerations`,
+      why: `it cannot be scheduled (${sentence(scheduled.message ?? scheduled.reason)}): add a node, free resources, or change resources, nodeSelector or tolerations`,
     };
   }
   const waiting = pod.status?.containerStatuses?.[0]?.state?.waiting;
   if (waiting?.reason !== undefined && CONFIG_REASONS.has(waiting.reason)) {
     return {
       cause: "config",
-      why: `its container cannot be made (${waiting.reason}: ${sentence(waiting.message)}): look at kubectl describe pod ${pod.metadata?.name ?? ""}`,
+      why: `its container cannot be created (${waiting.reason}: ${sentence(waiting.message)}): see kubectl describe pod ${pod.metadata?.name ?? ""}`,
     };
   }
   return waiting === undefined
     ? undefined
-    : { cause: "starting", why: `its container is being made (${waiting.reason ?? "waiting"}): wait` };
+    : { cause: "starting", why: `its container is being created (${waiting.reason ?? "waiting"}): wait` };
 }
 
 function imageProblem(pod: Pod): Problem | undefined {
@@ -58,7 +58,7 @@ function imageProblem(pod: Pod): Problem | undefined {
   // The kubelet's message alternates between the error and the back-off: the words here stay the same.
   return {
     cause: "image",
-    why: `the image ${image} cannot be pulled: load it onto the nodes, give imagePullSecrets, or correct spec.image or spec.version`,
+    why: `the image ${image} cannot be pulled: load it onto the nodes, set imagePullSecrets, or correct spec.image or spec.version`,
   };
 }
 
@@ -71,7 +71,7 @@ function volumeProblem(claim: PersistentVolumeClaim, classes: readonly StorageCl
     const choice = known.length === 0 ? "install one" : `name one of ${known.join(", ")} in storage.className`;
     return {
       cause: "volume",
-      why: `the claim ${name} names no StorageClass and the cluster has no default one: mark one as default, or ${choice}`,
+      why: `the claim ${name} names no StorageClass and the cluster has no default: mark one as default, or ${choice}`,
     };
   }
   if (className !== undefined && className !== "" && !classes.some(({ metadata }) => metadata?.name === className)) {

@@ -50,7 +50,7 @@ export function processState(facts: ProcessFacts): ProcessState {
   return {
     kind: "pending",
     sinceMs: times.since(creationTimestamp) ?? times.nowMs,
-    ...(problem ?? { cause: "starting" as const, why: "its container is being started: wait" }),
+    ...(problem ?? { cause: "starting" as const, why: "its container is starting: wait" }),
     ...outdated,
   };
 }

@@ -270,7 +270,7 @@ describe("records of PD members", () => {
     const { actions, blocked } = actionsAfter(1);
     assert.ok(!actions.some(({ kind }) => kind === "addPd"), "its disk may be whole");
     const held = blocked.find(({ object }) => object === "demo-pd-0");
-    assert.match(held?.reason ?? "", /goes with its pod: delete that if its data may go/);
+    assert.match(held?.reason ?? "", /goes with its pod: delete the pod if the data is not needed/);
     assert.equal(held?.isWaiting, undefined);
   });
 

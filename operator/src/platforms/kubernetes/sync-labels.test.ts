@@ -55,7 +55,7 @@ describe("zones of stores", () => {
     assert.deepEqual(blocked, [
       {
         object: "demo-store-0",
-        reason: "its zone a cannot be told to PD, which places replicas by it: UNAVAILABLE: broken",
+        reason: "its zone a cannot be reported to PD, which places replicas by it: UNAVAILABLE: broken",
       },
     ]);
   });

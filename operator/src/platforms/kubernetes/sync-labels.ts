@@ -22,14 +22,14 @@ export async function syncLabels(
     if (known === undefined || known.labels["zone"] === zone) continue;
     try {
       await pd().setStoreLabels(known.storeId, { zone }, { origin: "operator", timeoutMs: TIMEOUT_MS });
-      logger.log("info", "zone of a store is told to PD", { name, zone });
+      logger.log("info", "reported a store's zone to PD", { name, zone });
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
       // Those after it would fail likewise, and each would take its time.
       return [
         {
           object: name,
-          reason: `its zone ${zone} cannot be told to PD, which places replicas by it: ${code}: ${message}`,
+          reason: `its zone ${zone} cannot be reported to PD, which places replicas by it: ${code}: ${message}`,
         },
       ];
     }

@@ -116,6 +116,6 @@ function growthOf(claim: PersistentVolumeClaim, wanted: string, classes: Readonl
   if (classes.get(className)?.allowVolumeExpansion === true) return { kind: "grow" };
   return {
     kind: "impossible",
-    why: `its volume has ${now}, wanted ${wanted}, and StorageClass ${className} does not allow growth: set allowVolumeExpansion: true in it, or drain the stores one after the other so that new ones take their place`,
+    why: `its volume has ${now}, wanted ${wanted}, and StorageClass ${className} does not allow expansion: set allowVolumeExpansion: true on it, or drain the stores one by one to replace them`,
   };
 }

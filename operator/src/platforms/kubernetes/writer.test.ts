@@ -66,7 +66,7 @@ describe("an object that has a name which the operator wants", () => {
         () => fixture.writer.apply(RESOURCES.secrets, buildSecret(fixture.objects().identity, "demo-client", {})),
         () => fixture.writer.remove(RESOURCES.secrets, live),
       ])
-        await (isOurs ? write() : assert.rejects(write, /Secret ns\/demo-client is there and does not belong/));
+        await (isOurs ? write() : assert.rejects(write, /Secret ns\/demo-client already exists and does not belong/));
       assert.equal(fixture.writes.length, isOurs ? 2 : 0);
     });
   }

@@ -109,7 +109,7 @@ export class Writer {
 
   #requireLeader(): void {
     if (!this.#deps.isLeader())
-      throw new RheaError("CANCELLED", "this operator does not lead any more: it writes nothing");
+      throw new RheaError("CANCELLED", "this operator is no longer the leader: the write was not made");
   }
 
   #wrote<T extends KubeObject>(resource: Resource<T>, result: T): void {
@@ -146,7 +146,7 @@ function notOurs<T extends KubeObject>({ kind }: Resource<T>, { metadata }: T): 
   const object = `${kind} ${metadata?.namespace ?? ""}/${metadata?.name ?? ""}`;
   return new RheaError(
     "OPERATION_REFUSED",
-    `${object} is there and does not belong to this cluster: delete or rename it`,
+    `${object} already exists and does not belong to this cluster: delete or rename it`,
   );
 }
 

@@ -57,6 +57,6 @@ function readFile(file: string): FileReading {
   } catch (error) {
     return { problem: `${file} cannot be read: ${RheaError.from(error).message}` };
   }
-  if (!isUtf8(bytes)) return { problem: `${file}:1:1: the file is not UTF-8 text: a RheaCluster in YAML is wanted` };
+  if (!isUtf8(bytes)) return { problem: `${file}:1:1: the file is not UTF-8 text: expected a RheaCluster in YAML` };
   return { text: bytes.toString("utf8") };
 }

@@ -65,7 +65,7 @@ describe("local cluster", () => {
     });
     renameSync(dataDir, join(folder, "moved"));
     const before = looks;
-    await assert.rejects(cluster.failure, { code: "DISK_LOST", message: /--moved goes on where it is now/ });
+    await assert.rejects(cluster.failure, { code: "DISK_LOST", message: /--moved resumes it in its new place/ });
     assert.ok(looks <= before + 1);
     await assert.rejects(cluster.stop(), { code: "DISK_LOST" });
     assert.equal(existsSync(dataDir), false);

@@ -99,7 +99,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     await writeState(layout, found.state);
     if (found.names.length > 0)
       options.onEvent?.(
-        `${layout.stateFile} is an older copy: takes in ${found.names.join(", ")} by their directories`,
+        `${layout.stateFile} is an older copy: adopting ${found.names.join(", ")} by their directories`,
       );
     return await new Operator(options, layout, lock, reader, found.state).start();
   } catch (error) {
@@ -113,7 +113,7 @@ async function resume(layout: Layout, before: OperatorState, place: PlaceAnswer 
   const state = settlePlace(layout, before, place, nodeRng);
   if (countProcesses(layout, before) === 0) await refuseTwin(layout, state);
   else if (state.clusterId !== before.clusterId)
-    throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: npm start -- --stop comes before --copied`);
+    throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: run npm start -- --stop before --copied`);
   return state;
 }
 
@@ -130,7 +130,7 @@ function firstReading(reader: SourceReader, layout: Layout): RheaCluster {
 
 function refusalOfName(cluster: RheaCluster, before: OperatorState | undefined): string | undefined {
   if (before === undefined || nameOf(cluster) === before.name) return undefined;
-  return `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: give the name back, or choose another --data-dir`;
+  return `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: restore the name, or choose another --data-dir`;
 }
 
 const idFor = (cluster: RheaCluster) => namedClusterId(cluster) ?? drawClusterId(nodeRng);
@@ -267,7 +267,7 @@ class Operator implements LocalCluster {
         // A full disk, say: what cannot be written down now may be later. Only a bug, or a data directory that is gone, ends the loop.
         const { code, message } = RheaError.from(error);
         if (error instanceof InvariantError || code === "DISK_LOST") throw error;
-        if (message !== failure) this.#tell(`cannot look after the cluster, tries again: ${message}`);
+        if (message !== failure) this.#tell(`reconcile failed, retrying: ${message}`);
         failure = message;
       }
       await this.#alarm.wait(isBusy ? BUSY_INTERVAL_MS : SETTLED_INTERVAL_MS);
@@ -298,7 +298,7 @@ class Operator implements LocalCluster {
     const refusal = reading.kind === "refused" ? reading.message : refusalOfName(reading.cluster, platform.state);
     if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
     if (refusal !== undefined || reading.kind === "refused") {
-      this.#tell(`the cluster file is not taken over: ${refusal ?? ""}`);
+      this.#tell(`the cluster file was rejected: ${refusal ?? ""}`);
     } else if (!isSame(accepted, reading.cluster)) {
       await platform.update({ accepted: reading.cluster, generation: generation + 1 });
       this.#tell(`the cluster file has changed: generation ${generation + 1}`);
@@ -335,7 +335,7 @@ class Operator implements LocalCluster {
   /** One file serves here and on Kubernetes; what it says to Kubernetes alone is not passed over in silence. */
   #tellOfOtherFields(cluster: RheaCluster): void {
     const fields = fieldsWithoutLocalEffect(cluster);
-    if (fields.length > 0) this.#tell(`fields that act on Kubernetes only: ${fields.join(", ")}`);
+    if (fields.length > 0) this.#tell(`fields that apply only on Kubernetes: ${fields.join(", ")}`);
   }
 
   #tell(line: string): void {

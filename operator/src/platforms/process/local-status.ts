@@ -100,7 +100,7 @@ export function describeCluster(
     cluster: { ...status, conditions },
     processes: [...pdRows, ...storeRows],
     problems: [
-      ...(state.refusedFile === undefined ? [] : [`the cluster file is not taken over: ${state.refusedFile}`]),
+      ...(state.refusedFile === undefined ? [] : [`the cluster file was rejected: ${state.refusedFile}`]),
       ...problems,
       ...blocked.map(describeBlocked),
     ],

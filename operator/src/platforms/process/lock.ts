@@ -43,7 +43,7 @@ export function lockDataDir(layout: Layout): DataDirLock {
       if (holder !== undefined) {
         throw new RheaError(
           "LOCKED",
-          `${layout.root} is in use by process ${holder.pid}: end that one (npm start -- --stop --data-dir ${layout.root}), or choose another --data-dir`,
+          `${layout.root} is in use by process ${holder.pid}: stop it (npm start -- --stop --data-dir ${layout.root}), or choose another --data-dir`,
         );
       }
       removeStale(layout.lockFile);
@@ -57,7 +57,7 @@ export function lockDataDir(layout: Layout): DataDirLock {
       if (lockHolder(layout)?.pid === process.pid) return;
       throw new RheaError(
         "DISK_LOST",
-        `${layout.root} was moved or deleted while its cluster ran: npm start -- --moved goes on where it is now`,
+        `${layout.root} was moved or deleted while its cluster was running: npm start -- --moved resumes it in its new place`,
       );
     },
     release: () => {

@@ -75,17 +75,17 @@ export async function stopLocalCluster(dataDir: string, onEvent: (line: string) 
     if (holder.directory === undefined) {
       throw new RheaError(
         "LOCKED",
-        `${layout.root}: process ${holder.pid} of an earlier version may run here, or on what this is a copy of: end it yourself`,
+        `${layout.root}: process ${holder.pid} of an earlier version may be running here, or on the original of this copy: stop it yourself`,
       );
     }
-    onEvent(`asks process ${holder.pid} to stop`);
+    onEvent(`asking process ${holder.pid} to stop`);
     process.kill(holder.pid, "SIGTERM");
     const deadline = nodeClock.monotonicMs() + STOP_TIMEOUT_MS;
     while (isRunning(holder)) {
       if (nodeClock.monotonicMs() > deadline) {
         throw new RheaError(
           "DEADLINE_EXCEEDED",
-          `process ${holder.pid} has not ended within ${STOP_TIMEOUT_MS / 1000} s`,
+          `process ${holder.pid} did not exit within ${STOP_TIMEOUT_MS / 1000} s`,
         );
       }
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));

@@ -36,7 +36,7 @@ describe("the place of a data directory", () => {
     renameSync(at("a"), at("b"));
     assert.throws(
       () => settle("b"),
-      refusedWith(/\/b was .*\/a when .*--moved goes on.*--copied makes it a cluster of its own/),
+      refusedWith(/\/b was .*\/a when .*--moved resumes it.*--copied turns it into a separate cluster/),
     );
     const moved = settle("b", "moved");
     assert.equal(moved.clusterId, 7);

@@ -34,12 +34,12 @@ export function settlePlace(
 }
 
 function refusal(place: string, before: string, isOriginalThere: boolean): RheaError {
-  const copied = `npm start -- --data-dir ${place} --copied makes it a cluster of its own, with its data and a new id`;
+  const copied = `npm start -- --data-dir ${place} --copied turns it into a separate cluster with the same data and a new id`;
   const moved = `npm start -- --data-dir ${place} --moved`;
   const ways = isOriginalThere
-    ? `That one is still there, so this is a copy: ${copied}. To go on with this one instead, delete that one, then ${moved}`
-    : `If it was moved here: ${moved} goes on with it. If it is a copy: ${copied}`;
-  return new RheaError("OPERATION_REFUSED", `the data directory ${place} was ${before} when it was used last. ${ways}`);
+    ? `That one is still there, so this is a copy: ${copied}. To resume this one instead, delete that one, then ${moved}`
+    : `If it was moved here: ${moved} resumes it. If it is a copy: ${copied}`;
+  return new RheaError("OPERATION_REFUSED", `the data directory ${place} was ${before} when it was last used. ${ways}`);
 }
 
 /** Its processes take their directories over at their next start: each knows by `copyOf` what may be in them. */

@@ -53,7 +53,7 @@ export class Platform {
       if (found === undefined) continue;
       const isKnown = process?.pid === found.pid && process.startToken === found.startToken;
       if (!this.supervisor.adopt(name, found, isKnown ? clock.wallMs() - process.startedAt : 0)) continue;
-      onEvent(`${name} runs already as process ${found.pid}`);
+      onEvent(`${name} is already running as process ${found.pid}`);
       count++;
     }
     return count;
@@ -255,7 +255,7 @@ export class Platform {
     if (running !== undefined)
       throw new RheaError(
         "OPERATION_REFUSED",
-        `${name} still runs as process ${running.pid}: its data are not deleted`,
+        `${name} is still running as process ${running.pid}: its data was not deleted`,
       );
     rmSync(directory, { recursive: true, force: true });
     rmSync(layout.configFile(name), { force: true });
@@ -288,6 +288,6 @@ function newEntry(name: string, ordinal: number): PdEntry {
 }
 
 function describeExit(ended: Extract<ProcessState, { kind: "exited" }>): string {
-  if (ended.signal !== null) return `was ended by ${ended.signal}`;
+  if (ended.signal !== null) return `was killed by ${ended.signal}`;
   return ended.code === null ? "ended" : `exited with code ${ended.code}`;
 }

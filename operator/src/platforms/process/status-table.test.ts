@@ -17,7 +17,7 @@ const STATUS: LocalStatus = {
         type: "Ready",
         status: "False",
         reason: "NotSettled",
-        message: "1 of 2 stores serve",
+        message: "1 of 2 stores serving",
         lastTransitionTime: "2026-01-01T00:00:00.000Z",
       },
     ],
@@ -49,20 +49,20 @@ const STATUS: LocalStatus = {
       logPath: "/data/logs/demo-store-1.log",
     },
   ],
-  problems: ["the cluster file is not taken over: c.yaml:7:5: unknown key spec.store"],
+  problems: ["the cluster file was rejected: c.yaml:7:5: unknown key spec.store"],
 };
 
 describe("status table", () => {
   it("shows each process with pid, addresses and paths, what is next and what is wrong", () => {
     assert.deepEqual(renderStatus(STATUS, "/home/ada/rhea"), [
-      "demo: NotSettled; 1 of 2 stores serve",
+      "demo: NotSettled; 1 of 2 stores serving",
       "",
       "NAME          STATE  PID   ADDRESS         STATUS          REGIONS  LEADERS  DATA                       LOG",
       "demo-store-0  Up     4711  127.0.0.1:7410  127.0.0.1:7411  1        1        .rhea/stores/demo-store-0  .rhea/logs/demo-store-0.log",
       "demo-store-1  Down   -     127.0.0.1:7420  127.0.0.1:7421  -        -        /data/stores/demo-store-1  /data/logs/demo-store-1.log",
       "",
       "  next: start demo-store-1 (it ended by SIGKILL 0.1 s ago)",
-      "  ! the cluster file is not taken over: c.yaml:7:5: unknown key spec.store",
+      "  ! the cluster file was rejected: c.yaml:7:5: unknown key spec.store",
     ]);
   });
 
@@ -86,8 +86,8 @@ describe("status table", () => {
     assert.match(hints, /rheactl split --key.*stores\.replicas/s, "a single region leaves new stores empty");
     assert.match(hints, /kill -9 4711 /);
     const alone = renderHints(STATUS, undefined, "/d").join("\n");
-    assert.match(alone, /nobody looks after it.*\.\/rheactl --data-dir \/d put a 1/s);
+    assert.match(alone, /without an operator.*\.\/rheactl --data-dir \/d put a 1/s);
     assert.doesNotMatch(alone, /kill/);
-    assert.match(alone, /npm start -- --data-dir \/d does, npm start -- --data-dir \/d --stop stops it/);
+    assert.match(alone, /npm start -- --data-dir \/d attaches one, npm start -- --data-dir \/d --stop stops it/);
   });
 });

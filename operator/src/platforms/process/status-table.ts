@@ -41,7 +41,7 @@ export function renderHints(
   const first = `  ${rheactl} put a 1 && ${rheactl} get a`;
   const found = `clients reach it at PD ${status.pd.join(", ")}; data, logs and settings are in ${status.dataDir}`;
   const start = where === "" ? "npm start" : `npm start --${where}`;
-  const alone = `it runs on, and nobody looks after it: ${start} does, npm start --${where} --stop stops it`;
+  const alone = `it keeps running without an operator: ${start} attaches one, npm start --${where} --stop stops it`;
   if (file === undefined) return [found, alone, "", "to try:", first];
   const victim = status.processes.find(({ role, pid }) => role === "store" && pid !== undefined);
   return [
@@ -50,8 +50,8 @@ export function renderHints(
     "three things to try:",
     first,
     `  for k in b g m r w; do ${rheactl} split --key $k; done`,
-    `    then set stores.replicas to 5 in ${file} and save; later 3 again`,
-    `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes go on, and it is started again)`,
+    `    then set stores.replicas to 5 in ${file} and save; later set it back to 3`,
+    `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes continue, and it is restarted)`,
   ];
 }
 

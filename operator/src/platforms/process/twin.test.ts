@@ -25,7 +25,7 @@ describe("a cluster that runs on another directory too", () => {
   };
 
   it("is refused where PD of its own id answers at its address, and only there", async () => {
-    await assert.rejects(look(7), { code: "OPERATION_REFUSED", message: /runs already, with PD at .*--copied/ });
+    await assert.rejects(look(7), { code: "OPERATION_REFUSED", message: /is already running, with PD at .*--copied/ });
     await look(8);
     await look(1);
     await server.close(0);

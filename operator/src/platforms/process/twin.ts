@@ -28,7 +28,7 @@ export async function refuseTwin({ root }: Layout, state: OperatorState): Promis
     }
     throw new RheaError(
       "OPERATION_REFUSED",
-      `the cluster of ${root} runs already, with PD at ${address}, but not on this directory: stop that one first, or, if this is a copy, npm start -- --data-dir ${root} --copied makes it a cluster of its own`,
+      `the cluster of ${root} is already running, with PD at ${address}, but not on this directory: stop that one first, or, if this is a copy, npm start -- --data-dir ${root} --copied turns it into a separate cluster`,
     );
   }
 }

@@ -31,7 +31,7 @@ export const extraPeerChecker: Checker = (region, context) => {
     kind: "remove-extra-peer",
     steps: [removePeerStep(surplus)],
     priority: PRIORITY.normal,
-    reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} goes, ${proof.fact}`,
+    reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} is removed, ${proof.fact}`,
   };
 };
 

@@ -13,6 +13,6 @@ export const leaveJointChecker: Checker = (region, { nowMs }) => {
     kind: "leave-joint",
     steps: [{ kind: "leaveJoint" }],
     priority: PRIORITY.urgent,
-    reason: `${describeRegion(region)} is in a joint configuration for ${forSeconds} s, ${STUCK_MS / 1000} s allowed`,
+    reason: `${describeRegion(region)} has been in a joint configuration for ${forSeconds} s, ${STUCK_MS / 1000} s allowed`,
   };
 };

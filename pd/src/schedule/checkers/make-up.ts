@@ -13,12 +13,12 @@ export const makeUpChecker: Checker = (region, context) => {
   const missing = `${describeRegion(region)} has ${voters} of ${wanted} voters`;
   const learner = usableLearner(region, context);
   if (learner !== undefined) {
-    const reason = `${missing}: learner ${learner.peerId} on store ${learner.storeId} becomes one`;
+    const reason = `${missing}: learner ${learner.peerId} on store ${learner.storeId} is promoted`;
     return { ...head, steps: addVoterSteps(learner.storeId, learner.peerId), reason };
   }
   const hopeless = region.peers.find((peer) => isHopeless(region, peer, context));
   if (hopeless !== undefined) {
-    const reason = `${missing}: learner ${hopeless.peerId} on store ${hopeless.storeId} goes, it did not become one again and again`;
+    const reason = `${missing}: learner ${hopeless.peerId} on store ${hopeless.storeId} is removed after repeated failed promotions`;
     return { ...head, steps: [removePeerStep(hopeless)], reason };
   }
   if (region.peers.length >= wanted) return undefined;
@@ -27,6 +27,6 @@ export const makeUpChecker: Checker = (region, context) => {
   return {
     ...head,
     steps: addVoterSteps(placement.store.storeId),
-    reason: `${missing}: adds one on ${placement.fact}`,
+    reason: `${missing}: adding one on ${placement.fact}`,
   };
 };

@@ -15,6 +15,6 @@ export const splitSizeChecker: Checker = (region, { view }) => {
     kind: "split",
     steps: [{ kind: "split", splitKey: "", childRegionId: 0, childPeerIds: [] }],
     priority: PRIORITY.normal,
-    reason: `${describeRegion(region)} has ${size}: splits near the middle`,
+    reason: `${describeRegion(region)} has ${size}: splitting near the middle`,
   };
 };

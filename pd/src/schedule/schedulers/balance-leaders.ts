@@ -45,7 +45,7 @@ function proposeOne(counts: Map<number, number>, context: ScheduleContext): Move
         regionId,
         steps: [{ kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId }],
         priority: PRIORITY.balance,
-        reason: `store ${sourceId} leads ${sourceCount} regions, store ${heir.storeId} ${targetCount}: ${describeRegion(region)} changes over`,
+        reason: `store ${sourceId} leads ${sourceCount} regions, store ${heir.storeId} ${targetCount}: ${describeRegion(region)} moves its leader`,
       };
     }
   }

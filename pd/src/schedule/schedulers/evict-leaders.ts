@@ -21,7 +21,7 @@ export const evictLeadersScheduler: ClusterScheduler = {
           regionId,
           steps: [{ kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId }],
           priority: PRIORITY.normal,
-          reason: `leaders leave store ${store.storeId} (${leaderRegionIds.size} there): ${describeRegion(region)} goes to store ${heir.storeId}`,
+          reason: `leaders are being evicted from store ${store.storeId} (${leaderRegionIds.size} there): ${describeRegion(region)} goes to store ${heir.storeId}`,
         };
       }
     }

@@ -152,7 +152,7 @@ export class ProposalQueue {
     const isStale = ({ expectedTerm }: Task): boolean => expectedTerm !== undefined && expectedTerm !== term;
     const fresh = tasks.some(isStale) ? tasks.filter((task) => !isStale(task)) : tasks;
     if (fresh.length < tasks.length) {
-      const message = `the term is ${term} by now: the proposal was not made`;
+      const message = `the term is now ${term}: the proposal was not made`;
       this.#refuse(tasks.filter(isStale), () => new RheaError("PROPOSAL_DROPPED", message));
     }
     if (fresh.length === 0 || this.#propose(raw, fresh, term, nowMs)) return;
@@ -173,7 +173,7 @@ export class ProposalQueue {
         return task;
       }
       const what = `the entry at index ${index}, term ${term} was overwritten by one of term ${entry.term}`;
-      this.#drop(task, new RheaError("STALE_COMMAND", `${what}: it was not applied, repeat it`));
+      this.#drop(task, new RheaError("STALE_COMMAND", `${what}: it was not applied, retry it`));
     }
     return undefined;
   }

@@ -21,7 +21,7 @@ export function readUserLog(log: GroupLog, index: number, committed: number): Us
   }
   const { truncatedIndex } = log;
   if (index <= truncatedIndex) {
-    const begins = `index ${index} was cut from the log, which begins at ${truncatedIndex + 1}: read the state instead`;
+    const begins = `index ${index} was compacted from the log, which begins at ${truncatedIndex + 1}: read the state instead`;
     throw new RheaError("NOT_FOUND", `group ${groupId}: ${begins}`);
   }
   for (let at = index; at <= committed;) {

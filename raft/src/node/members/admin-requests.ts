@@ -61,7 +61,7 @@ export class AdminRequests {
   /** Starts to hand leadership over. */
   transfer(raw: RawNode, target: PeerId): Promise<void> {
     if (this.#target.members.get(target)?.role !== "voter") {
-      const message = `group ${this.#target.groupId}: peer ${target} is no voter of it`;
+      const message = `group ${this.#target.groupId}: peer ${target} is not a voter`;
       throw new RheaError("OPERATION_REFUSED", message);
     }
     raw.transferLeader(target);
@@ -71,7 +71,7 @@ export class AdminRequests {
   /** Waits for `target` to lead; an earlier wait for another target ends with an error. */
   #waitForTransfer(target: PeerId): Promise<void> {
     if (this.#transfer?.target === target) return this.#transfer.done.promise;
-    this.failTransfer(`peer ${target} was asked for instead`);
+    this.failTransfer(`peer ${target} was requested instead`);
     const { tick, limits } = this.#target;
     const deadlineTick = tick + limits.electionTicks + limits.heartbeatTicks;
     this.#transfer = { target, done: deferred(), deadlineTick };

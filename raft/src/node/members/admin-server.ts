@@ -46,7 +46,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
   addMemberChanges((method, run) =>
     serve(method, async (node, request) => {
       if (options.membersBy !== undefined) {
-        const message = `group ${node.groupId}: its members are changed by ${options.membersBy} alone`;
+        const message = `group ${node.groupId}: its members can be changed only by ${options.membersBy}`;
         throw new RheaError("OPERATION_REFUSED", message, { details: { regionId: node.groupId } });
       }
       await run(node, request);
@@ -67,7 +67,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
   });
   serve(CliMethods.GetLeader, async (node) => {
     if (node.leaderId !== 0) return;
-    const message = `group ${node.groupId} has no leader at the moment: repeat later`;
+    const message = `group ${node.groupId} has no leader at the moment: retry later`;
     throw new RheaError("LEADER_NOT_AVAILABLE", message, { details: { regionId: node.groupId } });
   });
   // A confirmed leader's list is the present one; a follower asks it.
@@ -191,7 +191,7 @@ function requireMember(node: RaftNode, peer: PeerInfo): PeerInfo {
   // What a follower knows may be old.
   requireLeader(node);
   const name = peer.peerId === 0 ? (peer.address ?? `on store ${peer.storeId}`) : String(peer.peerId);
-  throw new RheaError("NOT_FOUND", `group ${node.groupId}: peer ${name} is no member of it`, {
+  throw new RheaError("NOT_FOUND", `group ${node.groupId}: peer ${name} is not a member`, {
     details: { regionId: node.groupId },
   });
 }

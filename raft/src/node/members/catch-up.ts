@@ -53,8 +53,8 @@ export class CatchUp {
       const patience = this.timeoutTicks * (of?.state === "snapshot" && of.recentActive ? SNAPSHOT_PATIENCE : 1);
       const waitedTicks = tick - watched.sinceTick;
       if (waitedTicks < patience) continue;
-      const has = match === 0 ? "has nothing of the log" : `has the log up to ${match} of ${lastIndex}`;
-      return `peer ${peerId} does not catch up: it ${has}, and nothing more came for ${waitedTicks * this.#tickMs} ms`;
+      const has = match === 0 ? "has no log entries" : `has the log up to ${match} of ${lastIndex}`;
+      return `peer ${peerId} is not catching up: it ${has}, and made no progress for ${waitedTicks * this.#tickMs} ms`;
     }
     return undefined;
   }

@@ -73,10 +73,7 @@ describe("raft host: changes of the configuration", () => {
     const error = await finish(leader.node().addPeer(voter(9)));
     const tookMs = world.time.nowMs - startMs;
     equal(error?.code, "OPERATION_REFUSED");
-    match(
-      error.message,
-      /addPeer: peer 19 does not catch up: it has nothing of the log, and nothing more came for \d+ ms/,
-    );
+    match(error.message, /addPeer: peer 19 is not catching up: it has no log entries, and made no progress for \d+ ms/);
     ok(tookMs >= 5_900 && tookMs < 9_000, `${tookMs} ms`);
     deepEqual(leader.node().status().confState, {
       voters: [11, 12, 13],
@@ -298,13 +295,13 @@ describe("raft host: changes of the configuration", () => {
     const leader = await world.elected();
     const node = leader.node();
     const cases: readonly [() => Promise<void>, string, RegExp][] = [
-      [() => node.changePeers([]), "OPERATION_REFUSED", /without a voter/],
-      [() => node.changePeers([learner(1)]), "OPERATION_REFUSED", /without a voter/],
+      [() => node.changePeers([]), "OPERATION_REFUSED", /has no voter/],
+      [() => node.changePeers([learner(1)]), "OPERATION_REFUSED", /has no voter/],
       [() => node.changePeers([voter(1), voter(1)]), "OPERATION_REFUSED", /named twice/],
       [() => node.changePeers([voter(1), voter(1, 99)]), "OPERATION_REFUSED", /two peers on one store/],
       [() => node.changePeers([voter(9, 11)]), "OPERATION_REFUSED", /peer 11 is on store 1, not 9/],
       [() => node.changePeers([{ peerId: 14, storeId: 0, role: "voter" }]), "INVALID_ARGUMENT", /without its store/],
-      [() => node.addPeer(learner(2)), "OPERATION_REFUSED", /votes already/],
+      [() => node.addPeer(learner(2)), "OPERATION_REFUSED", /is already a voter/],
     ];
     for (const [request, code, why] of cases) {
       const error = await finish(request());

@@ -278,7 +278,7 @@ export class ConfChanges {
   }
 
   #overwritten({ what }: Goal, index: number): RheaError {
-    const message = `group ${this.#target.groupId}: ${what}: its entry at ${index} was overwritten by another leader's: repeat it`;
+    const message = `group ${this.#target.groupId}: ${what}: its entry at ${index} was overwritten by another leader's: retry it`;
     return new RheaError("STALE_COMMAND", message);
   }
 }

@@ -15,7 +15,7 @@ export interface Present {
 export function addPeerGoal(present: Present, peer: PeerInfo, withoutCatchUp: boolean): Goal {
   const existing = requirePlace(present, peer);
   if (existing?.role === "voter" && peer.role === "learner") {
-    const why = `peer ${existing.peerId} votes already: change the configuration to one in which it is a learner`;
+    const why = `peer ${existing.peerId} is already a voter: change the configuration to one in which it is a learner`;
     throw refused(present, why);
   }
   return merge(present, "addPeer", [peer], { withoutCatchUp });
@@ -41,7 +41,7 @@ export function removePeerGoal(present: Present, peerId: PeerId): Goal {
 export function changePeersGoal(present: Present, peers: readonly PeerInfo[], withoutCatchUp: boolean): Goal {
   requireList(present, peers);
   if (!peers.some(({ role }) => role === "voter")) {
-    throw refused(present, `a configuration without a voter was asked for`);
+    throw refused(present, `the configuration has no voter`);
   }
   const named = new Set(peers.map((peer) => requirePlace(present, peer)?.peerId));
   const rest = present.members.filter(({ peerId, role }) => role === "learner" && !named.has(peerId));
@@ -56,7 +56,7 @@ export function addLearnersGoal(present: Present, peers: readonly PeerInfo[]): G
 export function removeLearnersGoal(present: Present, peerIds: readonly PeerId[]): Goal {
   const { members } = present;
   const voter = members.find(({ peerId, role }) => role === "voter" && peerIds.includes(peerId));
-  if (voter !== undefined) throw refused(present, `peer ${voter.peerId} is a voter of it, no learner`);
+  if (voter !== undefined) throw refused(present, `peer ${voter.peerId} is a voter, not a learner`);
   const left = members.filter(({ peerId }) => !peerIds.includes(peerId));
   return goal("removeLearners", left, {});
 }
@@ -71,7 +71,7 @@ export function resetLearnersGoal(present: Present, peers: readonly PeerInfo[]):
 export function promoteGoal(present: Present, peerId: PeerId, withoutCatchUp: boolean): Goal {
   const learner = present.members.find((member) => member.peerId === peerId);
   if (learner === undefined) {
-    throw new RheaError("NOT_FOUND", `group ${present.groupId}: peer ${peerId} is no member of it: add it first`, {
+    throw new RheaError("NOT_FOUND", `group ${present.groupId}: peer ${peerId} is not a member: add it first`, {
       details: { regionId: present.groupId },
     });
   }
@@ -102,7 +102,7 @@ function requireLearners(present: Present, peers: readonly PeerInfo[]): PeerInfo
   requireList(present, peers);
   return peers.map((peer) => {
     const existing = requirePlace(present, peer);
-    if (existing?.role === "voter") throw refused(present, `peer ${existing.peerId} is a voter of it, no learner`);
+    if (existing?.role === "voter") throw refused(present, `peer ${existing.peerId} is a voter, not a learner`);
     return { ...peer, role: "learner" };
   });
 }

@@ -145,7 +145,7 @@ export class GroupAdmin {
 
   /** The one that leadership was being handed to takes none. */
   onTransferRefused(): void {
-    this.#requests.failTransfer("its process takes no leadership");
+    this.#requests.failTransfer("its process does not accept leadership");
   }
 
   /** The members of a role that were heard of within an election timeout; the leader is one. */
@@ -239,7 +239,7 @@ function forkError(groupId: number, index: number, { from, term }: Message): Rhe
   return new RheaError(
     "CORRUPTION",
     `group ${groupId} has two histories: its leader (peer ${from}, term ${term}) lacks entry ${index}, which is committed here. ` +
-      "A voter came back with an older disk. This peer stops and may hold the only copy of acknowledged writes: save its data before you replace it",
+      "A voter came back with a stale disk. This peer stops and may hold the only copy of acknowledged writes: save its data before you replace it",
     { details: { regionId: groupId, isOnlyCopy: true } },
   );
 }

@@ -82,8 +82,8 @@ export class GroupReset {
       this.#target.requireNoLeader();
       if (waited >= electionTicks && this.#target.isStill()) return;
       if (waited >= PATIENCE * electionTicks) {
-        const why = `it still writes or applies after ${waited * tickMs} ms`;
-        throw new RheaError("SERVER_BUSY", `group ${groupId}: its peers are not reset: ${why}: repeat later`, {
+        const why = `it is still writing or applying after ${waited * tickMs} ms`;
+        throw new RheaError("SERVER_BUSY", `group ${groupId}: cannot reset its peers: ${why}: retry later`, {
           details: { regionId: groupId, retryAfterMs: tickMs * electionTicks },
         });
       }

@@ -30,7 +30,7 @@ export function withId(members: readonly PeerInfo[], peer: PeerInfo): PeerInfo {
 export function checkReset({ groupId, peerId, members }: ResetPlace, peers: readonly PeerInfo[]): void {
   requireList({ groupId }, peers);
   const refuse = (why: string): RheaError =>
-    new RheaError("OPERATION_REFUSED", `group ${groupId}: its peers are not reset: ${why}`, {
+    new RheaError("OPERATION_REFUSED", `group ${groupId}: cannot reset its peers: ${why}`, {
       details: { regionId: groupId },
     });
   const self = peers.find((peer) => peer.peerId === peerId);
@@ -38,7 +38,7 @@ export function checkReset({ groupId, peerId, members }: ResetPlace, peers: read
   if (self.role !== "voter") throw refuse(`peer ${peerId} is here and would not vote`);
   const nameless = peers.find((peer) => peer.peerId === 0);
   if (nameless !== undefined)
-    throw refuse(`the peer on store ${nameless.storeId} is no member, and has no id: add it afterwards`);
+    throw refuse(`the peer on store ${nameless.storeId} is not a member, and has no id: add it afterwards`);
   for (const peer of peers) {
     const member = members.find((known) => known.peerId === peer.peerId);
     if (member === undefined || member.storeId === peer.storeId) continue;

@@ -15,7 +15,7 @@ const PASSED_ON = new Set([2, 13, 15]);
 export function requirePossible({ groupId, term }: RaftMessage | HeartbeatItem | HeartbeatAckItem): void {
   if (!(groupId >= 1 && groupId <= MAX_U48)) throw new RangeError(`there can be no group ${groupId}`);
   if (!(term <= MAX_U48 && term % GENERATION <= MAX_ELECTIONS))
-    throw new RangeError(`group ${groupId} cannot have come to term ${term}`);
+    throw new RangeError(`group ${groupId} cannot have reached term ${term}`);
 }
 
 /** Whether a message comes from the store on which the group's membership has its sender; true where the membership does not know that peer. */

@@ -78,7 +78,7 @@ export class Receiving {
     const wire = messageFromWire(header);
     if (group === undefined || wire === undefined || header.snapshot === null) {
       discardStaged(staged);
-      done(new RheaError("NOT_FOUND", `group ${header.groupId} has no peer here any more`));
+      done(new RheaError("NOT_FOUND", `group ${header.groupId} no longer has a peer here`));
       return;
     }
     const { index, term, confState } = snapshotMetaFromWire(header.snapshot);

@@ -49,7 +49,7 @@ export function describeHost({ clusterId, storeId, incarnation, stats, log, grou
   const shown = [...troubled, ...fine].slice(0, MAX_GROUP_LINES);
   omitted += troubled.length + fine.length - shown.length;
   lines.push(...shown);
-  if (omitted > 0) lines.push(`and ${omitted} groups more`);
+  if (omitted > 0) lines.push(`and ${omitted} more groups`);
   return `${lines.join("\n")}\n`;
 }
 

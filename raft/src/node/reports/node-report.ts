@@ -81,7 +81,8 @@ export function describeNode({
       `${snapshots.failed} failed, ${snapshots.loaded} loaded, ${snapshots.sent} sent, ${snapshots.notSent} not sent`,
   ];
   for (const { peerId: id, storeId, role, state: sending, lag, inflight, silentMs } of replication) {
-    const heard = silentMs >= Number.MAX_SAFE_INTEGER ? "never heard of" : `heard of ${Math.round(silentMs)} ms ago`;
+    const heard =
+      silentMs >= Number.MAX_SAFE_INTEGER ? "no contact yet" : `last contact ${Math.round(silentMs)} ms ago`;
     lines.push(
       `to peer ${id} on store ${storeId} (${role}): ${sending}, ${lag} behind, ${inflight} in flight, ${heard}`,
     );

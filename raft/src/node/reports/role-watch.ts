@@ -51,7 +51,7 @@ export class RoleWatch {
     const isSame = before?.leader === lead && before.term === term && !isLeader;
     const now = isSame ? before : isLeader || lead === 0 ? undefined : { leader: lead, term };
     this.#followed = now;
-    const reason = isNewTerm ? `term ${term} began` : "it was not heard of any more";
+    const reason = isNewTerm ? `term ${term} began` : "contact with it was lost";
     return {
       stopped: hasStopped ? (isNewTerm ? reason : "it lost its quorum, or was removed") : undefined,
       started,

@@ -307,8 +307,8 @@ export class NodeSnapshots implements ScheduledGroup {
     const bytes = progress.appliedBytes;
     const saved = await stateMachine.onSnapshotSave?.(directory, snapshotWriter(this.disk, directory, position));
     if (saved?.index !== position.index) {
-      const what = `group ${groupId}: onSnapshotSave answered with index ${saved?.index ?? 0}, not ${position.index}`;
-      throw new RheaError("INTERNAL", `${what}: answer writer.saved()`);
+      const what = `group ${groupId}: onSnapshotSave returned index ${saved?.index ?? 0}, not ${position.index}`;
+      throw new RheaError("INTERNAL", `${what}: return writer.saved()`);
     }
     await this.#add(await storage.commit(directory, saved), bytes);
     this.#saved++;

@@ -88,7 +88,7 @@ export class SnapshotReceiver {
       if (reception === undefined) {
         fromStore = chunk.handshake?.storeId;
         if (this.#count >= this.#options.maxSnapshots) {
-          throw new RheaError("SERVER_BUSY", `${this.#count} snapshots are being received: repeat later`);
+          throw new RheaError("SERVER_BUSY", `${this.#count} snapshots are being received: retry later`);
         }
         this.#count++;
         isCounted = true;
@@ -128,7 +128,7 @@ export class SnapshotReceiver {
     const { handshake, header, files } = chunk;
     const { identities, staging } = this.#options;
     if (handshake === null || header === null || header.snapshot === null) {
-      throw new RheaError("INVALID_ARGUMENT", "a snapshot begins with a handshake and a header");
+      throw new RheaError("INVALID_ARGUMENT", "a snapshot must begin with a handshake and a header");
     }
     const refusal = identities.check(handshake, caller) ?? this.#options.judge(handshake.storeId, header);
     if (refusal !== undefined) throw refusal;

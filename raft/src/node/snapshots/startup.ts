@@ -59,7 +59,7 @@ export async function planStart(parts: StartParts): Promise<StartPlan> {
     return { kind: parts.hasMembers && log.truncatedIndex > 0 ? "saveFirst" : "ready" };
   }
   const what = `group ${groupId}: no snapshot in ${snapshots.place} is usable, and the log begins at ${log.truncatedIndex + 1}`;
-  const whys = unusable.length === 0 ? ["none is there"] : unusable;
+  const whys = unusable.length === 0 ? ["none exists"] : unusable;
   const advice = "put the files back, or remove the peer and add a new one";
   throw new RheaError("CORRUPTION", `${what}: ${whys.join("; ")}; ${advice}`, { details: { file: snapshots.place } });
 }

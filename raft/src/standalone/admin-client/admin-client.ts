@@ -270,7 +270,7 @@ class Client implements CliService {
     // Who leads is asked of the leader itself: another one's word may be old.
     const { leader } = await this.#callLeader(CliMethods.GetPeers, groupId, configuration, {}, options);
     if (leader !== null) return peerFromWire(leader);
-    throw new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId} lost its leader while it was asked: repeat`);
+    throw new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId} lost its leader during the call: retry`);
   }
 
   async getPeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration> {

@@ -59,7 +59,7 @@ export function parseConfiguration(text: string): Configuration {
  */
 export function formatPeer({ peerId, storeId, role, address, priority }: PeerInfo): string {
   if (address === undefined) {
-    throw new RheaError("INVALID_ARGUMENT", `peer ${peerId} on store ${storeId} has no address to write down`);
+    throw new RheaError("INVALID_ARGUMENT", `peer ${peerId} on store ${storeId} has no address`);
   }
   const index = peerId === 0 ? "" : String(peerId);
   const tail = priority === undefined ? (index === "" ? "" : `:${index}`) : `:${index}:${priority}`;

@@ -109,7 +109,7 @@ export class LeaderCalls {
           if (leader === null) continue;
           const found = leader.address === "" ? addressIn(configuration, leader) : leader.address;
           if (found !== undefined) return found;
-          const what = `it says that peer ${leader.peerId} on store ${leader.storeId} leads, whose address nobody says`;
+          const what = `it says that peer ${leader.peerId} on store ${leader.storeId} leads, but its address is unknown`;
           errors.set(address, new RheaError("LEADER_NOT_AVAILABLE", what));
         } catch (thrown) {
           const error = RheaError.from(thrown);

@@ -24,7 +24,7 @@ export async function readFirstMembers(
     if (typeof body === "string" && crc === crc32(Buffer.from(body))) {
       const { version, peers } = JSON.parse(body) as { version: number; peers: readonly PeerInfo[] };
       if (version === VERSION) return peers;
-      throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is unknown here`);
+      throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is not supported`);
     }
   } catch (error) {
     if (error instanceof RheaError) throw error;

@@ -102,7 +102,7 @@ function watchFailure(options: RaftServerOptions, { logger, scheduler }: RaftSer
     onFatal: (error) => {
       if (failure.error !== undefined) return;
       failure.error = error;
-      logger.log("error", "the raft server stops", { code: error.code, why: error.message });
+      logger.log("error", "the raft server is stopping", { code: error.code, why: error.message });
       if (options.onFatal !== undefined) options.onFatal(error);
       else {
         scheduler.nextTurn(() => {
@@ -135,8 +135,8 @@ async function openStorage(
     if (failure.error?.code !== "DISK_FAILED") await log.close();
   });
   if (log.newestIncarnation > previousIncarnation) {
-    const lives = `incarnation ${log.newestIncarnation}, the data know only ${previousIncarnation}`;
-    throw new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${lives}: one of them is an older image`);
+    const lives = `incarnation ${log.newestIncarnation}, but the data only by ${previousIncarnation}`;
+    throw new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${lives}: one of them is stale`);
   }
   return { log, incarnation };
 }
@@ -155,11 +155,14 @@ async function claim(places: IdentityDirectories, settings: Settings, { rng }: R
   }
   const identity = await claimIdentity(places);
   if (identity.clusterId !== clusterId) {
-    throw new RheaError("CLUSTER_MISMATCH", `${dataDirectory} is of cluster ${identity.clusterId}, not ${clusterId}`);
+    throw new RheaError(
+      "CLUSTER_MISMATCH",
+      `${dataDirectory} belongs to cluster ${identity.clusterId}, not ${clusterId}`,
+    );
   }
   if (identity.name !== address) {
     const advice = "a process keeps its address; to move it, add a new one there and remove this one's peer";
-    throw new RheaError("INVALID_CONFIG", `${dataDirectory} is of ${identity.name}, not ${address}: ${advice}`);
+    throw new RheaError("INVALID_CONFIG", `${dataDirectory} belongs to ${identity.name}, not ${address}: ${advice}`);
   }
   return identity;
 }

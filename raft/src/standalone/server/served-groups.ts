@@ -43,7 +43,7 @@ export class ServedGroups {
       try {
         const start = await this.#planStart(group, lifecycle);
         if (start !== undefined) host.createGroup(this.#groupOptions(group, start.peerId, start.peers));
-        else logger.log("info", "group waits to be added", { groupId });
+        else logger.log("info", "group is waiting to be added", { groupId });
       } catch (error) {
         if (lifecycle === undefined) throw error;
         const failure = RheaError.from(error);
@@ -60,7 +60,7 @@ export class ServedGroups {
     const failure = this.#failed.get(groupId);
     if (failure !== undefined) throw failure;
     const why = this.#groups.has(groupId)
-      ? "it waits to be added: call addPeer or addLearners at its leader"
+      ? "it is waiting to be added: call addPeer or addLearners at its leader"
       : "it is not among the groups of this server";
     throw new RheaError("REGION_NOT_FOUND", `group ${groupId} has no peer in this process: ${why}`, {
       details: { regionId: groupId },

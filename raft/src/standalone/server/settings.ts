@@ -28,7 +28,7 @@ export function resolveSettings(options: RaftServerOptions): Settings {
   const { dataDirectory, join: joins = false, clusterId = 1 } = options;
   const { storeId, address } = place("address", options.address);
   const listen = options.listen === undefined ? address : place("listen", options.listen).address;
-  if (dataDirectory === "") throw refuse("dataDirectory is empty: name a directory of this process alone");
+  if (dataDirectory === "") throw refuse("dataDirectory is empty: name a directory that only this process uses");
   if (!Number.isSafeInteger(clusterId) || clusterId < 1)
     throw refuse(`clusterId ${clusterId}: use a whole number above 0`);
   const groups = options.groups.map((group) => resolveGroup(group, options, joins));
@@ -74,7 +74,7 @@ function resolveGroup(group: RaftServerGroup, options: RaftServerOptions, joins:
 function place(name: string, text: string): { readonly storeId: number; readonly address: string } {
   const { peerId, priority, role, storeId, address = "" } = parsePeer(text);
   if (peerId === 0 && priority === undefined && role === "voter") return { storeId, address };
-  throw refuse(`${name} "${text}": it is a process's, host:port alone; index and priority belong into peers`);
+  throw refuse(`${name} "${text}": expected host:port only; index and priority belong in peers`);
 }
 
 function refuse(why: string): RheaError {

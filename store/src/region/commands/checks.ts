@@ -48,7 +48,7 @@ export function checkSession(command: Command): void {
     throw new RheaError("INVALID_ARGUMENT", `a client id has ${command.clientId.length} bytes instead of 16`);
   }
   if (!Number.isSafeInteger(command.seq))
-    throw new RheaError("INVALID_ARGUMENT", `no client can have come to command ${command.seq}`);
+    throw new RheaError("INVALID_ARGUMENT", `no client can have reached command ${command.seq}`);
   if (command.seq < command.lowestOutstanding || command.seq - command.lowestOutstanding >= LIMITS.sessionWindow) {
     throw new RheaError(
       "INVALID_ARGUMENT",

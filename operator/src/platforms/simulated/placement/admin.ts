@@ -149,7 +149,7 @@ export function createSimulatedAdmin(setting: AdminSetting): PdCalls {
       }),
     cancelDrain: (storeId, options) =>
       change("cancelDrain", storeId, options?.timeoutMs, (store) => {
-        if (store.lifecycle === "tombstone") refuse(`store ${storeId} is a tombstone: its drain has ended`);
+        if (store.lifecycle === "tombstone") refuse(`store ${storeId} is a tombstone: its drain has finished`);
         store.lifecycle = "up";
         store.drainOrigin = "";
         for (const operation of placement.operations) {

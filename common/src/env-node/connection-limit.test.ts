@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { PassThrough } from "node:stream";
 import { ConnectionLimit } from "./connection-limit.js";
 
 describe("ConnectionLimit", () => {
@@ -28,5 +29,21 @@ describe("ConnectionLimit", () => {
       limit.close();
       server.close();
     }
+  });
+
+  it("lets a known host in while strangers hold one idle connection each", () => {
+    const [limit, server] = [new ConnectionLimit(10, 3), createServer()];
+    limit.watch(server);
+    let remotePort = 0;
+    const accept = (remoteAddress: string): Socket => {
+      const socket = Object.assign(new PassThrough(), { remoteAddress, remotePort: ++remotePort }) as unknown as Socket;
+      server.emit("connection", socket);
+      return socket;
+    };
+    limit.prove(accept("known"));
+    assert.deepEqual(
+      ["a", "b", "c", "known"].map(accept).map(({ destroyed }) => destroyed),
+      [true, false, false, false],
+    );
   });
 });

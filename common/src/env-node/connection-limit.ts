@@ -43,6 +43,8 @@ export class ConnectionLimit {
     const { remoteAddress = "", remotePort = 0 } = socket;
     const host: Host = this.#hosts.get(remoteAddress) ?? { all: new Map(), unproven: new Map() };
     this.#drop(host, remotePort);
+    // Among hosts with as many, the one whose last connection is oldest loses: never the one that has just come.
+    this.#hosts.delete(remoteAddress);
     this.#hosts.set(remoteAddress, host);
     host.all.set(remotePort, socket);
     host.unproven.set(remotePort, socket);

@@ -258,7 +258,13 @@ export class GrpcServer implements RpcServer {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
         for (const listener of listenersOf(this.#server)) {
           const { source } = this.#options;
-          if (source !== undefined) readInTurns(listener, (socket) => readerOf(socket, source.material.owner));
+          if (source !== undefined) {
+            readInTurns(
+              listener,
+              (socket) => readerOf(socket, source.material.owner),
+              (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
+            );
+          }
           this.#connections.watch(listener);
           listener.on("session", (session: Http2Session) => this.#watchSilence(session));
           gateCalls(

@@ -5,6 +5,7 @@
 import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
+import { CertificateScreen } from "./certificate-screen.js";
 
 const SLICE_BYTES = 16 << 10;
 /** Ms of a turn for all connections of one owner, and the most that is carried into later turns. */
@@ -43,6 +44,8 @@ class Account {
 /** What TLS gets in the place of a socket. */
 class MeteredSocket extends Duplex {
   readonly socket: Socket;
+  /** Until the client's certificates have passed. */
+  screen: CertificateScreen | undefined = new CertificateScreen();
   /** Undefined: it never waits. */
   #account: Account | undefined;
   #bytesLeft = HANDSHAKE_BYTES;
@@ -78,9 +81,19 @@ class MeteredSocket extends Duplex {
       }
       const slice = chunk.subarray(at, at + SLICE_BYTES);
       const beganMs = performance.now();
-      if ((this.#bytesLeft -= slice.length) < 0) this.destroy();
-      else this.push(slice);
+      if (this.#admits(slice)) this.push(slice);
+      else this.destroy();
       account?.spend(performance.now() - beganMs);
+    }
+  }
+
+  #admits(slice: Buffer): boolean {
+    try {
+      if (this.screen?.isPassedWith(slice) === true) this.screen = undefined;
+      return (this.#bytesLeft -= slice.length) >= 0;
+    } catch (error) {
+      this.emit("refused", error);
+      return false;
     }
   }
 
@@ -113,13 +126,21 @@ function meteredUnder(socket: TLSSocket): MeteredSocket {
 }
 
 /** Call it before adding listeners for "connection". All handshakes share one owner's time; after them `ownerOf` says whose it is, undefined: no limit. */
-export function readInTurns(server: Server, ownerOf: (socket: TLSSocket) => string | undefined): void {
+export function readInTurns(
+  server: Server,
+  ownerOf: (socket: TLSSocket) => string | undefined,
+  onRefused: (remote: string | undefined, why: string) => void,
+): void {
   const listeners = server.listeners("connection") as ((socket: Duplex) => void)[];
   const strangers = new Account();
   const accounts = new Map<string | undefined, Account>();
   server.removeAllListeners("connection").on("connection", (socket) => {
     const metered = new MeteredSocket(socket, strangers);
+    metered.once("refused", ({ message }: Error) => onRefused(socket.remoteAddress, message));
     for (const listener of listeners) listener.call(server, metered);
+  });
+  server.on("keylog", (line: Buffer, socket: TLSSocket) => {
+    if (!socket.destroyed) meteredUnder(socket).screen?.onKeyLog(line);
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {
     if (socket.destroyed) return;

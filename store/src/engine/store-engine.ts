@@ -14,6 +14,7 @@ import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import { createKvService } from "../service/kv-service.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { LargeResults } from "../sessions/large-results.js";
+import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import { SESSIONS_EXPIRE } from "../sessions/session-table.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
@@ -470,6 +471,7 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       largeResults: new LargeResults(options.env.clock),
+      rewrites: new RewriteBudget(options.env.clock),
       get host() {
         return engine.host;
       },

@@ -24,6 +24,8 @@ export interface SessionRecord {
   readonly results: Map<number, string | undefined>;
 }
 
+/** Seq and length. */
+export const RESULT_HEAD_BYTES = 12;
 const DROPPED = 0xffff_ffff;
 const FIELDS = {
   1: ["floor", "newestIssuedAt"],
@@ -40,7 +42,7 @@ export function emptySession(): SessionRecord {
 export function encodeSession(session: SessionRecord): Buffer {
   const version = session.use === 0 ? 1 : 2;
   let length = 8 * FIELDS[version].length;
-  for (const result of session.results.values()) length += 12 + (result?.length ?? 0);
+  for (const result of session.results.values()) length += RESULT_HEAD_BYTES + (result?.length ?? 0);
   const bytes = Buffer.allocUnsafe(length);
   let at = 0;
   for (const field of FIELDS[version]) at = bytes.writeDoubleLE(session[field], at);
@@ -63,7 +65,7 @@ export function decodeSession(record: Buffer): SessionRecord {
   for (let at = 8 * FIELDS[version].length; at < bytes.length;) {
     const seq = bytes.readDoubleLE(at);
     const length = bytes.readUInt32LE(at + 8);
-    at += 12;
+    at += RESULT_HEAD_BYTES;
     session.results.set(seq, length === DROPPED ? undefined : bytes.toString("latin1", at, at + length));
     if (length !== DROPPED) at += length;
   }

@@ -115,7 +115,8 @@ export class KeptData {
       place: "engine",
     });
     overlay.put(keptKey(id), encodeKeptRecord(kept));
-    for (const [clientId, session] of sessions.copy().takeDirty()) overlay.put(keptSessionKey(id, clientId), session);
+    for (const [clientId, session] of sessions.copy().takeDirty())
+      overlay.put(keptSessionKey(id, clientId), session?.());
     overlay.put(RUNNING_TIME_KEY, this.#encodeTime());
   }
 

@@ -8,6 +8,9 @@ import { Layer, joinLayers } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { TurnMarkers } from "./turn-markers.js";
 
+/** A record's bytes, or what makes them when the batch has time for it; undefined deletes it. */
+export type LocalRecord = Buffer | (() => Buffer) | undefined;
+
 /** Someone whose local records ride with its writes: a region. */
 export interface OverlayParticipant {
   readonly regionId: number;
@@ -15,7 +18,7 @@ export interface OverlayParticipant {
    * Gives the local records (apply state, sessions, descriptor) as they are now, between two entries. Called once per batch that has
    * writes of this participant; the returned function is called when that batch is durable.
    */
-  collect(put: (key: string, value: Buffer | undefined) => void): () => void;
+  collect(put: (key: string, value: LocalRecord) => void): () => void;
 }
 
 export interface OverlayOptions {
@@ -208,7 +211,7 @@ export class Overlay {
     this.#waiting = [];
     this.#writing = layer;
     const batch = this.#kv.batch();
-    const records = new Map<string, Buffer | undefined>();
+    const records = new Map<string, LocalRecord>();
     const regions: number[] = [];
     const durable: (() => void)[] = [];
     for (const participant of this.#dirty) {
@@ -232,10 +235,11 @@ export class Overlay {
     );
   }
 
-  async #write(batch: KvBatch, parts: readonly ReadonlyMap<string, Buffer | undefined>[]): Promise<void> {
+  async #write(batch: KvBatch, parts: readonly ReadonlyMap<string, LocalRecord>[]): Promise<void> {
     let bytes = 0;
     for (const writes of parts) {
-      for (const [key, value] of writes) {
+      for (const [key, record] of writes) {
+        const value = typeof record === "function" ? record() : record;
         const own = KEY_BYTES + (value?.length ?? 0);
         if ((bytes += own) > SLICE_BYTES) {
           await this.#pause();

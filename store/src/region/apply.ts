@@ -255,10 +255,12 @@ function answeredFromSession(
 /** Encodes, remembers and answers a command's result. */
 function finish(region: Region, application: Application, result: CommandResultInit): void {
   const { command, pending } = application;
-  const { revision } = region;
+  const { revision, sessions } = region;
+  const { rewrittenBytes } = sessions;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
-  if (command.clientId.length > 0 && !region.sessions.record(command, bytes, application, region.time.stamp))
+  if (command.clientId.length > 0 && !sessions.record(command, bytes, application, region.time.stamp))
     region.context.largeResults.put(command, bytes);
+  region.context.rewrites.count(application.user, bytes.length, sessions.rewrittenBytes - rewrittenBytes);
   pending?.sink.command(pending.id, bytes);
 }
 

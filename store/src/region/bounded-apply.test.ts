@@ -65,6 +65,29 @@ describe("what a region remembers of its clients", () => {
     assert.equal(subject.engine.sessionBytes, 0);
   });
 
+  it("is stored again for tiny commands only so often, which holds up no client that acknowledges", async () => {
+    const subject = await openAt(FEATURE_LEVEL);
+    const { env, engine } = subject;
+    const send = async (client: number, seq: number, lowestOutstanding: number, kind: CommandKind) => {
+      const encoded = Command.encode({ ...exchange(subject, client), seq, lowestOutstanding, kind }).finish();
+      let outcome = "";
+      const error = (_: number, { code }: RheaError) => (outcome = code);
+      const sink = { command: () => (outcome = "ok"), read: () => assert.fail(), error };
+      const pending = { id: 0, sink, command: Command.decode(encoded), bytes: encoded, user: 7 };
+      engine.internal(REGION)?.proposals.submit(pending, undefined);
+      await env.time.settle();
+      return outcome;
+    };
+    await put(subject, "k", "x".repeat(250_000));
+    let seq = 1;
+    while (seq <= 8) await send(1, seq++, 1, CommandKind.CMD_PUT_IF_ABSENT);
+    while (seq < 100 && (await send(1, seq, 1, CommandKind.CMD_NOOP)) === "ok") seq++;
+    assert.deepEqual([seq, await send(1, seq, 1, CommandKind.CMD_NOOP)], [18, "SERVER_BUSY"]);
+    assert.equal(await send(2, 1, 1, CommandKind.CMD_NOOP), "ok");
+    await env.time.advance(1_000);
+    for (; seq < 100; seq++) assert.equal(await send(1, seq, seq - 1, CommandKind.CMD_PUT_IF_ABSENT), "ok");
+  });
+
   it("takes no command from the far future, and says which time would do", async () => {
     const subject = await openAt(FEATURE_LEVEL);
     const { details } = await refused(

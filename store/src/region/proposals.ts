@@ -132,15 +132,7 @@ export class ProposalQueue implements TurnTask {
     }
     const stray = strayKey(command, region.descriptor);
     if (stray !== undefined) return keyError(region, toLatin1(stray));
-    if (region.context.overlay.isFull) {
-      return new RheaError(
-        "SERVER_BUSY",
-        `store ${region.context.storeId}: the key-value engine is behind; retry later`,
-        {
-          details: { regionId: region.regionId, retryAfterMs: BUSY_RETRY_MS },
-        },
-      );
-    }
+    if (region.context.overlay.isFull) return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
     if (grows && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
         "DISK_FULL",
@@ -150,16 +142,28 @@ export class ProposalQueue implements TurnTask {
         },
       );
     }
-    // The store's own commands have no user.
-    const backlog = pending.user === undefined ? 0 : (this.#backlogs?.get(pending.user) ?? 0);
-    if (backlog >= (weigh(pending) === 1 ? 2 : 1) * BACKLOG) {
-      const why = `writes of this user that count as ${backlog} keys are not applied yet; retry later`;
-      return new RheaError("SERVER_BUSY", `region ${region.regionId}: ${why}`, {
-        details: { regionId: region.regionId },
-      });
-    }
-    return refusalOfFuture(region, command, pending.user ?? 0);
+    return this.#refusalOfUser(pending) ?? refusalOfFuture(region, command, pending.user ?? 0);
   }
+
+  #refusalOfUser(pending: PendingCommand): RheaError | undefined {
+    const region = this.#region;
+    const { user, command } = pending;
+    // The store's own commands have no user.
+    if (user === undefined) return undefined;
+    const backlog = this.#backlogs?.get(user) ?? 0;
+    if (backlog >= (weigh(pending) === 1 ? 2 : 1) * BACKLOG)
+      return busy(region, `writes of this user that count as ${backlog} keys are not applied yet`, 0);
+    if (!region.context.rewrites.refuses(user, region.sessions, command)) return undefined;
+    const bytes = region.sessions.recordBytes(command);
+    return busy(region, `this client has not acknowledged ${bytes} bytes of results`, BUSY_RETRY_MS);
+  }
+}
+
+function busy({ regionId, context }: RegionView, why: string, retryAfterMs: number): RheaError {
+  const details = { regionId, retryAfterMs };
+  return new RheaError("SERVER_BUSY", `region ${regionId} on store ${context.storeId}: ${why}; retry later`, {
+    details,
+  });
 }
 
 function weigh({ command, bytes }: PendingCommand): number {

@@ -10,6 +10,7 @@ import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type ApplyState, type RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { OverlayParticipant } from "../overlay/overlay.js";
+import type { LocalRecord } from "../overlay/overlay.js";
 import type { SessionTable } from "../sessions/session-table.js";
 import type { FixedStates } from "../verify/fixed-states.js";
 import { RegionLoad } from "./load.js";
@@ -253,7 +254,7 @@ export class Region implements RegionView, OverlayParticipant {
     return { record: this.record(), applied: this.applyState(), sessions: this.sessions };
   }
 
-  collect(put: (key: string, value: Buffer | undefined) => void): () => void {
+  collect(put: (key: string, value: LocalRecord) => void): () => void {
     const index = this.#appliedIndex;
     if (this.#isRecordDirty) put(regionKey(this.regionId), encodeRegionRecord(this.record()));
     this.#isRecordDirty = false;

@@ -6,6 +6,7 @@ import type { RangeHolder } from "../engine/range-index.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { LargeResults } from "../sessions/large-results.js";
+import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { SessionTable } from "../sessions/session-table.js";
 import type { RegionLoad } from "./load.js";
 import type { RegionTime } from "./region-time.js";
@@ -18,6 +19,7 @@ export interface StoreView {
   readonly ranges: { find(key: string): RegionView | undefined };
   readonly turns: TurnQueue;
   readonly largeResults: LargeResults;
+  readonly rewrites: RewriteBudget;
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
   /** The cluster's feature level in force: formats and commands of a higher one must not be written. */

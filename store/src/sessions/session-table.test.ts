@@ -17,7 +17,7 @@ class Replica {
   stored(): [string, Buffer][] {
     for (const [id, record] of this.table.takeDirty()) {
       if (record === undefined) this.#rows.delete(id);
-      else this.#rows.set(id, record);
+      else this.#rows.set(id, record());
     }
     return [...this.#rows].sort(([a], [b]) => (a < b ? -1 : 1));
   }
@@ -59,6 +59,16 @@ describe("session table", () => {
       assert.equal(table.lookup(command(1, 1)).kind, kind);
       assert.equal(table.lookup(command(2, 1)).kind, "applied");
     }
+  });
+
+  it("hands out a record as it is then, whenever it is encoded", () => {
+    const table = new SessionTable();
+    table.record(command(1, 1), Buffer.alloc(1_000), at(3), 0);
+    const taken = table.takeDirty().get(clientId.toString("latin1"));
+    table.record(command(2, 2), Buffer.alloc(1_000), at(3), 0);
+    assert.ok(taken);
+    const { floor, results } = decodeSession(taken());
+    assert.deepEqual([floor, ...results.keys()], [1, 1]);
   });
 
   it("gives a child a copy that goes its own way and is stored whole", () => {

@@ -6,7 +6,7 @@
  * decide, so no clock can have a command applied twice.
  */
 import { toLatin1 } from "@rhea/common";
-import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
+import { RESULT_HEAD_BYTES, emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 
 /** The feature level from which sessions are bounded and expire. */
 export const SESSIONS_EXPIRE = 3;
@@ -67,6 +67,8 @@ const NEW: SessionLookup = { kind: "new" };
 
 /** Sessions of one key range. */
 export class SessionTable {
+  /** Bytes of earlier results that commands have made to be stored again: a session is one record. Not replicated. */
+  rewrittenBytes = 0;
   /** By their last use, oldest first, unless some were loaded since. */
   #sessions = new Map<string, Session>();
   #isInOrder = true;
@@ -103,6 +105,12 @@ export class SessionTable {
     return Math.max(oldest?.usedAt ?? 0, this.#heads.get(0)?.usedAt ?? 0);
   }
 
+  /** What the results in the session of a command's client take when they are stored. */
+  recordBytes({ clientId }: CommandIdentity): number {
+    const session = this.#sessions.get(toLatin1(clientId));
+    return session === undefined ? 0 : storedBytes(session);
+  }
+
   /** Judges a command before it is applied. */
   lookup(command: CommandIdentity, user = 0): SessionLookup {
     const session = this.#sessions.get(toLatin1(command.clientId));
@@ -131,6 +139,7 @@ export class SessionTable {
     if (session.user !== 0 && session.user !== user) this.#handOver(session, user, stamp);
     const before = weigh(session);
     raiseFloor(session, command.lowestOutstanding);
+    if (!this.#dirty.has(clientId)) this.rewrittenBytes += storedBytes(session);
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
@@ -162,12 +171,15 @@ export class SessionTable {
     if (this.size === 0) this.#lastUse = 0;
   }
 
-  /** Takes the records that changed, encoded, keyed by client id; undefined for one that went. */
-  takeDirty(): Map<string, Buffer | undefined> {
-    const records = new Map<string, Buffer | undefined>();
+  /**
+   * Takes the records that changed, keyed by client id; undefined for one that went. Each gives the bytes of this moment. Those with values are
+   * encoded only then, so that the caller can spread them over turns: a few tiny commands can change megabytes of them.
+   */
+  takeDirty(): Map<string, (() => Buffer) | undefined> {
+    const records = new Map<string, (() => Buffer) | undefined>();
     for (const id of this.#dirty) {
       const record = id.length < CLIENT_ID_BYTES ? this.#heads.get(Number(id)) : this.#sessions.get(id);
-      records.set(id, record && encodeSession(record));
+      records.set(id, record && freeze(record));
     }
     this.#dirty = new Set();
     return records;
@@ -264,6 +276,17 @@ export class SessionTable {
 }
 
 const weigh = (session: Session): number => SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;
+
+const storedBytes = (session: Session): number => RESULT_HEAD_BYTES * session.results.size + session.resultBytes;
+
+function freeze(record: SessionRecord & { readonly resultBytes?: number }): () => Buffer {
+  if ((record.resultBytes ?? 0) > PLAIN_RESULT_BYTES * record.results.size) {
+    const copy = { ...record, results: new Map(record.results) };
+    return () => encodeSession(copy);
+  }
+  const bytes = encodeSession(record);
+  return () => bytes;
+}
 
 function raiseFloor(session: Session, floor: number): void {
   if (floor <= session.floor) return;

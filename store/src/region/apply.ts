@@ -96,6 +96,8 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   if (proposed !== undefined) region.proposals.settle(proposed.pending);
   region.time.advance(stamp, proposed !== undefined);
   const first = applications[0];
+  if (proposed === undefined && first !== undefined && first.command.clientId.length > 0)
+    region.context.onWriteElsewhere(first.user);
   if (
     first !== undefined &&
     (standsAlone(first.command) || (applications.length === 1 && takesLong(entry, first.command)))

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Command, CommandKind, KvRequests, ReadKind, type KvOperationInit, type KvResponsesInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import { TurnQueue } from "../engine/turn-queue.js";
+import { encodeEntry } from "../format/entry.js";
 import { REGION, bytes, execute, open, put, settled } from "../testing/test-engine.js";
 import { ClientStream } from "./client-stream.js";
 import { FairTurns } from "./fair-turns.js";
@@ -20,7 +21,13 @@ async function openStore() {
   let looks = 0;
   const turns = new FairTurns({ ...env, clock: { ...env.clock, monotonicMs: () => 0.1 * looks++ } });
   const options = { env, clusterId: 1, storeId: 1, incarnation: 1 } as unknown as StoreEngineOptions;
-  const store = { engine, options, turns, replies: new TurnQueue(env.scheduler), shares: new UserShares(env) };
+  const store = {
+    engine,
+    options,
+    turns,
+    replies: new TurnQueue(env.scheduler),
+    shares: new UserShares(env, engine.writers),
+  };
   /** Who was answered, in order. */
   const order: string[] = [];
   const ask = (name: string, operations: readonly KvOperationInit[], isDeaf = false) => {
@@ -254,6 +261,24 @@ describe("clients' streams", () => {
     await pass(0);
     assert.equal(wire.answers, 1_000);
   });
+
+  for (const [user, restMs] of [
+    [7, 300],
+    [0, 0],
+  ] as const) {
+    it(`have 100 ms of user 0's heavy work rest ${restMs} ms while user ${user} writes through another leader`, async () => {
+      const { subject, ask, pass, shares } = await openStore();
+      const share = shares.of(ask("heavy", []).wire.caller);
+      const session = { clientId: Buffer.alloc(16), seq: 1, issuedAt: subject.env.clock.wallMs() };
+      const commands = [Command.encode({ ...session, kind: CommandKind.CMD_DELETE, key }).finish()];
+      const region = subject.engine.internal(REGION);
+      region
+        ?.requireNode()
+        .apply({ data: encodeEntry({ ...region.descriptor.epoch, featureLevel: 1, commands, user }) });
+      await pass(0);
+      assert.equal(share.restAfter(100), restMs);
+    });
+  }
 
   it("have heavy work rest only while another user is at work", async () => {
     const { ask, pass, shares } = await openStore();

@@ -2,7 +2,7 @@
  * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. While it has steps left, or
  * does not take its answers, nothing more is read from the network, so the rest waits at the client.
  */
-import { RheaError, asBuffer, crc32, type RpcStream, type TimerHandle } from "@rhea/common";
+import { RheaError, asBuffer, type RpcStream, type TimerHandle } from "@rhea/common";
 import { LIMITS, requestParts, type KvResponsesInit, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
@@ -52,7 +52,6 @@ export class ClientStream implements Worker {
   readonly #stream: RpcStream<Uint8Array, KvResponsesInit>;
   readonly #store: Store;
   readonly #share: UserShare;
-  readonly #user: number;
   readonly #answers: Answers;
   readonly #sink: CountingSink;
   #messages: Uint8Array[] = [];
@@ -79,7 +78,6 @@ export class ClientStream implements Worker {
     this.#stream = stream;
     this.#store = store;
     this.#share = store.shares.of(stream.caller);
-    this.#user = stream.caller?.role === "client" ? crc32(Buffer.from(stream.caller.name)) : 0;
     this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
@@ -235,7 +233,7 @@ export class ClientStream implements Worker {
     sink.grow?.(KEY_BYTES * command.entries.length);
     const keys = command.entries.length;
     if (this.#open + keys > HEAVY.open) this.#charge(LATER_MS.command + keys * LATER_MS.key);
-    region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes), user: this.#user }, epoch);
+    region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes), user: this.#share.user }, epoch);
     return undefined;
   }
 

@@ -20,7 +20,7 @@ export function createKvService(
     options,
     replies,
     turns: new FairTurns(options.env),
-    shares: new UserShares(options.env),
+    shares: new UserShares(options.env, engine.writers),
   };
   // A stream decodes its messages itself, bit by bit.
   const operations = { ...KvMethods.Operations, decodeRequest: (bytes: Uint8Array) => bytes };

@@ -6,6 +6,8 @@ import type { Region } from "../region/region.js";
 /** The engine as streams and routes see it. */
 export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "regions"> {
   readonly counters: EngineCounters;
+  /** By user, when a write of its was applied last that another store had taken in; monotonic ms. */
+  readonly writers: ReadonlyMap<number, number>;
   readonly isClosing: boolean;
   /** The region itself; undefined if it has no peer here. */
   internal(regionId: number): Region | undefined;

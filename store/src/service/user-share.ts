@@ -1,5 +1,5 @@
 /** What all streams of one user have in common, so that more connections bring no more of the store's memory or time. */
-import type { Clock, Scheduler } from "@rhea/common";
+import { crc32, type Clock, type Scheduler } from "@rhea/common";
 
 /** Bytes of large messages that are being worked on, until their last answer. */
 const LARGE_BYTES = 1.5 * 2 ** 20;
@@ -56,6 +56,8 @@ class Allowance {
 
 /** One user's. */
 export class UserShare {
+  /** Its number in the log; 0: an administrator. */
+  readonly user: number;
   readonly largeMessages = new Allowance(LARGE_BYTES);
   readonly longReads = new Allowance(LONG_READS);
   /** Operations without an answer, and the bytes of their messages. */
@@ -72,8 +74,11 @@ export class UserShare {
   readonly #behind = new Set<{ readonly unsentBytes: number }>();
   readonly #time: Time;
   readonly #all: ReadonlyMap<string, UserShare>;
+  readonly #writers: ReadonlyMap<number, number>;
 
-  constructor(time: Time, all: ReadonlyMap<string, UserShare>) {
+  constructor(user: number, time: Time, all: ReadonlyMap<string, UserShare>, writers: ReadonlyMap<number, number>) {
+    this.user = user;
+    this.#writers = writers;
     this.#time = time;
     this.#all = all;
   }
@@ -119,8 +124,11 @@ export class UserShare {
     return Math.min(restMs, REST_PER_WORK.atWork * workedMs, shortMs);
   }
 
+  /** Here, or through another leader: heavy writes take the time of followers too. */
   #isAnotherAtWork(atMs: number): boolean {
-    return [...this.#all.values()].some((share) => share !== this && share.heardMs > atMs - HEARD_WITHIN_MS.atWork);
+    const sinceMs = atMs - HEARD_WITHIN_MS.atWork;
+    for (const [user, appliedMs] of this.#writers) if (user !== this.user && appliedMs > sinceMs) return true;
+    return [...this.#all.values()].some((share) => share !== this && share.heardMs > sinceMs);
   }
 
   /** Has all heavy streams of this user rest for the work of one. */
@@ -177,13 +185,17 @@ export class UserShare {
 export class UserShares {
   readonly #shares = new Map<string, UserShare>();
   readonly #time: Time;
+  readonly #writers: ReadonlyMap<number, number>;
 
-  constructor(time: Time) {
+  /** `writers`: by user, when it last wrote through another store. */
+  constructor(time: Time, writers: ReadonlyMap<number, number> = new Map()) {
+    this.#writers = writers;
     this.#time = time;
   }
 
   of({ role, name } = { role: "", name: "" }): UserShare {
-    const share = this.#shares.get(`${role}/${name}`) ?? new UserShare(this.#time, this.#shares);
+    const user = role === "client" ? crc32(Buffer.from(name)) : 0;
+    const share = this.#shares.get(`${role}/${name}`) ?? new UserShare(user, this.#time, this.#shares, this.#writers);
     this.#shares.set(`${role}/${name}`, share);
     return share;
   }

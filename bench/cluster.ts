@@ -56,7 +56,6 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** A cluster to measure. */
 interface Subject {
   readonly pd: readonly string[];
   /** Processes by name, without this one; empty where they are not known. */

@@ -2,7 +2,6 @@
 import type { LoadAnswer, LoadRequest, UsageAnswer } from "./member-calls.js";
 import type { Trio } from "./members.js";
 
-/** The group that carries the load. */
 export const LOADED_GROUP = 1;
 
 /** What a load did, and what it cost each member: store id to what it used meanwhile. */

@@ -17,7 +17,6 @@ import {
 } from "@rhea/raft";
 import type { Addresses, GroupsRequest, OpenRequest } from "./member-calls.js";
 
-/** The peer of a group on a store. */
 function peerIdOf(group: number, storeId: number): number {
   return 10 * group + storeId;
 }

@@ -114,7 +114,6 @@ export class Trio {
     return member;
   }
 
-  /** Creates groups on all members. */
   async createGroups(firstGroup: number, count: number): Promise<void> {
     const { stores } = this;
     await Promise.all(this.members.map((each) => each.call("createGroups", { firstGroup, count, stores })));

@@ -43,7 +43,6 @@ export function readSettings(): Settings {
   };
 }
 
-/** Prints one line. */
 export function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }

@@ -7,7 +7,6 @@ import type { Target } from "./environment.js";
 const FILE = "cluster.json";
 const DATA_DIR = ".rhea";
 
-/** Where a cluster is. */
 export interface FoundCluster extends Omit<Target, "dial" | "timeoutMs"> {
   /** Where this comes from, for messages. */
   readonly source: string;

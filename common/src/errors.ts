@@ -141,7 +141,6 @@ export const ERROR_CODES = {
   INTERNAL: { grpc: 13, exit: 70, retryable: false, when: "a bug: an invariant does not hold" },
 } as const satisfies Record<string, ErrorCodeRow>;
 
-/** A stable error code. */
 export type ErrorCode = keyof typeof ERROR_CODES;
 
 /** A region as error details carry it. Keys are raw bytes; an empty end key is the end of the keyspace. */

@@ -62,7 +62,6 @@ export interface MemberPorts {
   close(graceMs: number): Promise<void>;
 }
 
-/** What is served. */
 export interface MemberServices {
   readonly net: Net;
   readonly logger: Logger;

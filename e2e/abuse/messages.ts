@@ -15,7 +15,6 @@ import {
 } from "@rhea/proto";
 import { CLUSTER_ID } from "../harness/tls-cluster.js";
 
-/** A method, whatever its messages are. */
 export type AnyMethod = Method<object, never, object, object>;
 
 /** All there are: a new one is tried without a line here. */
@@ -23,7 +22,6 @@ export const METHODS = [KvMethods, VerifyMethods, PdMethods, RaftMethods, CliMet
   Object.values<AnyMethod>(service),
 );
 
-/** Chooses one of a list. */
 export type Choose = <T>(list: readonly T[]) => T;
 
 /** Choices that follow from a seed alone. */

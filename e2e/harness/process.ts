@@ -14,7 +14,6 @@ export const PROGRAMS = {
   pd: at("pd/dist/bin/rhea-pd.js"),
 };
 
-/** How a process ended and what it said. */
 export interface Ended {
   /** The exit code, or the signal's name. */
   readonly code: number | string;

@@ -7,7 +7,6 @@ import { nodeDisk } from "@rhea/common/env-node";
 import { Command, EntryPayload } from "@rhea/proto";
 import { readLog } from "@rhea/raft/offline";
 
-/** What a log showed. */
 export interface LogFindings {
   readonly commands: number;
   readonly splits: number;

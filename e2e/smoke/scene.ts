@@ -114,7 +114,6 @@ function killIfThere(pid: number | undefined): void {
   }
 }
 
-/** The rows of the stores. */
 export function storesOf(status: LocalStatus): readonly ProcessRow[] {
   return status.processes.filter(({ role }) => role === "store");
 }

@@ -11,7 +11,6 @@ import {
 } from "@rhea/raft";
 import { COUNTER_GROUP, CounterMethods, type CounterAnswer } from "./counter-methods.js";
 
-/** A client of one counter. */
 export class CounterClient {
   /** JRaft's CliService, for members, leadership and snapshots. */
   readonly cli: CliService;

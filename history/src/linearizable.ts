@@ -14,7 +14,6 @@ export type Verdict =
       readonly witness: string;
     };
 
-/** Bounds of one check. */
 export interface CheckLimits {
   /** Model steps per key after which a check is given up as `undecided`. Default 5,000,000 (some seconds). */
   readonly maxStepsPerKey?: number;

@@ -111,13 +111,11 @@ export async function drain(context: CommandContext, store: string): Promise<voi
   await printStore(context, await (await context.admin()).drainStore(storeId, { origin: "user" }));
 }
 
-/** `cancel-drain STORE`. */
 export async function cancelDrain(context: CommandContext, store: string): Promise<void> {
   const storeId = await storeIdOf(context, store);
   await printStore(context, await (await context.admin()).cancelDrain(storeId, { origin: "user" }));
 }
 
-/** `cancel-operation ID`. */
 export async function cancelOperation(context: CommandContext, id: string): Promise<void> {
   const operationId = wholeNumber(id, "operation");
   const operation = await (await context.admin()).cancelOperation(operationId, { origin: "user" });

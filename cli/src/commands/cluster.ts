@@ -95,7 +95,6 @@ function storeJson(info: StoreInfo): unknown {
   };
 }
 
-/** `stores`. */
 export async function stores(context: CommandContext, options: { readonly all?: boolean }): Promise<void> {
   const admin = await context.admin();
   const list = await admin.stores({ includeTombstones: options.all === true });

@@ -5,7 +5,6 @@ import type { Admin, RheaClient } from "@rhea/client";
 import type { CliEnvironment } from "../environment.js";
 import { renderJson, renderTable, write, type OutputFormat } from "../output.js";
 
-/** One run of a command. */
 export interface CommandContext {
   readonly cli: CliEnvironment;
   readonly output: OutputFormat;

@@ -75,7 +75,6 @@ export async function get(
   }
 }
 
-/** A range of keys as options give it. */
 export interface RangeOptions {
   readonly prefix?: string;
   readonly start?: string;

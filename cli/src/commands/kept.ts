@@ -74,7 +74,6 @@ export async function keptList(context: CommandContext, store: string | undefine
   if (firstError !== undefined) throw firstError;
 }
 
-/** `kept keep STORE ID`. */
 export async function keptKeep(
   context: CommandContext,
   store: string,
@@ -85,7 +84,6 @@ export async function keptKeep(
   await withStore(context, store, (kept) => kept.keep(wholeNumber(id, "ID"), ms));
 }
 
-/** `kept drop STORE ID`. */
 export async function keptDrop(context: CommandContext, store: string, id: string): Promise<void> {
   await withStore(context, store, (kept) => kept.drop(wholeNumber(id, "ID")));
 }

@@ -3,7 +3,6 @@ import { RheaError, type Scheduler } from "@rhea/common";
 import { PdMethods, plain, VerifyMethods } from "@rhea/proto";
 import type { PdClient } from "./pd-client.js";
 
-/** One replica in a comparison. */
 export interface ComparedReplica {
   readonly peerId: number;
   readonly storeId: number;

@@ -87,7 +87,6 @@ function run(calls: SingleKeyCalls, operation: BatchOperation, options: ReadOpti
   }
 }
 
-/** Makes the call on top of the calls on one key. */
 export function createBatchCalls(calls: SingleKeyCalls): BatchCalls {
   return {
     async batch(operations, options) {

@@ -25,7 +25,6 @@ export interface Kit {
 /** A command without its identity. */
 export type CommandBody = Omit<CommandInit, "clientId" | "seq" | "lowestOutstanding" | "issuedAt">;
 
-/** Submits an operation with a call's options. */
 export function submit(kit: Kit, operation: Operation, options: CallOptions | undefined): void {
   kit.sender.submit(operation, timeoutOf(options, kit.options.timeoutMs), options?.signal);
 }
@@ -80,7 +79,6 @@ export function commandResult(result: KvResult): CommandResult {
   return decoded;
 }
 
-/** Reads the outcome of a read. */
 export function readResult(result: KvResult): ReadResult {
   if (result.read !== null) return result.read;
   throw new RheaError("INTERNAL", "a store answered a read with something else");

@@ -18,7 +18,6 @@ export class RangeCache {
     return route.end === "" || key < route.end ? route : undefined;
   }
 
-  /** Returns the entry of a region. */
   region(regionId: number): Route | undefined {
     return this.#byId.get(regionId);
   }

@@ -2,7 +2,6 @@
 import type { RegionDetail } from "@rhea/common";
 import { PeerRole, type Region } from "@rhea/proto";
 
-/** One replica of a region. */
 export interface Replica {
   readonly storeId: number;
   /** Learners can neither lead nor vote; they are asked last. */

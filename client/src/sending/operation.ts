@@ -48,7 +48,6 @@ export interface Carrier {
   abandon(operation: Operation): void;
 }
 
-/** What an operation is made of. */
 export interface OperationInit {
   /** The call's name, for messages. */
   readonly name: string;

@@ -117,7 +117,6 @@ export class CallFlows {
   }
 }
 
-/** One call. */
 export class CallFlow {
   readonly #stream: Duplex;
   readonly #facts: CallFacts;

@@ -4,7 +4,6 @@ import { errorToJson } from "../error-json.js";
 import { ERROR_CODES, type RheaError } from "../errors.js";
 import { writeError } from "../write-error.js";
 
-/** What a main gets. */
 export interface MainContext {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;

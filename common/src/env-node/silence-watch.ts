@@ -12,7 +12,6 @@ export const PING_MS = 1_000;
 const LOOK_MS = 500;
 const LOOKS = { ask: 3, silent: 7, beforeFirstByte: 20 } as const;
 
-/** A connection to watch. */
 interface Watched {
   /** The TCP socket. */
   readonly socket: Socket;

@@ -1,7 +1,6 @@
 /** Runs the programs of the cluster tool: kubectl, helm, and `cluster` itself. */
 import { spawn } from "node:child_process";
 
-/** How a program ended. */
 export interface Ended {
   /** The exit code; a signal's name where there is none. */
   readonly code: number | string;

@@ -23,7 +23,6 @@ export interface Manifest extends KubeObject {
   readonly [field: string]: unknown;
 }
 
-/** A condition of a status. */
 export interface Condition {
   readonly type: string;
   readonly status: "True" | "False" | "Unknown";

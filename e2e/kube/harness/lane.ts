@@ -35,7 +35,6 @@ export interface PodOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Secrets to mount: name of the Secret to path. */
   readonly secrets?: Readonly<Record<string, string>>;
-  /** Directories that are to be writable. */
   readonly writable?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
   readonly nodeName?: string;
@@ -126,7 +125,6 @@ export class Lane {
     return runProgram("kubectl", ["--namespace", this.namespace, "exec", pod, "--", ...command], options);
   }
 
-  /** What a pod has said. */
   logs(
     pod: string,
     { previous = false, tail }: { readonly previous?: boolean; readonly tail?: number } = {},

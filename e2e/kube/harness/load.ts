@@ -20,7 +20,6 @@ export interface LoadOptions {
   readonly valueBytes?: number;
 }
 
-/** What a load has seen. */
 export interface LoadResult {
   /** Operations that succeeded. */
   readonly ok: number;

@@ -15,7 +15,6 @@ const TLS_FILES = ["ca.crt", "tls.crt", "tls.key"] as const;
 /** Where pods of the harness have the client's Secret. */
 const CLIENT_MOUNT = "/etc/rhea/tls";
 
-/** One store in the status. */
 export interface StoreStatus {
   readonly name: string;
   readonly id?: number;
@@ -61,7 +60,6 @@ function clusterIdOf(secret: Secret | undefined): number {
   return Number(Buffer.from(secret?.data?.["clusterId"] ?? "", "base64").toString());
 }
 
-/** The condition of a type, if it is there. */
 export function conditionOf(object: RheaClusterObject | undefined, type: string): Condition | undefined {
   return object?.status?.conditions?.find((condition) => condition.type === type);
 }

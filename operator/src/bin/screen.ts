@@ -14,7 +14,6 @@ export interface Screen {
   event(line: string): void;
   /** Shows lines instead of those drawn before. */
   draw(lines: readonly string[]): void;
-  /** Prints lines once. */
   print(lines: readonly string[]): void;
   /** Leaves what is drawn and goes on below it. */
   close(): void;

@@ -2,7 +2,6 @@
 import type { SecretContent } from "./authority.js";
 import type { CertificateRequest } from "./issue.js";
 
-/** Times of certificates. */
 export interface CertificatePolicy {
   /** Life of an authority made here, in ms; default 10 years. */
   readonly caValidMs: number;

@@ -18,7 +18,6 @@ import { errorOfAnswer, excerpt } from "./kube-error.js";
 export interface RequestReport {
   /** get, list, watch, create, apply, patch, update, delete, evict or log. */
   readonly verb: string;
-  /** HTTP method. */
   readonly method: string;
   /** Plural name of the kind. */
   readonly resource: string;
@@ -30,7 +29,6 @@ export interface RequestReport {
   readonly host: string;
 }
 
-/** A call to make. */
 export interface Call {
   readonly verb: string;
   readonly resource: string;

@@ -13,7 +13,6 @@ const DEFAULT_PAGE_SIZE = 500;
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 const MAX_EVENT_BYTES = 8 * 1024 * 1024;
 
-/** Bounds of one call. */
 export interface CallOptions {
   /** Ends the call with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
@@ -146,7 +145,6 @@ export interface KubeClient {
   close(): void;
 }
 
-/** What a client is made with. */
 export interface KubeClientOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -79,7 +79,6 @@ export function reasonOf(signal: AbortSignal): RheaError {
     : new RheaError("CANCELLED", "cancelled by the caller", { cause: signal.reason });
 }
 
-/** What to send. */
 export interface HttpRequest {
   readonly method: string;
   /** Base URL of the server. */

@@ -13,7 +13,6 @@ export type Wire<T> = T extends Date
 /** Names an object, says what owns it and which version of it this is. */
 export type ObjectMeta = Wire<Api.V1ObjectMeta>;
 
-/** What every object has. */
 export interface KubeObject {
   readonly apiVersion?: string;
   readonly kind?: string;

@@ -4,7 +4,6 @@ import { describeStep, type Action, type Blocked } from "./action.js";
 /** A condition without its time: the platform keeps the time since when each holds. */
 export type TimelessCondition = Omit<Condition, "lastTransitionTime">;
 
-/** What the conditions are made of. */
 export interface Facts {
   readonly generation: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";

@@ -88,7 +88,6 @@ export interface PdRecord extends MemberRecord {
   readonly joins?: boolean;
 }
 
-/** A store as PD knows it. */
 export interface PdStore {
   readonly storeId: number;
   readonly name: string;
@@ -126,7 +125,6 @@ export interface PdMember {
   readonly isHealthy: boolean;
 }
 
-/** A region as PD knows it. */
 export interface PdRegion {
   readonly regionId: number;
   readonly peers: readonly { readonly peerId: number; readonly storeId: number; readonly isVoter: boolean }[];
@@ -169,7 +167,6 @@ export interface PdConfig extends Partial<PdSettings> {
   readonly users?: { readonly list: readonly PdUser[] };
 }
 
-/** A user as PD has it. */
 export interface PdUser {
   readonly name: string;
   readonly grants: readonly { readonly prefix: string; readonly access: string }[];
@@ -177,7 +174,6 @@ export interface PdUser {
 
 /** One complete answer of PD. */
 export interface PdView {
-  /** Age of the answer in ms. */
   readonly ageMs: number;
   readonly isBootstrapped: boolean;
   /** PD has lost its records, and what showed it: it says who its members are and nothing else. */

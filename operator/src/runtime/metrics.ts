@@ -2,7 +2,6 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Informer, KubeObject, RequestReport } from "../kube/index.js";
 
-/** What a queue tells of itself. */
 export interface QueueMetrics {
   depth(keys: number): void;
   added(): void;
@@ -16,7 +15,6 @@ export interface QueueMetrics {
 /** The outcome of one reconcile, in controller-runtime's words. */
 export type ReconcileOutcome = "success" | "error" | "requeue_after";
 
-/** The metrics of one process. */
 export interface RuntimeMetrics {
   readonly registry: Registry;
   queue(name: string): QueueMetrics;

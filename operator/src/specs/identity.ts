@@ -142,7 +142,6 @@ export function memberAddress(cluster: ClusterIdentity, component: Component, na
   return `${memberHost(cluster, component, name)}:${PORTS[component]}`;
 }
 
-/** Returns the DNS name of a member. */
 export function memberHost(cluster: ClusterIdentity, component: Component, name: string): string {
   return `${name}.${serviceHost(cluster, component)}`;
 }

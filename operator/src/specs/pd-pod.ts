@@ -19,7 +19,6 @@ export function joinsOthers(pod: Pod): boolean {
   return pod.spec?.containers[0]?.args?.some((arg) => arg.startsWith("--join=")) === true;
 }
 
-/** Builds the pod of a PD member. */
 export function buildPdPod(input: PdPodInput): Pod {
   const { cluster, desired, isFirst, isInitialised, hasServed, others } = input;
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];

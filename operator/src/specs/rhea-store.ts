@@ -6,7 +6,6 @@ export interface RheaStoreRecord extends KubeObject {
   readonly spec: { readonly clusterName: string; readonly ordinal: number };
 }
 
-/** Builds the record of a store. */
 export function buildRheaStore(cluster: ClusterIdentity, name: string, ordinal: number): RheaStoreRecord {
   return {
     apiVersion: API_VERSION,

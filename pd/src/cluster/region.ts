@@ -75,17 +75,14 @@ export function votersOf(region: RegionDescriptor): readonly RegionPeer[] {
   return region.peers.filter(isVoter);
 }
 
-/** The region's peer on a store. */
 export function peerOnStore(region: RegionDescriptor, storeId: number): RegionPeer | undefined {
   return region.peers.find((peer) => peer.storeId === storeId);
 }
 
-/** The region's peer of this id. */
 export function peerById(region: RegionDescriptor, peerId: number): RegionPeer | undefined {
   return region.peers.find((peer) => peer.peerId === peerId);
 }
 
-/** Whether the region is in a joint configuration. */
 export function isJoint(region: RegionDescriptor): boolean {
   return region.peers.some((peer) => peer.role === PeerRole.INCOMING_VOTER || peer.role === PeerRole.DEMOTING_VOTER);
 }

@@ -7,7 +7,6 @@ import type { PdMember, PdMemberInit, PdMemberRecord, PdMemberRecordInit } from 
  */
 export type MemberState = "joining" | "member" | "removing" | "removed";
 
-/** What a member says of itself. */
 export interface MemberIdentity {
   /** Its peer id and store id in PD's group. */
   readonly memberId: number;

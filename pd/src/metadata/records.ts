@@ -51,7 +51,6 @@ export interface PersistedState {
   readonly operations: readonly OperationView[];
   /** PD's members, removed ones too. */
   readonly members: readonly MemberRecord[];
-  /** The feature level in force. */
   readonly featureLevel: number;
   /** That these records were lost once, and how far they are rebuilt; undefined: never. */
   readonly loss: PdLoss | undefined;

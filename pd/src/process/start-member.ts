@@ -32,7 +32,6 @@ import {
 } from "../metadata/index.js";
 import { createPd, type Pd } from "../service/index.js";
 
-/** What a member is told. */
 export interface MemberConfig extends PortsConfig {
   /** Undefined: that of the directory, of the members that it joins, or a new one. */
   readonly clusterId: number | undefined;

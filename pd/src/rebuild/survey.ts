@@ -15,7 +15,6 @@ import type { Testimony } from "./testimonies.js";
  */
 const ID_MARGIN = 1_000_000;
 
-/** One store of the cluster. */
 export interface SurveyedStore {
   /** With the highest incarnation that anybody has seen of it. */
   readonly store: StoreIdentity;

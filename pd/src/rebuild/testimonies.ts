@@ -85,7 +85,6 @@ export class Testimonies {
     return [...this.#speakers];
   }
 
-  /** The connected stores. */
   stores(): readonly StoreIdentity[] {
     return this.all().map(({ store }) => store);
   }

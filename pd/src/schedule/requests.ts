@@ -34,7 +34,6 @@ export interface OperationRequest {
   readonly reason: string;
 }
 
-/** What becomes of a request. */
 export type RequestOutcome =
   { readonly kind: "propose"; readonly proposal: Proposal } | { readonly kind: "done"; readonly fact: string };
 
@@ -195,7 +194,6 @@ function planSplit(request: OperationRequest, region: RegionView, context: Sched
   return propose(request, [step], splitKey === "" ? "splitting near the middle" : "splitting at the given key");
 }
 
-/** Whether a running operation is what the request asks for. */
 export function isSameRequest(request: OperationRequest, running: Proposal): boolean {
   if (running.kind !== request.kind) return false;
   const touches = (kind: Step["kind"], storeId: number) =>

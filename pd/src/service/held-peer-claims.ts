@@ -16,7 +16,6 @@ interface Claim {
   readonly atMs: number;
 }
 
-/** The claims by region. */
 export class HeldPeerClaims {
   readonly #byRegion = new Map<number, Map<number, Claim>>();
   #size = 0;

@@ -31,7 +31,6 @@ export interface PdOptions {
   readonly copyOf?: readonly number[];
   /** This member as it is now; asked whenever it is told. */
   readonly self: () => ProvenMember;
-  /** Where the members are. */
   readonly book: MemberBook;
   /** The process's settings; what SetClusterConfig persisted lies over them. */
   readonly settings: ClusterSettings;

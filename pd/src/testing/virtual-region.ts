@@ -19,7 +19,6 @@ export interface VirtualRegion {
   caughtUp: Set<number>;
 }
 
-/** What a step did. */
 export type StepOutcome =
   | { readonly kind: "changed"; readonly child?: VirtualRegion }
   | { readonly kind: "refused"; readonly code: string; readonly message: string };

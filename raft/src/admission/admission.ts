@@ -77,7 +77,6 @@ interface Inquiry {
   timer: TimerHandle | undefined;
 }
 
-/** The admission of one process. */
 export class Admission {
   /** Empty unless this disk is a copy. */
   readonly floors = new VoteFloors((groupId) => {

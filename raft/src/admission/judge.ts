@@ -24,7 +24,6 @@ export type Authority =
   /** Nobody stands above the members: a majority of them is enough after a time. */
   | "members";
 
-/** What is judged. */
 export interface AdmissionCase {
   /** This process. */
   readonly storeId: number;

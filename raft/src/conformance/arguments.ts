@@ -4,7 +4,6 @@ import type { PeerId } from "../core/index.js";
 /** An error that a command returns as its answer: its text is part of the transcript, unlike a `TranscriptError`. */
 export class CommandError extends Error {}
 
-/** The arguments of one directive. */
 export type Args = readonly DirectiveArg[];
 
 /**

@@ -65,7 +65,6 @@ const CHANGE_LETTERS: Record<ConfChangeType, string> = {
   addLearnerNode: "l",
 };
 
-/** Returns the transcripts' name of a message type. */
 export function messageName(type: MessageType): string {
   return MESSAGE_NAMES[type];
 }

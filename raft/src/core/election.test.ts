@@ -4,7 +4,6 @@ import { Group } from "./testing/group.js";
 import { TRANSFER_CONTEXT } from "./peer.js";
 import type { Message, PeerId } from "./types.js";
 
-/** Asks a peer for its vote and returns its answer. */
 function askForVote(group: Group, to: PeerId, request: Partial<Message>): Message | undefined {
   group.raw(to).step(makeMessage({ type: "vote", to, from: 2, term: 2, index: 1, logTerm: 1, ...request }));
   group.work(to);

@@ -38,7 +38,6 @@ export function markPath(directory: string): string {
   return `${directory}/${NAME}`;
 }
 
-/** Reads the mark of a log. */
 export async function readMark(disk: Disk, directory: string): Promise<MarkReading> {
   if (!(await disk.list(directory)).includes(NAME)) return { state: "absent" };
   const file = await disk.open(markPath(directory), { create: false });

@@ -31,7 +31,6 @@ export interface FrameBounds {
   readonly listBytes: number;
 }
 
-/** A good header. */
 export interface FrameHeader extends FrameBounds {
   readonly version: number;
   /** Newest sequence that was durable when this frame was written. */

@@ -89,7 +89,6 @@ export function recordBytesAt(view: DataView, offset: number): number {
   return RECORD_HEADER_BYTES + view.getUint32(offset + 4, true);
 }
 
-/** Group of the record at `offset`. */
 export function recordGroupAt(view: DataView, offset: number): number {
   return getU48(view, offset + 8);
 }

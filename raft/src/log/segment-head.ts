@@ -62,7 +62,6 @@ export function segmentSalt(logId: LogId, sequence: number): number {
   return crc32(out.slice());
 }
 
-/** Encodes a whole head. */
 export function encodeSegmentHead(head: {
   readonly sequence: number;
   readonly firstFrame: number;

@@ -22,7 +22,6 @@ export interface Segment {
 export class SegmentSet {
   /** The frame that records are being put in now: what makes an entry dead becomes durable with it. */
   frameSequence = 0;
-  /** Bytes of all live entries. */
   liveBytes = 0;
   readonly #segments: Segment[] = [];
 
@@ -81,7 +80,6 @@ export class SegmentSet {
     if (segment.liveEntries === 0) segment.deadSince = this.frameSequence;
   }
 
-  /** Bytes of all files. */
   fileBytes(): number {
     return this.#segments.reduce((sum, segment) => sum + segment.bytes, 0);
   }

@@ -25,7 +25,6 @@ export interface TurnOutput<Group> {
   readonly awaited: AwaitedAppend<Group>[];
 }
 
-/** What a group needs of its host. */
 export interface GroupHost<Group> {
   readonly options: RaftHostOptions;
   readonly limits: HostLimits;

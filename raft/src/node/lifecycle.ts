@@ -4,7 +4,6 @@ import type { PeerId } from "../core/types.js";
 import type { GroupLifecycle, GroupLog, LogRecord } from "../log/api.js";
 import type { GroupOptions } from "./api.js";
 
-/** A position in a log. */
 export interface LogStart {
   readonly index: number;
   readonly term: number;

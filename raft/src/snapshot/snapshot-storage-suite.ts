@@ -3,7 +3,6 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { SavedSnapshot, SnapshotStorage, StoredSnapshot } from "./api.js";
 import { snapshotFiles, snapshotWriter } from "./snapshot-files.js";
 
-/** A storage under test. */
 export interface StorageUnderTest {
   /** Makes a storage over what the last one left, as a process does that starts again. */
   reopen(): SnapshotStorage;
@@ -28,7 +27,6 @@ export async function saveSnapshot(
   return storage.commit(directory, writer.saved());
 }
 
-/** Reads all files of a snapshot. */
 export async function readSnapshot(
   storage: SnapshotStorage,
   { directory, saved }: StoredSnapshot,
@@ -39,7 +37,6 @@ export async function readSnapshot(
   return contents;
 }
 
-/** Describes the suite for one implementation. */
 export function describeSnapshotStorage(name: string, make: () => StorageUnderTest): void {
   describe(`snapshot storage: ${name}`, () => {
     let subject: StorageUnderTest;

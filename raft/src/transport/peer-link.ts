@@ -59,7 +59,6 @@ export interface LinkOptions {
   onSent(messages: number): void;
 }
 
-/** How a link is doing. */
 export interface LinkFigures {
   readonly storeId: number;
   readonly state: "idle" | "connecting" | "open" | "waiting" | "closed";

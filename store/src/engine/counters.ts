@@ -11,7 +11,6 @@ export interface EngineCounters {
   readonly errors: Map<ErrorCode, number>;
 }
 
-/** Makes counters at 0. */
 export function createCounters(): EngineCounters {
   return { entriesApplied: 0, commandsApplied: 0, readsServed: 0, clientStreams: 0, errors: new Map() };
 }

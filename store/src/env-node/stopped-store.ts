@@ -8,7 +8,6 @@ import { ClassicLevel } from "classic-level";
 /** Where a store's engine keeps the lock of its directory, below the store's directory. */
 const LOCKS = ["data/leveldb/LOCK", "data/memory-lock/LOCK"];
 
-/** A stopped store's lock, held. */
 export interface HeldLock {
   release(): Promise<void>;
 }

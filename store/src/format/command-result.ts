@@ -23,7 +23,6 @@ export function encodeApplied(revision: number): Buffer {
   return Buffer.from(scratch.subarray(0, at));
 }
 
-/** Encodes any result. */
 export function encodeResult(result: CommandResultInit): Uint8Array {
   return toBytes(CommandResult, result);
 }

@@ -9,7 +9,6 @@ const LOCAL = "L";
 export const DATA = "d";
 /** Locks; reserved. */
 const LOCKS = "k";
-/** Sequences. */
 export const SEQUENCES = "s";
 /** The namespaces that hold a region's replicated state by user key. */
 export const USER_NAMESPACES = [DATA, LOCKS, SEQUENCES] as const;
@@ -77,11 +76,8 @@ export const keptSessionKey = (id: number, clientId: string): string =>
 /** How long this store has run, over all its starts. */
 export const RUNNING_TIME_KEY = `${LOCAL}o`;
 
-/** All region records. */
 export const REGION_RANGE = { start: REGION, end: prefixEnd(REGION) } as const;
-/** All turn markers. */
 export const TURN_MARKER_RANGE = { start: TURN_MARKER, end: prefixEnd(TURN_MARKER) } as const;
-/** All pending clears. */
 export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
 /** All records of kept data. */
 export const KEPT_RANGE = { start: KEPT, end: prefixEnd(KEPT) } as const;
@@ -89,7 +85,6 @@ export const KEPT_RANGE = { start: KEPT, end: prefixEnd(KEPT) } as const;
 export function keptSessionRange(id: number): { start: string; end: string } {
   return { start: KEPT_SESSION + bigEndian(id), end: KEPT_SESSION + bigEndian(id + 1) };
 }
-/** All sessions of a region. */
 export function sessionRange(regionId: number): { start: string; end: string } {
   return { start: SESSION + bigEndian(regionId), end: SESSION + bigEndian(regionId + 1) };
 }

@@ -61,7 +61,6 @@ interface Kept {
   pauseMs: number;
 }
 
-/** The kept data of one store. */
 export class KeptData {
   readonly #options: KeptDataOptions;
   readonly #kept = new Map<number, Kept>();

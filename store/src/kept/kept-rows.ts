@@ -12,7 +12,6 @@ const SLICE_ROWS = 512;
 /** Bytes of a slice at most, or one row: it has to fit into a message. */
 const SLICE_BYTES = 4 << 20;
 
-/** One row. */
 export type KeptRow =
   | { readonly kind: "value"; readonly key: Buffer; readonly value: Buffer }
   /** `next`: the number that the sequence would have given next. */

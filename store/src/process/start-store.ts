@@ -53,7 +53,6 @@ export interface StoreDependencies {
   readonly engine?: Pick<StoreEngineOptions, "observer" | "raft">;
 }
 
-/** A store that serves. */
 export interface RunningStore {
   readonly storeId: number;
   readonly identity: ClaimedIdentity;

@@ -34,7 +34,6 @@ interface FakeGroup {
   isBusy: boolean;
 }
 
-/** The fake and its levers. */
 export interface FakeRaft extends RaftConstructors {
   /** Makes a group's peer a leader or takes that away. */
   setLeader(groupId: number, isLeader: boolean): void;

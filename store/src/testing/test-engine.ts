@@ -79,7 +79,6 @@ export async function execute({ env, region }: Subject, command: CommandInit): P
   return settled(env, region.execute(command));
 }
 
-/** Writes a value. */
 export async function put(subject: Subject, key: string, value: string): Promise<CommandResult> {
   return execute(subject, { kind: CommandKind.CMD_PUT, key: bytes(key), value: bytes(value) });
 }

@@ -10,7 +10,6 @@ export interface Answer {
   readonly digest: RegionDigest | string;
 }
 
-/** A replica in a verdict. */
 export interface JudgedReplica {
   readonly peerId: number;
   readonly storeId: number;

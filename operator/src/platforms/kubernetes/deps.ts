@@ -182,7 +182,6 @@ export interface ContainerRun {
   readonly failingSinceMs: number | undefined;
 }
 
-/** Returns what is remembered of a cluster. */
 export function memoryOf(memory: Map<string, ClusterMemory>, key: string, uid: string): ClusterMemory {
   const known = memory.get(key);
   if (known?.uid === uid) return known;

@@ -5,7 +5,6 @@ import type { Times } from "./times.js";
 
 const HOSTNAME = "kubernetes.io/hostname";
 
-/** What is known of nodes. */
 export interface NodeSources {
   readonly caches: Pick<Caches, "nodes" | "persistentvolumes">;
   readonly times: Times;

@@ -3,7 +3,6 @@ import type { PersistentVolumeClaim } from "../../kube/index.js";
 import { INITIALISED_ANNOTATION, LOG_VOLUME_ANNOTATION, claimName, type Component } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 
-/** A volume of a member. */
 interface MemberVolume {
   readonly volume: "data" | "log";
   readonly demand: { readonly size: string; readonly className?: string };

@@ -10,7 +10,6 @@ import type { Times } from "./times.js";
 const LASTING_RUN_MS = 30_000;
 const SIGNALS: Readonly<Record<number, string>> = { 130: "SIGINT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM" };
 
-/** What a process is judged by. */
 export interface ProcessFacts {
   /** Undefined: there is none. */
   readonly pod: Pod | undefined;
@@ -55,7 +54,6 @@ export function processState(facts: ProcessFacts): ProcessState {
   };
 }
 
-/** The ready condition of a pod. */
 function isReady(pod: Pod): boolean {
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") === true;
 }

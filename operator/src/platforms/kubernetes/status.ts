@@ -13,7 +13,6 @@ import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { formatTime, type Times } from "./times.js";
 
-/** What a status is made of. */
 export interface StatusInput {
   readonly objects: ClusterObjects;
   readonly observed: Observed;

@@ -11,7 +11,6 @@ export interface Times {
   timestamp(monotonicMs: number): string;
 }
 
-/** Takes the time for one look. */
 export function takeTime(clock: Clock): Times {
   const nowMs = clock.monotonicMs();
   const wallMs = clock.wallMs();

@@ -21,7 +21,6 @@ import { refuseTwin } from "./twin.js";
 const BUSY_INTERVAL_MS = 250;
 const SETTLED_INTERVAL_MS = 1_000;
 
-/** How to run a local cluster. */
 export interface LocalClusterOptions {
   /** Everything of the cluster lies below this directory. Made if absent. */
   readonly dataDir: string;

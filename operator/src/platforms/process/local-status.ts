@@ -40,7 +40,6 @@ export interface ConditionTimes {
   stamp(conditions: Plan["status"]["conditions"]): readonly Condition[];
 }
 
-/** Makes a keeper of condition times. */
 export function createConditionTimes(clock: Clock): ConditionTimes {
   const since = new Map<string, { readonly status: string; readonly time: string }>();
   return {

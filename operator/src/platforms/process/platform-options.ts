@@ -5,19 +5,16 @@ import type { OperatorState } from "./state-file.js";
 
 const PROJECT = fileURLToPath(new URL("../../../../", import.meta.url));
 
-/** The programs that are run. */
 export interface Programs {
   readonly store: string;
   readonly pd: string;
 }
 
-/** The built programs of this project. */
 export const BUILT_PROGRAMS: Programs = {
   store: `${PROJECT}store/dist/bin/rhea-store.js`,
   pd: `${PROJECT}pd/dist/bin/rhea-pd.js`,
 };
 
-/** What a platform is made of. */
 export interface PlatformOptions {
   readonly layout: Layout;
   readonly state: OperatorState;

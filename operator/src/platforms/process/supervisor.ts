@@ -60,7 +60,6 @@ export class Supervisor {
     return this.#clock.monotonicMs() - state.sinceMs >= LASTING_RUN_MS ? state : { ...state, failingSinceMs };
   }
 
-  /** The running process of a name. */
   identity(name: string): ProcessIdentity | undefined {
     return this.#entries.get(name)?.identity;
   }

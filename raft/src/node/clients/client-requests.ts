@@ -10,7 +10,6 @@ import type { ProposalBudget } from "./proposal-budget.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadRounds } from "./read-index.js";
 
-/** The group that is asked. */
 export interface AskedGroup {
   readonly groupId: number;
   readonly isLeader: boolean;

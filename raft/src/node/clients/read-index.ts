@@ -17,7 +17,6 @@ interface Round {
 
 const PREFIX_BYTES = 8;
 
-/** Rounds of reads. */
 export class ReadRounds {
   /** Random per start, so that a late answer to an earlier life of this peer is not taken for one of this life. */
   readonly #prefix: Buffer;

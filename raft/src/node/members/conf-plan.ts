@@ -23,7 +23,6 @@ export interface Goal {
   readonly handsOver: boolean;
 }
 
-/** What the plan looks at. */
 export interface Position {
   readonly self: PeerId;
   readonly confState: ConfState;

@@ -12,7 +12,6 @@ import { hasLeader, noSuccessor, notLeader, takesNoLeadership } from "../node-er
 import { AdminRequests, type ChangeRequest } from "./admin-requests.js";
 import { cutOffError, judgeAfterReset } from "./reset-peers.js";
 
-/** The group that is administered. */
 export interface AdminGroup {
   readonly groupId: number;
   readonly peerId: PeerId;

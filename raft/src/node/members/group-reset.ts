@@ -10,7 +10,6 @@ import { checkReset, isConfiguration, resetRecords, withId, type ResetPlace } fr
 /** Election timeouts after which a peer that is never still is given up. */
 const PATIENCE = 10;
 
-/** What a reset needs of its group. */
 export interface ResetTarget extends ResetPlace {
   readonly confState: ConfState;
   readonly log: GroupLog;
@@ -31,7 +30,6 @@ export interface ResetTarget extends ResetPlace {
   restart(): void;
 }
 
-/** The reset of one group. */
 export class GroupReset {
   readonly #target: ResetTarget;
   #isRunning = false;

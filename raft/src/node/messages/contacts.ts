@@ -3,7 +3,6 @@ import type { PeerId } from "../../core/types.js";
 import type { HostLimits } from "../api.js";
 import type { MemberList } from "../members/membership.js";
 
-/** The host's time. */
 export interface HostTime {
   readonly tick: number;
   /** Monotonic. */

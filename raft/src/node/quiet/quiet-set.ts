@@ -103,7 +103,6 @@ export class RestSet<E extends RestTerms> {
   }
 }
 
-/** Returns the bucket of a group. */
 export function bucketOf(groupId: number): number {
   return groupId % BUCKETS;
 }

@@ -5,7 +5,6 @@ import type { NodeStatus } from "../node-api.js";
 /** Groups that are written out one by one in a dump; of more, those that need a look come first. */
 const MAX_GROUP_LINES = 500;
 
-/** What a dump is made of. */
 export interface HostReport {
   readonly clusterId: number;
   readonly storeId: number;

@@ -6,7 +6,6 @@ import type { ApplyFigures } from "../apply.js";
 import type { SnapshotFigures } from "../saved-snapshots/node-snapshots.js";
 import type { ProposalQueue } from "../clients/proposals.js";
 
-/** What the figures are made of. */
 export interface NodeFigures {
   readonly status: NodeStatus;
   /** Absent before the start. */

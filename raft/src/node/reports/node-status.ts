@@ -9,7 +9,6 @@ import type { MemberList } from "../members/membership.js";
 /** Entries a peer may lack and still count as caught up, under writes. */
 const CAUGHT_UP_LAG = 256;
 
-/** What a status is made of. */
 export interface StatusParts {
   readonly groupId: number;
   readonly peerId: PeerId;

@@ -10,7 +10,6 @@ interface Replicator {
   errorMs: number;
 }
 
-/** What is looked at. */
 export interface ReplicatorView {
   readonly isLeader: boolean;
   /** The other members. */

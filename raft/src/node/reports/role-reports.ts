@@ -7,7 +7,6 @@ import type { Notices } from "./notices.js";
 import { ReplicatorWatch } from "./replicator-watch.js";
 import { RoleWatch, type RoleChange } from "./role-watch.js";
 
-/** The group that is told of. */
 export interface ReportedGroup {
   readonly groupId: number;
   readonly peerId: PeerId;

@@ -4,7 +4,6 @@ import type { GroupOptions, SnapshotOptions } from "../api.js";
 
 const DEFAULTS = { intervalMs: 3_600_000, logEntries: 100_000, logBytes: 64 * 1024 * 1024, keep: 1 };
 
-/** The option with all its defaults. */
 export type ResolvedSnapshotOptions = Required<SnapshotOptions>;
 
 /**

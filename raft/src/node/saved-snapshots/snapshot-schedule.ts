@@ -18,7 +18,6 @@ export interface SnapshotPolicy {
   readonly logBytes: number;
 }
 
-/** A group as the schedule sees it. */
 export interface ScheduledGroup {
   readonly policy: SnapshotPolicy;
   /** Whether it may save now. */

@@ -7,7 +7,6 @@ import type { StateMachine } from "../api.js";
 import type { LentSnapshot, NodeSnapshots } from "../saved-snapshots/node-snapshots.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
-/** A snapshot to read. */
 export interface SnapshotSource {
   readonly disk: Disk;
   readonly directory: string;

@@ -5,7 +5,6 @@ import type { SnapshotFiles } from "../../snapshot/api.js";
 import type { InstalledSnapshot, SnapshotToLoad } from "../apply.js";
 import type { NodeSnapshots } from "../saved-snapshots/node-snapshots.js";
 
-/** What a start rests on. */
 export interface StartParts {
   readonly groupId: number;
   readonly log: GroupLog;

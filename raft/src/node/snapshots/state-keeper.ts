@@ -15,7 +15,6 @@ import type { SnapshotStaging } from "./snapshot-staging.js";
 import { planStart } from "./startup.js";
 import type { AppliedState } from "../storage-adapter.js";
 
-/** The group whose state is kept. */
 export interface KeptGroup {
   readonly groupId: number;
   readonly peerId: PeerId;
@@ -31,7 +30,6 @@ export interface KeptGroup {
   considerTruncation(): void;
 }
 
-/** The state of one group. */
 export class StateKeeper {
   readonly #group: KeptGroup;
   readonly #applier: Applier;

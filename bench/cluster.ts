@@ -6,15 +6,16 @@
  * `--seconds N` (default 5) per measurement, `--concurrency N` (default 256), `--value-bytes N` (default 100), `--keys N` (default 10,000).
  */
 import { mkdtempSync, rmSync } from "node:fs";
-import { cpus, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster } from "@rhea/operator/env-node";
 import { runLoad, type LoadResult } from "./load.js";
 import { residentBytes, withCpu } from "./processes.js";
-import { judge, renderFigure, type Figure } from "./report.js";
+import { judge, row, say, sayMachine, wholeNumber, type Figure } from "./report.js";
 
 const STORES = 3;
 const IDLE_MS = 3_000;
@@ -31,14 +32,7 @@ const { values: flags } = parseArgs({
   },
 });
 
-/** Reads a flag that must be a whole number from 1 on. */
-function count(name: "seconds" | "concurrency" | "value-bytes" | "keys"): number {
-  const value = Number(flags[name]);
-  if (Number.isSafeInteger(value) && value >= 1) return value;
-  process.stderr.write(`--${name}: ${flags[name]} given, expected a whole number of at least 1\n`);
-  process.exit(2);
-}
-
+const count = (name: "seconds" | "concurrency" | "value-bytes" | "keys"): number => wholeNumber(name, flags[name]);
 const settings = {
   seconds: count("seconds"),
   concurrency: count("concurrency"),
@@ -49,11 +43,7 @@ const figures: Figure[] = [];
 
 function note(figure: Figure): void {
   figures.push(figure);
-  process.stdout.write(`${renderFigure(figure)}\n`);
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
+  row(figure);
 }
 
 interface Subject {
@@ -107,7 +97,7 @@ async function startSubject(): Promise<Subject> {
 }
 
 async function measureIdle(stores: ReadonlyMap<string, number>): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
+  await sleep(IDLE_MS);
   for (const [name, pid] of stores) {
     const bytes = residentBytes(pid);
     if (bytes === undefined) continue;
@@ -127,13 +117,7 @@ async function measure(
 ): Promise<LoadResult> {
   const pids = new Map([...subject.pids, ["client (this process)", process.pid]]);
   const { result, used } = await withCpu(pids, () => runLoad(concurrency, seconds, call));
-  note({
-    name: `${name}, ${concurrency} at a time`,
-    unit: "/s",
-    measured: result.perSecond,
-    ...(goal === undefined ? {} : { goal }),
-    better: "more",
-  });
+  note({ name: `${name}, ${concurrency} at a time`, unit: "/s", measured: result.perSecond, goal, better: "more" });
   say(
     `    latency p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms; longest pause ${result.longestPauseMs.toFixed(0)} ms`,
   );
@@ -161,7 +145,7 @@ async function measureAll(subject: Subject, client: RheaClient): Promise<void> {
 
 async function main(): Promise<number> {
   const where = flags.pd === undefined ? `${STORES} stores on this machine` : `cluster at ${flags.pd}`;
-  say(`${where}; ${cpus().length} cores, Node ${process.version}`);
+  sayMachine(where);
   const subject =
     flags.pd === undefined
       ? await startSubject()

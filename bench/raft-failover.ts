@@ -1,7 +1,9 @@
 /** `npm run bench -- raft-failover`: from SIGKILL of a leader's process to a new leader, with the default timeouts. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { LOADED_GROUP, makeLoadedGroup } from "./raft/load.js";
 import { Trio } from "./raft/members.js";
-import { readSettings, row, say, sayMachine, sleep } from "./raft/settings.js";
+import { readSettings } from "./raft/settings.js";
+import { row, say, sayMachine } from "./report.js";
 
 const GOAL_MS = 1_200;
 const LIMIT_MS = 30_000;

@@ -1,7 +1,9 @@
 /** `npm run bench -- raft-idle`: what groups cost that nobody uses: CPU and memory of each of three hosts that all hold the same groups. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { residentBytes } from "./processes.js";
 import { Trio, type Member } from "./raft/members.js";
-import { readSettings, row, say, sayMachine, sleep } from "./raft/settings.js";
+import { readSettings } from "./raft/settings.js";
+import { row, say, sayMachine } from "./report.js";
 
 const GOAL_CORE_PERCENT = 10;
 const GOAL_MIB = 300;

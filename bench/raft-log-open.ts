@@ -16,7 +16,7 @@ import { parseArgs } from "node:util";
 import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import { openLog, type LogRecord, type RaftLog } from "@rhea/raft";
-import { renderFigure } from "./report.js";
+import { row } from "./report.js";
 
 const GIB = 1024 ** 3;
 const GOAL_SECONDS_PER_GIB = 4;
@@ -109,19 +109,16 @@ async function measure(entryBytes: number): Promise<void> {
     const written = await timed(() => fill(directory, entryBytes, groups, Number(flags.run)));
     const entries = written.result;
     const name = (what: string): string => `${what}, entries of ${entryBytes} bytes`;
-    const show = (figure: Parameters<typeof renderFigure>[0]): void => {
-      process.stdout.write(`${renderFigure(figure)}\n`);
-    };
-    show({ name: name("append"), unit: "/s", measured: entries / written.seconds, better: "more" });
-    show({ name: name("append CPU"), unit: "us", measured: (written.cpuSeconds / entries) * 1e6, better: "less" });
+    row({ name: name("append"), unit: "/s", measured: entries / written.seconds, better: "more" });
+    row({ name: name("append CPU"), unit: "us", measured: (written.cpuSeconds / entries) * 1e6, better: "less" });
     const program = fileURLToPath(import.meta.url);
     const output = execFileSync(process.execPath, [...process.execArgv, program, "--open", directory]);
     const opened = JSON.parse(output.toString()) as Opened;
     const gib = opened.fileBytes / GIB;
     const goal = GOAL_SECONDS_PER_GIB * gib;
-    show({ name: name(`open ${gib.toFixed(2)} GiB`), unit: "s", measured: opened.seconds, goal, better: "less" });
-    show({ name: name("open CPU"), unit: "s", measured: opened.cpuSeconds, better: "less" });
-    show({ name: name("memory of the opener"), unit: "MiB", measured: opened.residentMiB, better: "less" });
+    row({ name: name(`open ${gib.toFixed(2)} GiB`), unit: "s", measured: opened.seconds, goal, better: "less" });
+    row({ name: name("open CPU"), unit: "s", measured: opened.cpuSeconds, better: "less" });
+    row({ name: name("memory of the opener"), unit: "MiB", measured: opened.residentMiB, better: "less" });
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -1,4 +1,5 @@
 /** The process that benchmarks of raft fork: one raft host, told what to do by its parent. Not a command of its own. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
 import type { CommittedEntry, RaftNode } from "@rhea/raft";
 import { Latencies } from "./raft/latencies.js";
@@ -24,10 +25,6 @@ function nodeOf(group: number): RaftNode {
   const node = opened().host.group(group);
   if (node === undefined) throw new RheaError("NOT_FOUND", `group ${group} is not here`);
   return node;
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /** One of the proposals that are always on their way. */
@@ -112,18 +109,9 @@ const calls: MemberCalls = {
     });
     return { address: member.address };
   },
-  connect(addresses) {
-    opened().connect(addresses);
-    return Promise.resolve();
-  },
-  createGroups(request) {
-    opened().createGroups(request);
-    return Promise.resolve();
-  },
-  campaign(request) {
-    opened().campaign(request);
-    return Promise.resolve();
-  },
+  connect: async (addresses) => opened().connect(addresses),
+  createGroups: async (request) => opened().createGroups(request),
+  campaign: async (request) => opened().campaign(request),
   async lead(group) {
     const node = nodeOf(group);
     while (!node.isLeader) {
@@ -134,25 +122,16 @@ const calls: MemberCalls = {
   },
   propose,
   read,
-  usage() {
+  async usage() {
     const { host, log } = opened();
     const { user, system } = process.cpuUsage();
-    const { turns, messagesSent, readIndexRounds, leaders } = host.stats();
+    const { turns, messagesSent, readIndexRounds: readRounds, leaders } = host.stats();
     const { syncs, syncSeconds } = log.stats();
-    const cpuMicroseconds = user + system;
-    return Promise.resolve({
-      cpuMicroseconds,
-      turns,
-      syncs,
-      syncSeconds,
-      messagesSent,
-      readRounds: readIndexRounds,
-      leaders,
-    });
+    return { cpuMicroseconds: user + system, turns, syncs, syncSeconds, messagesSent, readRounds, leaders };
   },
-  group(group) {
+  async group(group) {
     const { leader, lastIndex, applied } = nodeOf(group).status();
-    return Promise.resolve({ leader, lastIndex, applied });
+    return { leader, lastIndex, applied };
   },
   close: () => opened().close(),
 };

@@ -1,7 +1,8 @@
 /** `npm run bench -- raft-read-index`: linearizable reads (`readIndex()`) per second of one group, on its leader and on a follower. */
 import { makeLoadedGroup, measure, renderCpu } from "./raft/load.js";
 import { Trio } from "./raft/members.js";
-import { readSettings, row, say, sayMachine } from "./raft/settings.js";
+import { readSettings } from "./raft/settings.js";
+import { row, say, sayMachine } from "./report.js";
 
 const GOAL_PER_SECOND = 200_000;
 const WARM_UP_SECONDS = 1;
@@ -22,7 +23,7 @@ try {
       name: `ReadIndex on the ${storeId === 1 ? "leader" : "follower"}, ${outstanding} at a time`,
       unit: "/s",
       measured: operations / result.seconds,
-      ...(storeId === 1 ? { goal: GOAL_PER_SECOND } : {}),
+      goal: storeId === 1 ? GOAL_PER_SECOND : undefined,
       better: "more",
     });
     say(`    ${renderCpu(result, storeId)}`);

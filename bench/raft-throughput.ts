@@ -4,7 +4,8 @@
  */
 import { makeLoadedGroup, measure, renderCpu } from "./raft/load.js";
 import { Trio } from "./raft/members.js";
-import { readSettings, row, say, sayMachine } from "./raft/settings.js";
+import { readSettings } from "./raft/settings.js";
+import { row, say, sayMachine } from "./report.js";
 
 const GOAL_PER_SECOND = 60_000;
 const GOAL_CPU = 20;

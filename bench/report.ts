@@ -1,4 +1,5 @@
 /** The figures as they are printed: name, goal, measured, verdict. */
+import { cpus } from "node:os";
 
 /** How a figure stands to its goal. */
 export type Verdict = "met" | "half" | "missed" | "";
@@ -8,8 +9,7 @@ export interface Figure {
   readonly unit: string;
   readonly measured: number;
   /** Absent: no goal, for information. */
-  readonly goal?: number;
-  /** Whether more or less is better. */
+  readonly goal?: number | undefined;
   readonly better: "more" | "less";
 }
 
@@ -24,8 +24,29 @@ function number(value: number): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 10 ? 2 : value < 100 ? 1 : 0 });
 }
 
-export function renderFigure(figure: Figure): string {
+function renderFigure(figure: Figure): string {
   const { name, unit, measured, goal, better } = figure;
   const wanted = goal === undefined ? "" : `goal ${better === "more" ? ">=" : "<="} ${number(goal)} ${unit}`;
   return `${name.padEnd(46)} ${`${number(measured)} ${unit}`.padStart(16)}   ${wanted.padEnd(22)} ${judge(figure)}`.trimEnd();
+}
+
+export function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+export function row(figure: Figure): void {
+  say(renderFigure(figure));
+}
+
+/** Prints what the figures depend on. */
+export function sayMachine(what: string): void {
+  say(`${what}; ${cpus().length} cores, Node ${process.version}`);
+}
+
+/** Reads a flag's value; ends the process if it is wrong. */
+export function wholeNumber(flag: string, given: string): number {
+  const value = Number(given);
+  if (Number.isSafeInteger(value) && value >= 1) return value;
+  process.stderr.write(`--${flag}: ${given} given, expected a whole number of at least 1\n`);
+  process.exit(2);
 }

@@ -1,7 +1,6 @@
-/** The flags that all raft benchmarks share, and how their figures are printed. */
-import { cpus } from "node:os";
+/** The flags that all raft benchmarks share. */
 import { parseArgs } from "node:util";
-import { renderFigure, type Figure } from "../report.js";
+import { wholeNumber } from "../report.js";
 
 /** The names of the flags with a number. */
 export type Count = "seconds" | "outstanding" | "value-bytes" | "groups" | "kills";
@@ -35,28 +34,11 @@ export function readSettings(): Settings {
     count: (name, usual, short) => {
       const given = values[name];
       if (given === undefined) return quick ? short : usual;
-      const value = Number(given);
-      if (Number.isSafeInteger(value) && value >= 1) return value;
-      process.stderr.write(`--${name}: ${given} given, expected a whole number of at least 1\n`);
-      process.exit(2);
+      return wholeNumber(name, given);
     },
   };
 }
 
 export function say(line: string): void {
   process.stdout.write(`${line}\n`);
-}
-
-/** Prints one row of goal and measured. */
-export function row(figure: Figure): void {
-  say(renderFigure(figure));
-}
-
-/** Prints what the figures depend on. */
-export function sayMachine(what: string): void {
-  say(`${what}; ${cpus().length} cores, Node ${process.version}`);
-}
-
-export function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

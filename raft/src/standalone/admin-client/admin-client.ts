@@ -26,7 +26,7 @@ export interface CliServiceOptions {
 /** How one call is made. */
 export interface CliCallOptions extends ChangeOptions {
   /** Ms for the whole call; default the service's. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Members as a configuration, or as its text. */
@@ -141,10 +141,51 @@ const DEFAULTS = { timeoutMs: 30_000, attemptTimeoutMs: 1_000, retryMs: 100 };
 
 /** Makes a client of the CliService. It connects when it is asked something. */
 export function createCliService(options: CliServiceOptions): CliService {
-  return new Client({ ...DEFAULTS, ...options });
+  const client = new Client({ ...DEFAULTS, ...options });
+  /** A call that changes the members: `toRequest` says how the peers are named. */
+  const change =
+    <T>(method: CliMethod, toRequest: (named: T) => CliRequestInit) =>
+    async (groupId: number, configuration: GivenConfiguration, named: T, given: CliCallOptions = {}) => {
+      const { withoutCatchUp = false, catchUpMargin = 0, catchUpTimeoutMs = 0 } = given;
+      const request = { ...toRequest(named), withoutCatchUp, catchUpMargin, catchUpTimeoutMs };
+      return membersOf(await client.callLeader(method, groupId, configuration, request, given));
+    };
+  const list =
+    (method: CliMethod): CliService["getPeers"] =>
+    async (groupId, configuration, given) =>
+      membersOf(await client.callLeader(method, groupId, configuration, {}, given));
+  return {
+    addPeer: change(CliMethods.AddPeer, onePeer),
+    removePeer: change(CliMethods.RemovePeer, onePeer),
+    changePeers: change(CliMethods.ChangePeers, allPeers),
+    addLearners: change(CliMethods.AddLearners, allLearners),
+    removeLearners: change(CliMethods.RemoveLearners, allLearners),
+    resetLearners: change(CliMethods.ResetLearners, allLearners),
+    learnerToFollower: change(CliMethods.LearnerToFollower, onePeer),
+    getPeers: async (...args) => (await list(CliMethods.GetPeers)(...args)).filter(({ role }) => role === "voter"),
+    getAlivePeers: list(CliMethods.GetAlivePeers),
+    getLearners: list(CliMethods.GetLearners),
+    getAliveLearners: list(CliMethods.GetAliveLearners),
+    async getLeader(groupId, configuration, given) {
+      // Who leads is asked of the leader itself: another one's word may be old.
+      const { leader } = await client.callLeader(CliMethods.GetPeers, groupId, configuration, {}, given);
+      if (leader !== null) return peerFromWire(leader);
+      throw new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId} lost its leader during the call: retry`);
+    },
+    async resetPeer(groupId, peer, peers, given) {
+      return membersOf(await client.callPeer(CliMethods.ResetPeers, peer, { groupId, ...allPeers(peers) }, given));
+    },
+    async snapshot(groupId, peer, given) {
+      return { index: (await client.callPeer(CliMethods.Snapshot, peer, { groupId }, given)).snapshotIndex };
+    },
+    transferLeader: (...args) => client.transferLeader(...args),
+    rebalance: (...args) => client.rebalance(...args),
+    close: () => client.close(),
+  };
 }
 
-class Client implements CliService {
+/** The ways to a group's leader and to one peer, and the calls that take several rounds. */
+class Client {
   readonly #options: Required<CliServiceOptions>;
   readonly #calls: LeaderCalls;
 
@@ -153,153 +194,32 @@ class Client implements CliService {
     this.#calls = new LeaderCalls(options);
   }
 
-  addPeer(
-    groupId: number,
-    configuration: GivenConfiguration,
-    peer: PeerInfo,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(CliMethods.AddPeer, groupId, configuration, { peer: peerToWire(peer) }, options);
-  }
-
-  removePeer(
-    groupId: number,
-    configuration: GivenConfiguration,
-    peer: PeerInfo,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(CliMethods.RemovePeer, groupId, configuration, { peer: peerToWire(peer) }, options);
-  }
-
-  changePeers(
-    groupId: number,
-    configuration: GivenConfiguration,
-    peers: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(CliMethods.ChangePeers, groupId, configuration, { peers: toWire(peers) }, options);
-  }
-
-  async resetPeer(
-    groupId: number,
-    peer: PeerInfo,
-    peers: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    const request = { groupId, peer: peerToWire(peer), peers: toWire(peers) };
-    return membersOf(await this.#callPeer(CliMethods.ResetPeers, peer, request, options));
-  }
-
-  addLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learners: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(CliMethods.AddLearners, groupId, configuration, { peers: learnersToWire(learners) }, options);
-  }
-
-  removeLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learners: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(
-      CliMethods.RemoveLearners,
-      groupId,
-      configuration,
-      { peers: learnersToWire(learners) },
-      options,
-    );
-  }
-
-  resetLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learners: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(CliMethods.ResetLearners, groupId, configuration, { peers: learnersToWire(learners) }, options);
-  }
-
-  learnerToFollower(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learner: PeerInfo,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return this.#change(CliMethods.LearnerToFollower, groupId, configuration, { peer: peerToWire(learner) }, options);
-  }
-
   async transferLeader(
     groupId: number,
     configuration: GivenConfiguration,
     peer: PeerInfo | "any",
     options?: CliCallOptions,
   ): Promise<void> {
-    const request = peer === "any" ? { any: true } : { peer: peerToWire(peer) };
+    const request = peer === "any" ? { any: true } : onePeer(peer);
     const { clock, scheduler, retryMs, timeoutMs } = this.#options;
     const deadlineMs = clock.monotonicMs() + (options?.timeoutMs ?? timeoutMs);
     const left = () => ({ timeoutMs: deadlineMs - clock.monotonicMs() });
     for (;;) {
       const beganMs = clock.monotonicMs();
       try {
-        await this.#callLeader(CliMethods.TransferLeader, groupId, configuration, request, left());
+        await this.callLeader(CliMethods.TransferLeader, groupId, configuration, request, left());
         break;
       } catch (error) {
         // The group takes no writes during an attempt, so it gets as much time between two. A new voter stands for election only once it has applied that it is one.
         const restMs = Math.max(retryMs, clock.monotonicMs() - beganMs);
         if (peer === "any" || RheaError.from(error).code !== "TRANSFER_FAILED" || left().timeoutMs < 3 * restMs)
           throw error;
-        const alive = await this.getAlivePeers(groupId, configuration, left());
+        const { peers: alive } = await this.callLeader(CliMethods.GetAlivePeers, groupId, configuration, {}, left());
         if (!alive.some(({ storeId }) => storeId === peer.storeId)) throw error;
         await new Promise<void>((resolve) => scheduler.setTimer(restMs, resolve));
       }
     }
     this.#calls.forget(groupId);
-  }
-
-  async snapshot(groupId: number, peer: PeerInfo, options?: CliCallOptions): Promise<{ readonly index: number }> {
-    const request = { groupId, peer: peerToWire(peer) };
-    const { snapshotIndex } = await this.#callPeer(CliMethods.Snapshot, peer, request, options);
-    return { index: snapshotIndex };
-  }
-
-  async getLeader(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<PeerInfo> {
-    // Who leads is asked of the leader itself: another one's word may be old.
-    const { leader } = await this.#callLeader(CliMethods.GetPeers, groupId, configuration, {}, options);
-    if (leader !== null) return peerFromWire(leader);
-    throw new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId} lost its leader during the call: retry`);
-  }
-
-  async getPeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration> {
-    const response = await this.#callLeader(CliMethods.GetPeers, groupId, configuration, {}, options);
-    return membersOf(response).filter(({ role }) => role === "voter");
-  }
-
-  async getAlivePeers(
-    groupId: number,
-    configuration: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return membersOf(await this.#callLeader(CliMethods.GetAlivePeers, groupId, configuration, {}, options));
-  }
-
-  async getLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return membersOf(await this.#callLeader(CliMethods.GetLearners, groupId, configuration, {}, options));
-  }
-
-  async getAliveLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration> {
-    return membersOf(await this.#callLeader(CliMethods.GetAliveLearners, groupId, configuration, {}, options));
   }
 
   async rebalance(
@@ -310,7 +230,7 @@ class Client implements CliService {
     const groups: LedGroup[] = [];
     const failed = new Map<number, RheaError>();
     for (const groupId of groupIds) {
-      const response = await this.#callLeader(CliMethods.GetAlivePeers, groupId, configuration, {}, options);
+      const response = await this.callLeader(CliMethods.GetAlivePeers, groupId, configuration, {}, options);
       if (response.leader === null) continue;
       groups.push({ groupId, leader: peerFromWire(response.leader), voters: membersOf(response) });
     }
@@ -330,19 +250,7 @@ class Client implements CliService {
     this.#calls.close();
   }
 
-  async #change(
-    method: CliMethod,
-    groupId: number,
-    configuration: GivenConfiguration,
-    request: CliRequestInit,
-    options: CliCallOptions = {},
-  ): Promise<Configuration> {
-    const { withoutCatchUp = false, catchUpMargin = 0, catchUpTimeoutMs = 0 } = options;
-    const how = { withoutCatchUp, catchUpMargin, catchUpTimeoutMs };
-    return membersOf(await this.#callLeader(method, groupId, configuration, { ...request, ...how }, options));
-  }
-
-  #callLeader(
+  callLeader(
     method: CliMethod,
     groupId: number,
     configuration: GivenConfiguration,
@@ -353,28 +261,33 @@ class Client implements CliService {
     return this.#calls.callLeader(toList(configuration), method, { ...request, groupId }, timeoutMs);
   }
 
-  async #callPeer(
+  async callPeer(
     method: CliMethod,
-    { peerId, address }: PeerInfo,
+    peer: PeerInfo,
     request: CliRequestInit,
     options: CliCallOptions = {},
   ): Promise<CliResponse> {
+    const { peerId, address } = peer;
     if (address === undefined) throw new RheaError("INVALID_ARGUMENT", `peer ${peerId} is given without its address`);
     const { timeoutMs = this.#options.timeoutMs } = options;
-    return this.#calls.callAt(address, method, request, timeoutMs);
+    return this.#calls.callAt(address, method, { ...request, ...onePeer(peer) }, timeoutMs);
   }
 }
 
-function toList(configuration: GivenConfiguration): Configuration {
+export function toList(configuration: GivenConfiguration): Configuration {
   return typeof configuration === "string" ? parseConfiguration(configuration) : configuration;
 }
 
-function toWire(configuration: GivenConfiguration): CliRequestInit["peers"] {
-  return toList(configuration).map(peerToWire);
+function onePeer(peer: PeerInfo): CliRequestInit {
+  return { peer: peerToWire(peer) };
 }
 
-function learnersToWire(configuration: GivenConfiguration): CliRequestInit["peers"] {
-  return toList(configuration).map((peer) => peerToWire({ ...peer, role: "learner" }));
+function allPeers(configuration: GivenConfiguration): CliRequestInit {
+  return { peers: toList(configuration).map(peerToWire) };
+}
+
+function allLearners(configuration: GivenConfiguration): CliRequestInit {
+  return allPeers(toList(configuration).map((peer) => ({ ...peer, role: "learner" })));
 }
 
 function membersOf({ peers }: CliResponse): PeerInfo[] {

@@ -1,8 +1,8 @@
 /** JRaft's RouteTable: which groups there are, who their members are, and who leads them, for a client that sends its own requests. */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo } from "../../node/index.js";
-import type { CliService, GivenConfiguration } from "./admin-client.js";
-import { parseConfiguration, type Configuration } from "./configuration.js";
+import { toList, type CliService, type GivenConfiguration } from "./admin-client.js";
+import type { Configuration } from "./configuration.js";
 
 /** Routes of some groups. Nothing is refreshed by itself: do so when a process says that it does not lead. */
 export interface RouteTable {
@@ -26,94 +26,52 @@ export interface RouteTable {
 
 /** Makes a table that asks by means of `cli`; the caller closes that. */
 export function createRouteTable(cli: Pick<CliService, "getLeader" | "getPeers" | "getLearners">): RouteTable {
-  return new Table(cli);
+  const routes = new Map<number, Route>();
+  const routeOf = (groupId: number): Route => {
+    const route = routes.get(groupId);
+    if (route !== undefined) return route;
+    throw new RheaError("NOT_FOUND", `group ${groupId} is not in the route table: update its configuration first`);
+  };
+  const table: RouteTable = {
+    updateConfiguration(groupId, given) {
+      const configuration = toList(given);
+      if (configuration.length === 0) {
+        throw new RheaError("INVALID_ARGUMENT", `group ${groupId}: a configuration without peers`);
+      }
+      const route = routes.get(groupId) ?? { configuration, leader: undefined, asking: undefined };
+      routes.set(groupId, route);
+      route.configuration = configuration;
+      if (!configuration.some(({ storeId }) => storeId === route.leader?.storeId)) route.leader = undefined;
+    },
+    configuration: (groupId) => routes.get(groupId)?.configuration,
+    updateLeader: (groupId, leader) => void (routeOf(groupId).leader = leader),
+    selectLeader: (groupId) => routes.get(groupId)?.leader,
+    async refreshLeader(groupId, timeoutMs) {
+      const route = routeOf(groupId);
+      const ask = async (): Promise<PeerInfo> => {
+        route.leader = undefined;
+        route.leader = await cli.getLeader(groupId, route.configuration, { timeoutMs });
+        return route.leader;
+      };
+      return (route.asking ??= ask().finally(() => (route.asking = undefined)));
+    },
+    async refreshConfiguration(groupId, timeoutMs) {
+      const route = routeOf(groupId);
+      const voters = await cli.getPeers(groupId, route.configuration, { timeoutMs });
+      const learners = await cli.getLearners(groupId, route.configuration, { timeoutMs });
+      const configuration = [...voters, ...learners];
+      // Not for a group that was removed meanwhile.
+      if (routes.get(groupId) === route) table.updateConfiguration(groupId, configuration);
+      return configuration;
+    },
+    removeGroup: (groupId) => routes.delete(groupId),
+    groups: () => [...routes.keys()].sort((a, b) => a - b),
+  };
+  return table;
 }
 
 interface Route {
   configuration: Configuration;
   leader: PeerInfo | undefined;
   asking: Promise<PeerInfo> | undefined;
-}
-
-class Table implements RouteTable {
-  readonly #cli: Pick<CliService, "getLeader" | "getPeers" | "getLearners">;
-  readonly #routes = new Map<number, Route>();
-
-  constructor(cli: Pick<CliService, "getLeader" | "getPeers" | "getLearners">) {
-    this.#cli = cli;
-  }
-
-  updateConfiguration(groupId: number, given: GivenConfiguration): void {
-    const configuration = typeof given === "string" ? parseConfiguration(given) : given;
-    if (configuration.length === 0) {
-      throw new RheaError("INVALID_ARGUMENT", `group ${groupId}: a configuration without peers`);
-    }
-    const route = this.#routes.get(groupId);
-    if (route === undefined) {
-      this.#routes.set(groupId, { configuration, leader: undefined, asking: undefined });
-      return;
-    }
-    route.configuration = configuration;
-    if (!configuration.some(({ storeId }) => storeId === route.leader?.storeId)) route.leader = undefined;
-  }
-
-  configuration(groupId: number): Configuration | undefined {
-    return this.#routes.get(groupId)?.configuration;
-  }
-
-  updateLeader(groupId: number, leader: PeerInfo | undefined): void {
-    this.#require(groupId).leader = leader;
-  }
-
-  selectLeader(groupId: number): PeerInfo | undefined {
-    return this.#routes.get(groupId)?.leader;
-  }
-
-  refreshLeader(groupId: number, timeoutMs?: number): Promise<PeerInfo> {
-    const route = this.#routes.get(groupId);
-    if (route === undefined) return Promise.reject(unknown(groupId));
-    route.asking ??= this.#askLeader(groupId, route, timeoutMs).finally(() => {
-      route.asking = undefined;
-    });
-    return route.asking;
-  }
-
-  async refreshConfiguration(groupId: number, timeoutMs?: number): Promise<Configuration> {
-    const route = this.#require(groupId);
-    const options = timeoutMs === undefined ? {} : { timeoutMs };
-    const voters = await this.#cli.getPeers(groupId, route.configuration, options);
-    const learners = await this.#cli.getLearners(groupId, route.configuration, options);
-    const configuration = [...voters, ...learners];
-    // Not for a group that was removed meanwhile.
-    if (this.#routes.get(groupId) === route) this.updateConfiguration(groupId, configuration);
-    return configuration;
-  }
-
-  removeGroup(groupId: number): boolean {
-    return this.#routes.delete(groupId);
-  }
-
-  groups(): readonly number[] {
-    return [...this.#routes.keys()].sort((a, b) => a - b);
-  }
-
-  async #askLeader(groupId: number, route: Route, timeoutMs: number | undefined): Promise<PeerInfo> {
-    route.leader = undefined;
-    route.leader = await this.#cli.getLeader(
-      groupId,
-      route.configuration,
-      timeoutMs === undefined ? {} : { timeoutMs },
-    );
-    return route.leader;
-  }
-
-  #require(groupId: number): Route {
-    const route = this.#routes.get(groupId);
-    if (route === undefined) throw unknown(groupId);
-    return route;
-  }
-}
-
-function unknown(groupId: number): RheaError {
-  return new RheaError("NOT_FOUND", `group ${groupId} is not in the route table: update its configuration first`);
 }

@@ -5,6 +5,19 @@ import { Group, texts } from "./testing/group.js";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
+/** Peer 3 is cut off, and lacks entries that the leader has compacted. */
+function behindSnapshot(): Group {
+  const group = new Group();
+  group.elect(1);
+  group.isolate(3);
+  for (let i = 0; i < 10; i++) group.raw(1).propose(bytes(`${i}`));
+  group.settle();
+  const { storage } = group.get(1);
+  storage.createSnapshot(10, group.raw(1).status().confState, bytes("state"));
+  storage.compact(10);
+  return group;
+}
+
 /** Leads to the raft paper's figure 8 (d): peer 1 leads term 4 and has brought its entry of term 2 to a majority, but none of term 4. */
 function figureEight(): Group {
   const group = new Group({ voters: [1, 2, 3], maxSizePerMsg: 0 });
@@ -137,14 +150,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
   });
 
   it("a follower behind the leader's snapshot is given it, and the log from there on", () => {
-    const group = new Group();
-    group.elect(1);
-    group.isolate(3);
-    for (let i = 0; i < 10; i++) group.raw(1).propose(bytes(`${i}`));
-    group.settle();
-    const { storage } = group.get(1);
-    storage.createSnapshot(10, group.raw(1).status().confState, bytes("state"));
-    storage.compact(10);
+    const group = behindSnapshot();
     group.heal();
     group.tick(1, 1);
     group.settle();
@@ -154,14 +160,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
   });
 
   it("a failed snapshot is sent again after a heartbeat", () => {
-    const group = new Group();
-    group.elect(1);
-    group.isolate(3);
-    for (let i = 0; i < 10; i++) group.raw(1).propose(bytes(`${i}`));
-    group.settle();
-    const { storage } = group.get(1);
-    storage.createSnapshot(10, group.raw(1).status().confState, bytes("state"));
-    storage.compact(10);
+    const group = behindSnapshot();
     group.passes = (m) => m.type !== "snap";
     group.tick(1, 1);
     group.settle();

@@ -3,8 +3,7 @@ import { TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { viewOf } from "./byte-io.js";
 import { markPath } from "./durable-mark.js";
-import { findFrameHeaders, frameEnd, type FrameHeader } from "./frame-codec.js";
-import { readSegmentHead, segmentSalt } from "./segment-head.js";
+import { frameEnd, type FrameHeader } from "./frame-codec.js";
 import {
   created,
   DIRECTORY,
@@ -17,18 +16,11 @@ import {
   openTestLog,
   segmentFile,
 } from "./testing/test-log.js";
+import { framesOf } from "./testing/fault-matrix.js";
 
 /** Frames of a segment, in order. */
-function framesOf(disk: TestDisk, sequence: number): FrameHeader[] {
-  const bytes = disk.content(segmentFile(sequence));
-  const reading = readSegmentHead(bytes, "test");
-  assert.ok(reading.state === "good");
-  const { head } = reading;
-  return findFrameHeaders(bytes, reading.bytes, segmentSalt(head.logId, head.sequence));
-}
-
 function frameAt(disk: TestDisk, segment: number, i: number): FrameHeader {
-  const frame = framesOf(disk, segment).at(i);
+  const frame = framesOf(disk, segmentFile(segment)).at(i);
   assert.ok(frame);
   return frame;
 }

@@ -7,7 +7,6 @@ const BATCHES = RaftMethods.Messages.path;
 
 describe("raft host: reads by lease", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
     world = new TestWorld();
@@ -16,9 +15,7 @@ describe("raft host: reads by lease", () => {
     await world.write("one");
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   /** Reads and returns whether that took a message to anybody. */
   async function read(store: TestStore): Promise<boolean> {
@@ -62,7 +59,7 @@ describe("raft host: reads by lease", () => {
       await world.start(3);
       await world.write("one");
       const old = world.leader() as TestStore;
-      const [restarted, behind] = others(old) as [TestStore, TestStore];
+      const [restarted, behind] = world.others(old) as [TestStore, TestStore];
       world.net.cut(old.name, behind.name);
       await world.write("two", [old, restarted]);
       await world.time.advance(1_000 + 40 * seed);
@@ -86,7 +83,7 @@ describe("raft host: reads by lease", () => {
   it("are not answered by a leader that was cut off for an election timeout", async () => {
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
-    await world.time.until("a new leader", () => others(old).some((store) => store.node().isLeader));
+    await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
     let done = false;
     old
       .node()
@@ -104,7 +101,6 @@ describe("raft host: reads by lease", () => {
 
 describe("raft host: who leads, who is told", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
   const peersWith = (groupId: number, priorities: readonly number[]): PeerInfo[] =>
     world.stores.map(({ storeId }, i) => ({
       peerId: groupId * 10 + storeId,
@@ -117,9 +113,7 @@ describe("raft host: who leads, who is told", () => {
     world = new TestWorld();
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("the peer of the highest priority is elected, and the next one when it is gone", async () => {
     await world.start(3, []);
@@ -151,7 +145,7 @@ describe("raft host: who leads, who is told", () => {
     stalled.node(8).apply({ data: Buffer.from("two") });
     const since = world.time.nowMs;
     await world.time.until("others lead both", () =>
-      [7, 8].every((groupId) => others(stalled).some((store) => store.node(groupId).isLeader)),
+      [7, 8].every((groupId) => world.others(stalled).some((store) => store.node(groupId).isLeader)),
     );
     // An election timeout until the stall counts as one, and no other after it.
     ok(world.time.nowMs - since < 1_500, `took ${world.time.nowMs - since} ms`);
@@ -167,7 +161,7 @@ describe("raft host: who leads, who is told", () => {
     await world.write("one");
     world.hostOptions = { onNewerPeer: (message) => newer.push(message) };
     const leader = world.leader() as TestStore;
-    const [moved] = others(leader) as [TestStore];
+    const [moved] = world.others(leader) as [TestStore];
     moved.kill();
     const done = async (what: Promise<unknown>): Promise<void> => {
       let isDone = false;
@@ -201,7 +195,7 @@ describe("raft host: who leads, who is told", () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
     const asked: number[] = [];
-    const [moved] = others(leader) as [TestStore];
+    const [moved] = world.others(leader) as [TestStore];
     const get = world.addresses.get.bind(world.addresses);
     world.addresses.get = (storeId) => {
       asked.push(storeId);
@@ -221,7 +215,7 @@ describe("raft host: who leads, who is told", () => {
     await world.start(3);
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [gone, left] = others(leader) as [TestStore, TestStore];
+    const [gone, left] = world.others(leader) as [TestStore, TestStore];
     gone.kill();
     await world.time.advance(1_000);
     const text = leader.host.describe();

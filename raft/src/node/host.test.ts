@@ -10,16 +10,13 @@ const code =
 
 describe("raft host: proposals, failures and restarts", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
     world = new TestWorld();
     await world.start(3);
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("elects a leader and applies what it proposes everywhere, with the context at the proposer only", async () => {
     await world.write("one");
@@ -49,7 +46,7 @@ describe("raft host: proposals, failures and restarts", () => {
   it("refuses proposals on followers, naming the leader", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     throws(
       () => {
         follower.node().apply({ data: Buffer.from("x") });
@@ -102,8 +99,8 @@ describe("raft host: proposals, failures and restarts", () => {
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
     old.node().apply({ data: Buffer.from("lost"), context: "lost" });
-    await world.time.until("a new leader", () => others(old).some((store) => store.node().isLeader));
-    await world.write("two", others(old));
+    await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
+    await world.write("two", world.others(old));
     world.net.heal();
     await world.time.until("the old leader caught up", () => old.texts().includes("two"));
     for (const store of world.stores) deepEqual(store.texts(), ["one", "two"]);
@@ -117,7 +114,7 @@ describe("raft host: proposals, failures and restarts", () => {
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
     old.node().apply({ data: Buffer.from("lost"), context: "lost" });
-    await world.time.until("a new leader", () => others(old).some((store) => store.node().isLeader));
+    await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
     world.net.heal();
     await world.time.until("dropped", () => old.machine().dropped.length > 0);
     deepEqual(old.machine().dropped, [{ context: "lost", code: "STALE_COMMAND", maybeApplied: false }]);
@@ -144,7 +141,7 @@ describe("raft host: proposals, failures and restarts", () => {
       new Promise((resolve) => {
         release = resolve;
       });
-    await world.write("two", others(first));
+    await world.write("two", world.others(first));
     await world.write("free", world.stores, 8);
     deepEqual(first.texts(), ["one"]);
     first.machine().beforeApply = undefined;
@@ -163,8 +160,8 @@ describe("raft host: proposals, failures and restarts", () => {
     ok(/entries \d+ to \d+ failed: disk on fire/.test(old.node().status().error?.message ?? ""));
     ok(old.machine().happened.some((what) => what.startsWith("error ")));
     equal(old.node().isLeader, false);
-    await world.time.until("a new leader", () => others(old).some((store) => store.node().isLeader));
-    await world.write("three", others(old));
+    await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
+    await world.write("three", world.others(old));
   });
 
   it("tells of a group in error that it leads no more, and that what is in its log may still be applied", async () => {
@@ -190,14 +187,14 @@ describe("raft host: proposals, failures and restarts", () => {
     const happened = old.machine().happened.slice(-2);
     equal(happened[0], "stops leading");
     await world.time.until("the others applied it", () =>
-      others(old).every((store) => store.texts().includes("three")),
+      world.others(old).every((store) => store.texts().includes("three")),
     );
   });
 
   it("moves leadership where it is told to", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [target] = others(leader) as [TestStore];
+    const [target] = world.others(leader) as [TestStore];
     let done = false;
     void leader
       .node()
@@ -213,7 +210,7 @@ describe("raft host: proposals, failures and restarts", () => {
   it("fails a transfer to a voter that does not answer, and leads on", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [target] = others(leader) as [TestStore];
+    const [target] = world.others(leader) as [TestStore];
     target.kill();
     let failure: RheaError | undefined;
     leader
@@ -273,7 +270,7 @@ describe("raft host: proposals, failures and restarts", () => {
   it("refuses a peer id that was destroyed, and takes no messages for it", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [gone] = others(leader) as [TestStore];
+    const [gone] = world.others(leader) as [TestStore];
     await gone.host.destroyGroup(7, { confVer: 2, version: 1 });
     await world.time.advance(2_000);
     equal(gone.host.group(7), undefined);

@@ -5,9 +5,20 @@ import { TestWorld, type TestStore } from "./testing/test-store.js";
 
 describe("raft node: what its user sees", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
   const events = (changes: readonly ReplicatorChange[]): string[] =>
     changes.map(({ peer, state }) => `${peer.peerId} ${state}`);
+
+  /** Starts a group, and restarts a follower after the leader's log was cut: it needs a snapshot. */
+  async function restartBehind(): Promise<TestStore> {
+    await world.start(3, [7], { maxLogEntries: 20 });
+    const leader = await world.elected();
+    const [behind] = world.others(leader) as [TestStore];
+    behind.kill();
+    for (let i = 0; i < 30; i++) await world.write(`w${i}`, [leader]);
+    await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
+    await behind.open({ maxLogEntries: 20 });
+    return behind;
+  }
 
   beforeEach(() => {
     world = new TestWorld();
@@ -49,7 +60,7 @@ describe("raft node: what its user sees", () => {
     await world.start(3, [7], { maxPendingProposals: 2 });
     const leader = await world.elected();
     await world.write("first");
-    for (const store of others(leader)) world.net.isolate(store.name, world.names);
+    for (const store of world.others(leader)) world.net.isolate(store.name, world.names);
     const node = leader.node();
     const propose = (text: string, deadlineMs: number): void => {
       node.apply({ data: Buffer.from(text), context: text, onBusy: "wait", deadlineMs });
@@ -80,7 +91,7 @@ describe("raft node: what its user sees", () => {
     await world.start(3);
     const leader = await world.elected();
     await world.write("one");
-    const [follower, other] = others(leader) as [TestStore, TestStore];
+    const [follower, other] = world.others(leader) as [TestStore, TestStore];
     const told: string[] = [];
     for (const store of [follower, other]) {
       const machine = store.machine();
@@ -117,7 +128,7 @@ describe("raft node: what its user sees", () => {
     const leader = await world.elected();
     await world.write("one");
     await world.time.advance(2_000);
-    const [a, b] = others(leader).map((store) => 10 + store.storeId) as [number, number];
+    const [a, b] = world.others(leader).map((store) => 10 + store.storeId) as [number, number];
     deepEqual(new Set(events(changes)), new Set([`${a} created`, `${a} online`, `${b} created`, `${b} online`]));
     changes.length = 0;
     const away = world.store(a - 10);
@@ -170,9 +181,9 @@ describe("raft node: what its user sees", () => {
     const leader = await world.elected();
     await world.write("a");
     await world.write("bb");
-    const [slow] = others(leader) as [TestStore];
+    const [slow] = world.others(leader) as [TestStore];
     world.net.isolate(slow.name, world.names);
-    await world.write("ccc", others(slow));
+    await world.write("ccc", world.others(slow));
     const { proposals, apply, replication, applied, committed, snapshots } = leader.node().metrics();
     deepEqual([proposals.proposed, proposals.proposedBytes, proposals.applied, proposals.pending], [3, 6, 3, 0]);
     ok(apply.batches > 0 && apply.entries >= 4 && apply.bytes >= 6);
@@ -191,7 +202,7 @@ describe("raft node: what its user sees", () => {
     await world.start(3);
     await world.write("one");
     const leader = await world.elected();
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => {
       release = resolve;
@@ -265,19 +276,19 @@ describe("raft node: what its user sees", () => {
         await world.start(3);
         const leader = await world.elected();
         await world.write("one");
-        const [broken] = others(leader) as [TestStore];
+        const [broken] = world.others(leader) as [TestStore];
         broken.machine().beforeApply = () => {
           if (kind === "thrown") throw new Error("cannot");
           return Promise.reject(new Error("cannot"));
         };
         const at = leader.node().applied + 1;
-        await world.write("two", others(broken));
+        await world.write("two", world.others(broken));
         await world.time.advance(500);
         const { state, error } = broken.node().status();
         equal(state, "error");
         match(error?.message ?? "", new RegExp(`applying entries ${at} to ${at} failed: cannot`));
         deepEqual(broken.texts(), ["one"]);
-        await world.write("three", others(broken));
+        await world.write("three", world.others(broken));
         deepEqual(broken.texts(), ["one"]);
         await rejects(broken.node().readIndex(), { message: /cannot/ });
       });
@@ -287,7 +298,7 @@ describe("raft node: what its user sees", () => {
       await world.start(3);
       const leader = await world.elected();
       await world.write("one");
-      const [broken, healthy] = others(leader) as [TestStore, TestStore];
+      const [broken, healthy] = world.others(leader) as [TestStore, TestStore];
       const { applied } = leader.node();
       Object.assign(broken.machine(), {
         onConfigurationCommitted: () => {
@@ -306,13 +317,7 @@ describe("raft node: what its user sees", () => {
     });
 
     it("rejected by onSnapshotLoad", async () => {
-      await world.start(3, [7], { maxLogEntries: 20 });
-      const leader = await world.elected();
-      const [behind] = others(leader) as [TestStore];
-      behind.kill();
-      for (let i = 0; i < 30; i++) await world.write(`w${i}`, [leader]);
-      await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
-      await behind.open({ maxLogEntries: 20 });
+      const behind = await restartBehind();
       behind.machine().beforeLoad = () => Promise.reject(new Error("cannot read it"));
       await world.time.until("in error", () => behind.node().status().state === "error");
       match(behind.node().status().error?.message ?? "", /loading the snapshot at \d+ failed: cannot read it/);
@@ -320,13 +325,7 @@ describe("raft node: what its user sees", () => {
   });
 
   it("removes the staged snapshot of a peer that is destroyed before it was loaded", async () => {
-    await world.start(3, [7], { maxLogEntries: 20 });
-    const leader = await world.elected();
-    const [behind] = others(leader) as [TestStore];
-    behind.kill();
-    for (let i = 0; i < 30; i++) await world.write(`w${i}`, [leader]);
-    await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
-    await behind.open({ maxLogEntries: 20 });
+    const behind = await restartBehind();
     let release: () => void = () => undefined;
     behind.machine().beforeLoad = () =>
       new Promise((resolve) => {
@@ -347,7 +346,7 @@ describe("raft node: what its user sees", () => {
   it("refuses a snapshot for which there is no space, cleans up, and takes it when there is", async () => {
     await world.start(3, [7], { maxLogEntries: 20 });
     const leader = await world.elected();
-    const [behind] = others(leader) as [TestStore];
+    const [behind] = world.others(leader) as [TestStore];
     behind.kill();
     for (let i = 0; i < 30; i++) await world.write(`w${i}`, [leader]);
     await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
@@ -376,7 +375,7 @@ describe("raft node: what its user sees", () => {
     const limits = { maxLogEntries: 20, maxSnapshotBytesPerSecond: 100_000 };
     await world.start(3, [7], limits);
     const leader = await world.elected();
-    const [behind] = others(leader) as [TestStore];
+    const [behind] = world.others(leader) as [TestStore];
     behind.kill();
     for (let i = 0; i < 30; i++) await world.write(`${i} ${"x".repeat(10_000)}`, [leader]);
     await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);

@@ -79,11 +79,6 @@ export class Group {
     member.raw = this.#start(id, member.storage, member.storage.firstIndex() - 1);
   }
 
-  /** Changes what peers are started with from now on. */
-  reconfigure(each: (id: PeerId) => MemberOptions): void {
-    this.#each = each;
-  }
-
   /** Starts a peer that knows nothing: not even of which group it is a member. */
   join(id: PeerId): void {
     const storage = new MemoryStorage();

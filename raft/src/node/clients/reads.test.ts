@@ -1,33 +1,15 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
-import type { RheaError } from "@rhea/common";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
-
-/** Follows a promise without awaiting it. */
-function follow(promise: Promise<void>): { done: boolean; error: RheaError | undefined } {
-  const state: { done: boolean; error: RheaError | undefined } = { done: false, error: undefined };
-  promise.then(
-    () => {
-      state.done = true;
-    },
-    (error: unknown) => {
-      state.error = error as RheaError;
-    },
-  );
-  return state;
-}
+import { equal, ok } from "node:assert/strict";
+import { follow, TestWorld, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: linearizable reads", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   beforeEach(async () => {
     world = new TestWorld();
     await world.start(3);
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("shows acknowledged writes on the leader and on followers", async () => {
     for (let i = 0; i < 5; i++) {
@@ -55,7 +37,7 @@ describe("raft host: linearizable reads", () => {
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
     const read = follow(old.node().readIndex());
-    await world.write("two", others(old)).catch(() => undefined);
+    await world.write("two", world.others(old)).catch(() => undefined);
     await world.time.until("given up", () => read.error !== undefined);
     equal(read.done, false);
     ok(["NOT_LEADER", "LEADER_NOT_AVAILABLE"].includes(read.error?.code ?? ""), read.error?.code);
@@ -64,7 +46,7 @@ describe("raft host: linearizable reads", () => {
   it("does not serve a read on a follower that is cut off", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     world.net.isolate(follower.name, world.names);
     const read = follow(follower.node().readIndex());
     await world.time.until("given up", () => read.error !== undefined);
@@ -74,7 +56,7 @@ describe("raft host: linearizable reads", () => {
   it("repeats a follower's question that was lost", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     world.net.cut(follower.name, leader.name);
     const read = follow(follower.node().readIndex());
     await world.time.advance(10);
@@ -87,7 +69,7 @@ describe("raft host: linearizable reads", () => {
     await world.write("one");
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
-    const asked = others(old).map((store) => ({ store, read: follow(store.node().readIndex()) }));
+    const asked = world.others(old).map((store) => ({ store, read: follow(store.node().readIndex()) }));
     await world.time.advance(10);
     old.kill();
     const next = await world.elected(7, old);
@@ -99,7 +81,7 @@ describe("raft host: linearizable reads", () => {
   it("knows where a peer is also when another one passes its question on", async () => {
     await world.write("one");
     const old = world.leader() as TestStore;
-    const [next, asking] = others(old) as [TestStore, TestStore];
+    const [next, asking] = world.others(old) as [TestStore, TestStore];
     world.net.isolate(asking.name, [next.name]);
     const transfer = follow(old.node().transferLeadershipTo(next.node().peerId));
     await world.time.until("transferred", () => transfer.done && next.node().isLeader);
@@ -118,7 +100,7 @@ describe("raft host: linearizable reads", () => {
   it("waits on the reader until the index is applied there", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     let release: () => void = () => undefined;
     follower.machine().beforeApply = () =>
       new Promise((resolve) => {
@@ -137,7 +119,7 @@ describe("raft host: linearizable reads", () => {
   it("gives up where the index is known but not applied in the end", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     let release: () => void = () => undefined;
     const released = new Promise<void>((resolve) => {
       release = resolve;

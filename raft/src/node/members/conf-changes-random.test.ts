@@ -174,7 +174,7 @@ describe("raft host: random changes of the configuration among failures", () => 
       equal(new Set(leader.texts()).size, leader.texts().length, "an entry was applied twice");
       ok(story.written.size > 0, `${story.written.size} writes`);
       for (const text of story.written) ok(leader.texts().includes(text), `${text} is lost`);
-      for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
+      world.assertNoFatal();
       deepEqual(story.surprises, []);
       for (const [outcome, count] of story.outcomes) total.set(outcome, (total.get(outcome) ?? 0) + count);
     });

@@ -1,40 +1,21 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import type { RheaError } from "@rhea/common";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: membership changes", () => {
   let world: TestWorld;
-
-  /** Runs an administrative request to its end and returns its error, if any. */
-  async function finish(request: Promise<void>): Promise<RheaError | undefined> {
-    let error: RheaError | undefined;
-    let done = false;
-    request
-      .catch((thrown: unknown) => {
-        error = thrown as RheaError;
-      })
-      .finally(() => {
-        done = true;
-      })
-      .catch(() => undefined);
-    await world.time.until("the request ended", () => done);
-    return error;
-  }
 
   beforeEach(async () => {
     world = new TestWorld();
     await world.start(3);
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("adds a learner on a new store, promotes it, and removes another member", async () => {
     await world.write("one");
     const fourth = await world.addStore();
     const leader = world.leader() as TestStore;
-    equal(await finish(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" })), undefined);
+    equal(await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" })), undefined);
     await world.time.until("the learner has it all", () => fourth.machines.get(7)?.data.texts.includes("one") ?? false);
     deepEqual(fourth.unknown[0]?.startKey, Buffer.from("a"));
     const progress = leader
@@ -48,10 +29,10 @@ describe("raft host: membership changes", () => {
         .status()
         .progress.every(({ isCaughtUp }) => isCaughtUp),
     );
-    equal(await finish(leader.node().addPeer({ peerId: 14, storeId: 4, role: "voter" })), undefined);
+    equal(await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "voter" })), undefined);
     deepEqual(leader.node().status().confState.voters, [11, 12, 13, 14]);
     const removed = world.stores.find((store) => store !== leader && store !== fourth) as TestStore;
-    equal(await finish(leader.node().removePeer(10 + removed.storeId)), undefined);
+    equal(await world.errorOf(leader.node().removePeer(10 + removed.storeId)), undefined);
     await world.write("two", [leader, fourth]);
     equal(fourth.node().listPeers().length, 3);
     ok(
@@ -65,8 +46,8 @@ describe("raft host: membership changes", () => {
   it("takes a repeated request as done", async () => {
     const leader = await world.elected();
     await world.write("one");
-    equal(await finish(leader.node().addPeer({ peerId: 12, storeId: 2, role: "voter" })), undefined);
-    equal(await finish(leader.node().removePeer(99)), undefined);
+    equal(await world.errorOf(leader.node().addPeer({ peerId: 12, storeId: 2, role: "voter" })), undefined);
+    equal(await world.errorOf(leader.node().removePeer(99)), undefined);
   });
 
   it("refuses a second change while one runs", async () => {
@@ -74,18 +55,18 @@ describe("raft host: membership changes", () => {
     const leader = world.leader() as TestStore;
     await world.addStore();
     const first = leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" });
-    const second = await finish(leader.node().addPeer({ peerId: 15, storeId: 4, role: "learner" }));
+    const second = await world.errorOf(leader.node().addPeer({ peerId: 15, storeId: 4, role: "learner" }));
     equal(second?.code, "CONF_CHANGE_BUSY");
-    equal(await finish(first), undefined);
+    equal(await world.errorOf(first), undefined);
   });
 
   it("refuses changes that make no sense, with a reason", async () => {
     await world.write("one");
     const node = (world.leader() as TestStore).node();
-    equal((await finish(node.addPeer({ peerId: 12, storeId: 9, role: "voter" })))?.code, "OPERATION_REFUSED");
-    equal((await finish(node.addPeer({ peerId: 12, storeId: 2, role: "learner" })))?.code, "OPERATION_REFUSED");
+    equal((await world.errorOf(node.addPeer({ peerId: 12, storeId: 9, role: "voter" })))?.code, "OPERATION_REFUSED");
+    equal((await world.errorOf(node.addPeer({ peerId: 12, storeId: 2, role: "learner" })))?.code, "OPERATION_REFUSED");
     const follower = world.stores.find((store) => !store.node().isLeader) as TestStore;
-    equal((await finish(follower.node().removePeer(11)))?.code, "NOT_LEADER");
+    equal((await world.errorOf(follower.node().removePeer(11)))?.code, "NOT_LEADER");
   });
 
   it("gives a change that the state machine refuses no effect on any replica", async () => {
@@ -93,17 +74,17 @@ describe("raft host: membership changes", () => {
     for (const store of world.stores) store.machine().accept = ({ changes }) => changes[0]?.action !== "remove";
     const leader = world.leader() as TestStore;
     const victim = world.stores.find((store) => store !== leader) as TestStore;
-    const error = await finish(leader.node().removePeer(10 + victim.storeId));
+    const error = await world.errorOf(leader.node().removePeer(10 + victim.storeId));
     equal(error?.code, "OPERATION_REFUSED");
     await world.write("two");
     for (const store of world.stores) deepEqual(store.node().status().confState.voters, [11, 12, 13]);
-    equal(await finish(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" })), undefined);
+    equal(await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" })), undefined);
   });
 
   it("lets a leader remove itself: it steps down and the others elect", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    equal(await finish(leader.node().removePeer(10 + leader.storeId)), undefined);
+    equal(await world.errorOf(leader.node().removePeer(10 + leader.storeId)), undefined);
     equal(leader.node().isLeader, false);
     const rest = world.stores.filter((store) => store !== leader);
     await world.time.until("a new leader", () => rest.some((store) => store.node().isLeader));
@@ -114,11 +95,11 @@ describe("raft host: membership changes", () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
     const [other, third] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
-    equal(await finish(leader.node().removePeer(10 + third.storeId)), undefined);
-    equal((await finish(leader.node().removePeer(10 + leader.storeId)))?.code, "OPERATION_REFUSED");
+    equal(await world.errorOf(leader.node().removePeer(10 + third.storeId)), undefined);
+    equal((await world.errorOf(leader.node().removePeer(10 + leader.storeId)))?.code, "OPERATION_REFUSED");
     await world.time.until("the other knows", () => other.node().listPeers().length === 2);
-    equal(await finish(leader.node().transferLeadershipTo(10 + other.storeId)), undefined);
-    equal(await finish(other.node().removePeer(10 + leader.storeId)), undefined);
+    equal(await world.errorOf(leader.node().transferLeadershipTo(10 + other.storeId)), undefined);
+    equal(await world.errorOf(other.node().removePeer(10 + leader.storeId)), undefined);
     await world.write("two", [other]);
   });
 
@@ -126,7 +107,7 @@ describe("raft host: membership changes", () => {
     await world.write("one");
     await world.addStore();
     const leader = world.leader() as TestStore;
-    await finish(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
+    await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
     await world.write("two");
     for (const store of world.stores) store.kill();
     for (const store of world.stores) await store.open();
@@ -147,9 +128,9 @@ describe("raft host: membership changes", () => {
       peers = answer.peers.map(({ peerId }) => peerId);
       equal(answer.leader?.storeId, leader.storeId);
     };
-    equal(await finish(ask()), undefined);
+    equal(await world.errorOf(ask()), undefined);
     deepEqual(peers, [11, 12, 13, 14]);
     const unknown = channel.unary(CliMethods.GetLeader, { groupId: 99 }, { timeoutMs: 1_000 }).then(() => undefined);
-    equal((await finish(unknown))?.code, "REGION_NOT_FOUND");
+    equal((await world.errorOf(unknown))?.code, "REGION_NOT_FOUND");
   });
 });

@@ -1,5 +1,4 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import type { RheaError } from "@rhea/common";
 import { generationOf, makeMessage } from "../../core/index.js";
 import type { Entry, Message } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
@@ -11,21 +10,6 @@ const voter = (storeId: number): PeerInfo => ({ peerId: 10 + storeId, storeId, r
 
 describe("raft host: a configuration set by force", () => {
   let world: TestWorld;
-
-  async function finish(request: Promise<void>): Promise<RheaError | undefined> {
-    let outcome: { error: RheaError | undefined } | undefined;
-    request.then(
-      () => (outcome = { error: undefined }),
-      (thrown: unknown) => (outcome = { error: thrown as RheaError }),
-    );
-    await world.time.until("the request ended", () => outcome !== undefined);
-    return outcome?.error;
-  }
-
-  async function succeed(request: Promise<void>): Promise<void> {
-    const error = await finish(request);
-    equal(error, undefined, error?.message);
-  }
 
   /** Cuts two of three off, and lets the third, which is returned, notice that it has no quorum. */
   async function loseQuorum(): Promise<{ left: TestStore; lost: [TestStore, TestStore] }> {
@@ -48,29 +32,27 @@ describe("raft host: a configuration set by force", () => {
     await world.write("one");
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("makes one of three lead alone, with all it has, and lets new members join", async () => {
     const { left } = await loseQuorum();
-    await succeed(left.node().resetPeers([voter(left.storeId)]));
+    await world.succeed(left.node().resetPeers([voter(left.storeId)]));
     deepEqual(left.node().status().confState.voters, [10 + left.storeId]);
     await writeAlone(left, "two");
     deepEqual(left.texts(), ["one", "two"]);
     ok(left.machine().happened.includes(`configuration ${10 + left.storeId}`));
     world.net.heal();
     const fourth = await world.addStore();
-    await succeed(left.node().addPeer(voter(4)));
+    await world.succeed(left.node().addPeer(voter(4)));
     await world.time.until("the new member has it all", () => fourth.texts().includes("two"));
   });
 
   it("does nothing where it is as asked for, and keeps it over a restart", async () => {
     const { left } = await loseQuorum();
-    await succeed(left.node().resetPeers([voter(left.storeId)]));
+    await world.succeed(left.node().resetPeers([voter(left.storeId)]));
     await writeAlone(left, "two");
     const term = left.node().term;
-    await succeed(left.node().resetPeers([voter(left.storeId)]));
+    await world.succeed(left.node().resetPeers([voter(left.storeId)]));
     equal(left.node().term, term);
     left.kill();
     await left.open();
@@ -89,7 +71,7 @@ describe("raft host: a configuration set by force", () => {
     await world.time.until("its record is durable", () => left.log.group(7)?.hardState.commit === lastIndex + 1);
     await world.time.advance(1);
     left.kill();
-    await finish(request);
+    await world.errorOf(request);
     await left.open();
     await writeAlone(left, "two");
     deepEqual(left.node().status().confState.voters, [10 + left.storeId]);
@@ -110,7 +92,7 @@ describe("raft host: a configuration set by force", () => {
       asked.push(isForced);
       return false;
     };
-    await succeed(left.node().resetPeers([voter(left.storeId)]));
+    await world.succeed(left.node().resetPeers([voter(left.storeId)]));
     deepEqual(asked, [true]);
     deepEqual(left.data.get(7)?.confState.voters, [10 + left.storeId]);
     await writeAlone(left, "two");
@@ -121,7 +103,7 @@ describe("raft host: a configuration set by force", () => {
     world.net.isolate(leader.name, world.names);
     leader.node().apply({ data: Buffer.from("late") });
     await world.time.until("no leader", () => leader.node().leaderId === 0);
-    await succeed(leader.node().resetPeers([voter(leader.storeId)]));
+    await world.succeed(leader.node().resetPeers([voter(leader.storeId)]));
     deepEqual(leader.texts(), ["one", "late"]);
   });
 
@@ -129,7 +111,7 @@ describe("raft host: a configuration set by force", () => {
     const leader = await world.elected();
     const follower = world.stores.find((store) => store !== leader) as TestStore;
     for (const store of [leader, follower]) {
-      const error = await finish(store.node().resetPeers([voter(store.storeId)]));
+      const error = await world.errorOf(store.node().resetPeers([voter(store.storeId)]));
       equal(error?.code, "OPERATION_REFUSED");
       match(error.message, /leads it/);
     }
@@ -140,8 +122,8 @@ describe("raft host: a configuration set by force", () => {
       [[voter(left.storeId), { peerId: 0, storeId: 9, role: "voter" }], /store 9 is not a member, and has no id/],
       [[voter(left.storeId), { ...voter(lost[0].storeId), storeId: 9 }], /not 9/],
     ];
-    for (const [peers, why] of cases) match((await finish(left.node().resetPeers(peers)))?.message ?? "", why);
-    equal((await finish(left.node().resetPeers([])))?.code, "OPERATION_REFUSED");
+    for (const [peers, why] of cases) match((await world.errorOf(left.node().resetPeers(peers)))?.message ?? "", why);
+    equal((await world.errorOf(left.node().resetPeers([])))?.code, "OPERATION_REFUSED");
   });
 
   it("is refused when a leader shows itself while it waits", async () => {
@@ -149,7 +131,7 @@ describe("raft host: a configuration set by force", () => {
     const request = left.node().resetPeers([voter(left.storeId)]);
     await world.time.advance(300);
     world.net.heal();
-    equal((await finish(request))?.code, "OPERATION_REFUSED");
+    equal((await world.errorOf(request))?.code, "OPERATION_REFUSED");
     await world.write("two");
   });
 
@@ -157,7 +139,7 @@ describe("raft host: a configuration set by force", () => {
     const { left, lost } = await loseQuorum();
     const other = await world.elected(7, left);
     await world.write("theirs", lost);
-    await succeed(left.node().resetPeers([voter(left.storeId)]));
+    await world.succeed(left.node().resetPeers([voter(left.storeId)]));
     await writeAlone(left, "ours");
     const term = left.node().term;
     world.net.heal();
@@ -185,7 +167,7 @@ describe("raft host: a configuration set by force", () => {
     leader.kill();
     b.kill();
     await world.time.until("no leader", () => a.node().leaderId === 0);
-    await succeed(a.node().resetPeers([voter(a.storeId), voter(leader.storeId)]));
+    await world.succeed(a.node().resetPeers([voter(a.storeId), voter(leader.storeId)]));
     world.net.heal();
     await leader.open();
     await world.write("two", [a, leader]);
@@ -199,7 +181,7 @@ describe("raft host: a configuration set by force", () => {
     await world.elected(7, left);
     for (let i = 0; i < 5; i++) await world.write(`theirs ${i}`, lost);
     for (const store of lost) store.kill();
-    await succeed(left.node().resetPeers([voter(left.storeId), voter(first.storeId)]));
+    await world.succeed(left.node().resetPeers([voter(left.storeId), voter(first.storeId)]));
     world.net.heal();
     await first.open();
     await world.time.until("it stopped", () => first.node().status().error !== undefined);

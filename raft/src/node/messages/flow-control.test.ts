@@ -23,9 +23,7 @@ describe("raft host: flow control", () => {
     };
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   /** Starts three stores of which the first leads all groups. */
   async function start(groups: readonly number[]): Promise<void> {

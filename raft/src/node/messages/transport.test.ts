@@ -5,7 +5,6 @@ import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: transport", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   /** Dials a store with a handshake and returns what it answers. */
   async function greet(store: TestStore, handshake: HandshakeInit): Promise<RaftBatchReply> {
@@ -23,6 +22,22 @@ describe("raft host: transport", () => {
     return answer;
   }
 
+  /** Starts a group and holds back the syncs of its leader's log; `recover` lets them go and sees a write through. */
+  async function stallLeader() {
+    await world.start(3);
+    await world.write("one");
+    const stalled = world.leader() as TestStore;
+    const waiting: (() => void)[] = [];
+    stalled.disk.intercept = (call, path) =>
+      call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
+    const recover = async () => {
+      stalled.disk.intercept = undefined;
+      for (const release of waiting) release();
+      await world.write("three");
+    };
+    return { stalled, recover };
+  }
+
   const good: HandshakeInit = {
     protocolVersion: 1,
     clusterId: 1,
@@ -36,9 +51,7 @@ describe("raft host: transport", () => {
     world = new TestWorld();
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("refuses handshakes of other clusters, versions, addressees and older lives, with typed errors", async () => {
     await world.start(1);
@@ -116,7 +129,7 @@ describe("raft host: transport", () => {
   it("says once a minute that it cannot reach a store, and at once when that begins anew", async () => {
     await world.start(3);
     const leader = await world.elected(7);
-    const [away] = others(leader) as [TestStore];
+    const [away] = world.others(leader) as [TestStore];
     const said = (): number => leader.lines.filter((line) => line.includes("cannot reach store")).length;
     await world.time.advance(5_000);
     const before = said();
@@ -152,7 +165,7 @@ describe("raft host: transport", () => {
     const leaders = world.stores.filter((store) => store.host.stats().leaders > 0);
     ok(leaders.length > 0);
     for (const leader of leaders) {
-      for (const other of others(leader)) {
+      for (const other of world.others(leader)) {
         const sent = world.net.counts.get(`${RaftMethods.Messages.path} ${leader.name}>${other.name}`) ?? 0;
         // Ten intervals of heartbeats, and as many batches of answers to the other leaders' heartbeats.
         ok(sent >= 10 && sent <= 10 * leaders.length + 2, `${leader.name} sent ${sent} messages to ${other.name}`);
@@ -191,34 +204,20 @@ describe("raft host: transport", () => {
   });
 
   it("stops heartbeats of a leader whose disk does not answer, so that another takes over", async () => {
-    await world.start(3);
-    await world.write("one");
-    const stalled = world.leader() as TestStore;
-    const waiting: (() => void)[] = [];
-    stalled.disk.intercept = (call, path) =>
-      call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
+    const { stalled, recover } = await stallLeader();
     stalled.node().apply({ data: Buffer.from("two") });
-    await world.time.until("another leader", () => others(stalled).some((store) => store.node().isLeader));
-    stalled.disk.intercept = undefined;
-    for (const release of waiting) release();
-    await world.write("three");
+    await world.time.until("another leader", () => world.others(stalled).some((store) => store.node().isLeader));
+    await recover();
   });
 
   it("lets another take over from a leader whose disk does not answer also while it is given work", async () => {
-    await world.start(3);
-    await world.write("one");
-    const stalled = world.leader() as TestStore;
-    const waiting: (() => void)[] = [];
-    stalled.disk.intercept = (call, path) =>
-      call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
-    for (let i = 0; i < 60 && !others(stalled).some((store) => store.node().isLeader); i++) {
+    const { stalled, recover } = await stallLeader();
+    for (let i = 0; i < 60 && !world.others(stalled).some((store) => store.node().isLeader); i++) {
       if (stalled.node().isLeader) stalled.node().apply({ data: Buffer.from(`more ${i}`) });
       await world.time.advance(100);
     }
-    ok(others(stalled).some((store) => store.node().isLeader));
-    stalled.disk.intercept = undefined;
-    for (const release of waiting) release();
-    await world.write("three");
+    ok(world.others(stalled).some((store) => store.node().isLeader));
+    await recover();
   });
 
   it("stops the process when the log fails", async () => {
@@ -233,7 +232,7 @@ describe("raft host: transport", () => {
     deepEqual(leader.machine().contexts, ["one"]);
     ok(leader.fatal.every(({ code }) => code === "DISK_FAILED"));
     leader.fatal.length = 0;
-    await world.time.until("another leader", () => others(leader).some((store) => store.node().isLeader));
+    await world.time.until("another leader", () => world.others(leader).some((store) => store.node().isLeader));
   });
 
   it("drops messages for a peer id that is not the one here", async () => {

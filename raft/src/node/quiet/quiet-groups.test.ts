@@ -6,12 +6,17 @@ const BATCHES = RaftMethods.Messages.path;
 
 describe("raft host: groups in which nothing happens", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
   const resting = (store: TestStore): number => store.host.stats().quietGroups;
   /** All groups of all open stores rest. */
   const isQuiet = (): boolean =>
     world.stores.every((store) => !store.isOpen || resting(store) === store.host.stats().groups);
   const untilQuiet = (): Promise<void> => world.time.until("all rest", isQuiet);
+
+  async function startResting(groups: readonly number[], text = "x"): Promise<void> {
+    await world.start(3, groups);
+    for (const groupId of groups) await world.write(text, world.stores, groupId);
+    await untilQuiet();
+  }
 
   /** Items and messages that pass from now on, by group. */
   function listen(): Map<number, number> {
@@ -43,15 +48,11 @@ describe("raft host: groups in which nothing happens", () => {
     world = new TestWorld();
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("rest after a while: nothing is said of them, and their leaders stay", async () => {
     const groups = Array.from({ length: 50 }, (_, i) => 100 + i);
-    await world.start(3, groups);
-    for (const groupId of groups) await world.write("x", world.stores, groupId);
-    await untilQuiet();
+    await startResting(groups);
     const terms = groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
     const counts = listen();
     await world.time.advance(60_000);
@@ -64,9 +65,7 @@ describe("raft host: groups in which nothing happens", () => {
   });
 
   it("show their members as active while they rest", async () => {
-    await world.start(3);
-    await world.write("one");
-    await untilQuiet();
+    await startResting([7], "one");
     await world.time.advance(30_000);
     const { progress } = (world.leader() as TestStore).node().status();
     equal(progress.length, 3);
@@ -87,13 +86,11 @@ describe("raft host: groups in which nothing happens", () => {
   });
 
   it("elect another leader when theirs is cut off, and the old one steps down", async () => {
-    await world.start(3);
-    await world.write("one");
-    await untilQuiet();
+    await startResting([7], "one");
     const old = world.leader() as TestStore;
     const since = world.time.nowMs;
     world.net.isolate(old.name, world.names);
-    await world.time.until("a new leader", () => others(old).some((store) => store.node().isLeader));
+    await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
     ok(world.time.nowMs - since < 3_000, `took ${world.time.nowMs - since} ms`);
     await world.time.until("the old one has stepped down", () => !old.node().isLeader, 3_000);
     ok(world.time.nowMs - since < 3_000, `took ${world.time.nowMs - since} ms`);
@@ -104,9 +101,7 @@ describe("raft host: groups in which nothing happens", () => {
 
   it("elect another leader at once when their leader's process is killed", async () => {
     const groups = Array.from({ length: 20 }, (_, i) => 100 + i);
-    await world.start(3, groups);
-    for (const groupId of groups) await world.write("x", world.stores, groupId);
-    await untilQuiet();
+    await startResting(groups);
     const gone = world.leader(100) as TestStore;
     const since = world.time.nowMs;
     gone.kill();
@@ -126,11 +121,9 @@ describe("raft host: groups in which nothing happens", () => {
   });
 
   it("step down when all followers' processes are gone", async () => {
-    await world.start(3);
-    await world.write("one");
-    await untilQuiet();
+    await startResting([7], "one");
     const leader = world.leader() as TestStore;
-    for (const store of others(leader)) store.kill();
+    for (const store of world.others(leader)) store.kill();
     await world.time.until("stepped down", () => !leader.node().isLeader, 2_500);
   });
 
@@ -138,7 +131,7 @@ describe("raft host: groups in which nothing happens", () => {
     await world.start(3);
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [slow] = others(leader) as [TestStore];
+    const [slow] = world.others(leader) as [TestStore];
     meddle(leader, slow, () => undefined);
     await world.write("two", [leader]);
     await world.time.advance(20_000);
@@ -149,11 +142,9 @@ describe("raft host: groups in which nothing happens", () => {
   });
 
   it("do not renew a leadership on one side that the other side has given up", async () => {
-    await world.start(3);
-    await world.write("one");
-    await untilQuiet();
+    await startResting([7], "one");
     const leader = world.leader() as TestStore;
-    const [first, second] = others(leader) as [TestStore, TestStore];
+    const [first, second] = world.others(leader) as [TestStore, TestStore];
     const { term } = leader.node();
     // The second follower campaigns and wins a term that the first follower and the leader never hear of.
     world.net.cut(second.name, leader.name);
@@ -172,9 +163,7 @@ describe("raft host: groups in which nothing happens", () => {
     const groups = Array.from({ length: 30 }, (_, i) => 100 + i);
     const seed = Number(process.env["SEED"] ?? 3);
     world = new TestWorld(seed);
-    await world.start(3, groups);
-    for (const groupId of groups) await world.write("x", world.stores, groupId);
-    await untilQuiet();
+    await startResting(groups);
     const links = new Map<string, Uint8Array[]>();
     world.net.sim.intercept = (path, from, to, bytes) => {
       if (path !== BATCHES || RaftBatch.decode(bytes).handshake !== null) return bytes;
@@ -209,11 +198,9 @@ describe("raft host: groups in which nothing happens", () => {
 
   it("wake where the two sides do not agree any more, and only there", async () => {
     const groups = Array.from({ length: 64 }, (_, i) => 128 + i);
-    await world.start(3, groups);
-    for (const groupId of groups) await world.write("x", world.stores, groupId);
-    await untilQuiet();
+    await startResting(groups);
     const leader = world.leader(groups[0]) as TestStore;
-    const [follower] = others(leader) as [TestStore];
+    const [follower] = world.others(leader) as [TestStore];
     let meddled = false;
     meddle(leader, follower, (batch) => {
       const { heartbeat } = batch;
@@ -234,11 +221,11 @@ describe("raft host: groups in which nothing happens", () => {
     for (const groupId of [7, 8]) await world.write("x", world.stores, groupId);
     await untilQuiet();
     const leader = world.leader(7) as TestStore;
-    const [gone] = others(leader) as [TestStore];
+    const [gone] = world.others(leader) as [TestStore];
     await gone.host.destroyGroup(7, { confVer: 1, version: 1 });
     await world.time.until("its leader asks for it", () => resting(leader) < 2, 1_000);
     equal(gone.host.stats().groups, 1);
-    await world.write("y", others(gone), 7);
+    await world.write("y", world.others(gone), 7);
   });
 
   it("of one peer rest alone", async () => {
@@ -259,7 +246,7 @@ describe("raft host: groups in which nothing happens", () => {
     await world.time.until("caught up", () => fourth.machines.has(7) && fourth.texts().includes("one"));
     await untilQuiet();
     equal(resting(fourth), 1);
-    const [next] = others(leader) as [TestStore];
+    const [next] = world.others(leader) as [TestStore];
     await world.time.finish(leader.node().transferLeadershipTo(10 + next.storeId));
     await untilQuiet();
     ok(next.node().isLeader);

@@ -292,6 +292,18 @@ describe("raft host: state machines in memory", () => {
     deepEqual(joiner.texts(), leader.texts());
   });
 
+  /** Lets a follower install the leader's snapshot, and holds its state machine before it loads that. */
+  async function holdAtLoad() {
+    await start(BY_HAND);
+    const { leader, behind } = await leaveBehind();
+    await behind.open(LIMITS);
+    await driven(behind.node().started());
+    const gate = deferred();
+    behind.machine().beforeLoad = () => gate.promise;
+    await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
+    return { leader, behind, gate };
+  }
+
   /** Kills a follower, and saves and cuts at the leader what it lacks. */
   async function leaveBehind(): Promise<{ leader: TestStore; behind: TestStore }> {
     await writeMany(3);
@@ -356,13 +368,7 @@ describe("raft host: state machines in memory", () => {
   });
 
   it("starts from its own snapshot when a crash left that, but not the record that the leader's older one was loaded", async () => {
-    await start(BY_HAND);
-    const { leader, behind } = await leaveBehind();
-    await behind.open(LIMITS);
-    await driven(behind.node().started());
-    const gate = deferred();
-    behind.machine().beforeLoad = () => gate.promise;
-    await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
+    const { leader, behind, gate } = await holdAtLoad();
     const installed = behind.log.group(7)?.pendingInstall?.index ?? 0;
     await world.write("above it", [leader]);
     await world.time.until("the entry is there", () => behind.node().status().committed > installed);
@@ -381,13 +387,7 @@ describe("raft host: state machines in memory", () => {
   });
 
   it("excludes a peer whose log forgot what came after the leader's snapshot, and that this was loaded", async () => {
-    await start(BY_HAND);
-    const { leader, behind } = await leaveBehind();
-    await behind.open(LIMITS);
-    await driven(behind.node().started());
-    const gate = deferred();
-    behind.machine().beforeLoad = () => gate.promise;
-    await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
+    const { leader, behind, gate } = await holdAtLoad();
     await world.time.advance(50);
     const early = behind.disk.clone();
     gate.resolve();

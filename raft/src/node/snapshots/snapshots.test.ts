@@ -10,13 +10,12 @@ const LIMITS = { maxLogEntries: 50 };
 
 describe("raft host: snapshots and truncation", () => {
   let world: TestWorld;
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
 
   /** Kills a follower, writes until the leader has cut its log, and returns both. */
   async function leaveBehind(): Promise<{ leader: TestStore; behind: TestStore }> {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [behind] = others(leader) as [TestStore];
+    const [behind] = world.others(leader) as [TestStore];
     behind.kill();
     for (let i = 0; i < 60; i++) await world.write(`w${i}`, [leader]);
     await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 40, 60_000);
@@ -38,9 +37,7 @@ describe("raft host: snapshots and truncation", () => {
     await world.start(3, [7], LIMITS);
   });
 
-  afterEach(() => {
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
-  });
+  afterEach(() => world.assertNoFatal());
 
   it("cuts the logs of all peers once everybody has the entries", async () => {
     for (let i = 0; i < 20; i++) await world.write(`w${i}`);
@@ -54,7 +51,7 @@ describe("raft host: snapshots and truncation", () => {
   it("keeps what a live follower lacks, up to the limit", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [slow] = others(leader) as [TestStore];
+    const [slow] = world.others(leader) as [TestStore];
     const { applied } = leader.node();
     world.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== RaftMethods.Messages.path || to !== slow.name) return bytes;
@@ -72,7 +69,7 @@ describe("raft host: snapshots and truncation", () => {
   it("keeps a membership change that was applied before an entry that takes long: an election looks for it", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [slow] = others(leader) as [TestStore];
+    const [slow] = world.others(leader) as [TestStore];
     const gate = deferred();
     slow.machine().beforeApply = (entries) =>
       entries.some(({ data }) => Buffer.from(data).toString() === "takes long") ? gate.promise : undefined;
@@ -153,7 +150,7 @@ describe("raft host: snapshots and truncation", () => {
   it("keeps the snapshot's members when older changes are still being applied, and changes none before it has them", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
-    const [slow] = others(leader) as [TestStore];
+    const [slow] = world.others(leader) as [TestStore];
     const member = (storeId: number, role: PeerInfo["role"]): PeerInfo => ({ peerId: 10 + storeId, storeId, role });
     for (let i = 0; i < 2; i++) await world.addStore(LIMITS);
     const gate = deferred();

@@ -1,4 +1,5 @@
 /** Stores of the test world: a host over an in-memory disk, with a state machine that keeps what it applied. */
+import { deepEqual, equal } from "node:assert/strict";
 import { silentLogger, type Logger, type RheaError } from "@rhea/common";
 import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
 import type { ConfState } from "../../core/types.js";
@@ -376,6 +377,26 @@ export class TestWorld {
     return this.stores.map(({ name }) => name);
   }
 
+  others(store: TestStore): TestStore[] {
+    return this.stores.filter((other) => other !== store);
+  }
+
+  assertNoFatal(): void {
+    for (const store of this.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
+  }
+
+  /** Runs an administrative request to its end and returns its error, if any. */
+  async errorOf(request: Promise<unknown>, limitMs?: number): Promise<RheaError | undefined> {
+    const outcome = follow(request);
+    await this.time.until("the request ended", () => outcome.done || outcome.error !== undefined, limitMs);
+    return outcome.error;
+  }
+
+  async succeed(request: Promise<unknown>): Promise<void> {
+    const error = await this.errorOf(request);
+    equal(error, undefined, error?.message);
+  }
+
   /** The store that leads a group with the highest term, if one does. */
   leader(groupId = 7): TestStore | undefined {
     const leading = this.stores.filter((store) => store.isOpen && store.host.group(groupId)?.isLeader === true);
@@ -399,6 +420,16 @@ export class TestWorld {
       stores.every((store) => !store.isOpen || (store.machines.get(groupId)?.data.texts.includes(text) ?? false)),
     );
   }
+}
+
+/** Follows a promise without awaiting it. */
+export function follow(promise: Promise<unknown>): { done: boolean; error: RheaError | undefined } {
+  const state: ReturnType<typeof follow> = { done: false, error: undefined };
+  promise.then(
+    () => (state.done = true),
+    (error: unknown) => (state.error = error as RheaError),
+  );
+  return state;
 }
 
 /** A logger that keeps what is said from `warn` on. */

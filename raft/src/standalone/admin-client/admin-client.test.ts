@@ -35,8 +35,6 @@ describe("CliService client", () => {
     );
   }
 
-  const others = (store: TestStore): TestStore[] => world.stores.filter((other) => other !== store);
-
   beforeEach(async () => {
     world = new TestWorld();
     await world.start(3);
@@ -52,7 +50,7 @@ describe("CliService client", () => {
 
   afterEach(() => {
     cli.close();
-    for (const store of world.stores) deepEqual(store.fatal, [], `${store.name} met a fatal error`);
+    world.assertNoFatal();
   });
 
   it("finds the leader by any member's address, and says where it is", async () => {
@@ -94,7 +92,7 @@ describe("CliService client", () => {
     await world.write("two");
     const applying = new Promise<void>((resolve) => world.time.plan(3_000, resolve));
     fourth.machine().beforeApply = () => applying;
-    await world.write("three", others(fourth));
+    await world.write("three", world.others(fourth));
     await run(cli.learnerToFollower(GROUP, THREE, peer(4)));
     await run(cli.transferLeader(GROUP, THREE, peer(4)));
     equal(world.leader(), fourth);
@@ -107,7 +105,7 @@ describe("CliService client", () => {
   it("takes up a change at the next leader where the first one is replaced by it", async () => {
     const [fourth, fifth] = [await world.addStore(), await world.addStore()];
     const leader = await world.elected();
-    const staying = others(leader).find(({ storeId }) => storeId <= 3) as TestStore;
+    const staying = world.others(leader).find(({ storeId }) => storeId <= 3) as TestStore;
     const peers = [peer(staying.storeId), peer(4), peer(5)];
     const changed = await run(cli.changePeers(GROUP, THREE, peers));
     ok(changed.every(({ storeId }) => storeId !== leader.storeId || changed.length === 3));
@@ -127,7 +125,7 @@ describe("CliService client", () => {
 
   it("says what every process answered when none leads in time", async () => {
     const leader = await world.elected();
-    for (const store of others(leader)) store.kill();
+    for (const store of world.others(leader)) store.kill();
     await world.time.until("it noticed", () => leader.node().leaderId === 0);
     const startMs = world.time.nowMs;
     const error = await failure(cli.addPeer(GROUP, THREE, peer(4), { timeoutMs: 3_000 }));
@@ -153,7 +151,7 @@ describe("CliService client", () => {
 
   it("resets one peer by force, and refuses where another one is there", async () => {
     const leader = await world.elected();
-    const [left, lost] = others(leader) as [TestStore, TestStore];
+    const [left, lost] = world.others(leader) as [TestStore, TestStore];
     equal((await failure(cli.resetPeer(GROUP, peer(left.storeId), [peer(left.storeId)]))).code, "OPERATION_REFUSED");
     leader.kill();
     lost.kill();
@@ -166,7 +164,7 @@ describe("CliService client", () => {
   });
 
   it("saves a snapshot at one peer", async () => {
-    const follower = others(await world.elected())[0] as TestStore;
+    const follower = world.others(await world.elected())[0] as TestStore;
     const { index } = await run(cli.snapshot(GROUP, peer(follower.storeId)));
     ok(index > 0 && index <= follower.node().applied);
   });

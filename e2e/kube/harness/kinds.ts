@@ -43,7 +43,6 @@ export interface Pod extends KubeObject {
       readonly ready: boolean;
       readonly restartCount: number;
       readonly containerID?: string;
-      readonly imageID?: string;
       readonly state?: {
         readonly running?: { readonly startedAt: string };
         readonly waiting?: { readonly reason: string; readonly message?: string };

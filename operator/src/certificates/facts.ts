@@ -18,8 +18,6 @@ export interface CertificateFacts {
   readonly uris: readonly string[];
   /** Hexadecimal, upper case. */
   readonly serial: string;
-  /** SHA-256 of the public key, hexadecimal: the same key has the same id, also in another certificate. */
-  readonly keyId: string;
   /** SHA-256 of the whole certificate, hexadecimal. */
   readonly fingerprint: string;
   /** Whether it may sign certificates. */
@@ -91,9 +89,6 @@ const described = remember((certPem): CertificateFacts => {
     ipAddresses: namesOf("IP Address:").map(canonicalAddress),
     uris: namesOf("URI:"),
     serial: certificate.serialNumber,
-    keyId: createHash("sha256")
-      .update(certificate.publicKey.export({ type: "spki", format: "der" }))
-      .digest("hex"),
     fingerprint: createHash("sha256").update(certificate.raw).digest("hex"),
     isCa: certificate.ca,
     isSelfSigned: certificate.checkIssued(certificate) && certificate.verify(certificate.publicKey),

@@ -64,10 +64,6 @@ export class ByteWriter {
     this.#view.setUint32(at, value, true);
   }
 
-  u48(value: number): void {
-    this.setU48(this.skip(6), value);
-  }
-
   u64(value: number): void {
     this.setU64(this.skip(8), value);
   }
@@ -119,10 +115,6 @@ export class ByteReader {
     this.#end = end;
   }
 
-  get remaining(): number {
-    return this.#end - this.#offset;
-  }
-
   u8(): number {
     return this.#view.getUint8(this.#take(1));
   }
@@ -133,10 +125,6 @@ export class ByteReader {
 
   u32(): number {
     return this.#view.getUint32(this.#take(4), true);
-  }
-
-  u48(): number {
-    return getU48(this.#view, this.#take(6));
   }
 
   u64(): number {

@@ -7,34 +7,4 @@
  */
 export { createRaftHost } from "./host.js";
 export { resolveLimits } from "./limits.js";
-export type {
-  AdmissionSettings,
-  CommittedConfChange,
-  CommittedEntry,
-  GroupDescription,
-  ChangeOptions,
-  GroupOptions,
-  HostLimits,
-  DiskSpace,
-  HostStats,
-  LinkStats,
-  NodeMetrics,
-  NodeState,
-  NodeStatus,
-  PeerInfo,
-  PeerStatus,
-  RaftHost,
-  RaftHostOptions,
-  RaftNode,
-  RaftObserver,
-  ReplicatorChange,
-  ReplicatorState,
-  SavedSnapshot,
-  SnapshotFiles,
-  SnapshotOptions,
-  SnapshotWriter,
-  StateMachine,
-  Task,
-  UnknownPeerMessage,
-  UserLog,
-} from "./api.js";
+export type * from "./api.js";

@@ -126,6 +126,7 @@ export interface NodeMetrics {
   readonly snapshots: {
     readonly saved: number;
     readonly failed: number;
+    /** Ms spent in successful saves. */
     readonly saveMs: number;
     readonly newestIndex: number;
     readonly newestBytes: number;

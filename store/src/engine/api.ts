@@ -196,6 +196,6 @@ export interface StoreEngine {
   logStats(): LogStats;
   /** Bytes applied and not yet durable in the engine. */
   readonly overlayBytes: number;
-  /** Refuses new work, hands leaders away within `timeoutMs`, makes everything durable, stops. Does not close `kv`. */
-  close(options?: { readonly transferTimeoutMs?: number }): Promise<void>;
+  /** Refuses new work, makes everything durable, stops. Does not close `kv`. */
+  close(): Promise<void>;
 }

@@ -323,11 +323,9 @@ export class StoreEngineCore implements StoreEngine {
     return this.#parts.log.stats();
   }
 
-  async close(options: { readonly transferTimeoutMs?: number } = {}): Promise<void> {
+  async close(): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
-    const { transferTimeoutMs } = options;
-    if (transferTimeoutMs !== undefined && transferTimeoutMs > 0) await this.host.transferAllLeaders(transferTimeoutMs);
     await this.#givenUp.close();
     this.comparisons.close();
     await this.#fixedStates.close();

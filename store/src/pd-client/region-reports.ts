@@ -41,10 +41,6 @@ export class RegionReports {
     this.#changed.add(regionId);
   }
 
-  get hasChanges(): boolean {
-    return this.#changed.size > 0;
-  }
-
   /** Everything that this store leads; after it nothing is left to tell. */
   full(): RegionStatsInit[] {
     this.#changed.clear();

@@ -71,8 +71,6 @@ export interface PdCredentials {
 
 /** Which PD is asked, and how. */
 export interface PdTarget {
-  /** `namespace/name` of the RheaCluster. */
-  readonly clusterKey: string;
   readonly clusterId: number;
   /** Addresses of the members as their certificates name them, HOST:PORT. */
   readonly addresses: readonly string[];

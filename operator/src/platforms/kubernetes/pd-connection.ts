@@ -81,13 +81,12 @@ function canAnswer({ caches }: Deps, { pods, desired, identity }: ClusterObjects
 }
 
 function targetOf({ caches }: Deps, objects: ClusterObjects, memory: ClusterMemory): PdTarget {
-  const { key, identity, desired } = objects;
+  const { identity, desired } = objects;
   const members = inOrderOfHope(objects, memory).map((name) => memberAddress(identity, "pd", name));
   const addresses = members.length > 0 ? members : [serviceAddress(identity, "pd")];
   const secret = caches.secrets.store.get(`${identity.namespace}/${clientSecretName(identity)}`);
   const tls = desired.tls.isEnabled ? credentialsOf(secret) : undefined;
   return {
-    clusterKey: key,
     clusterId: identity.clusterId,
     addresses,
     dial: (address) => {

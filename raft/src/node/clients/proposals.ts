@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
-import type { HostLimits, Task } from "../api.js";
+import type { HostLimits, NodeMetrics, Task } from "../api.js";
 import { busy, tooLarge } from "../node-errors.js";
 import type { ProposalBudget } from "./proposal-budget.js";
 
@@ -37,18 +37,7 @@ export interface ProposalQueueOptions {
 }
 
 /** Figures of the queue, since the start. */
-export interface ProposalFigures {
-  /** Taken in. */
-  readonly proposed: number;
-  readonly proposedBytes: number;
-  /** Refused, or given up waiting, because a bound was reached. */
-  readonly busy: number;
-  /** Ended without being applied with their context, those refused for lack of room not among them. */
-  readonly dropped: number;
-  /** Of those applied here: their number, and ms from proposing to applying, summed. */
-  readonly applied: number;
-  readonly latencyMs: number;
-}
+export type ProposalFigures = Omit<NodeMetrics["proposals"], "pending" | "pendingBytes" | "waitingForRoom">;
 
 /**
  * Keeps proposals in the order of their indexes, so that applying an entry finds its task at the head. Invariant: every applied index is

@@ -1,5 +1,6 @@
 /** The bytes that travel with a membership change: who its members are, as the core knows ids only. */
 import { RheaError } from "@rhea/common";
+import { viewOf } from "../../log/byte-io.js";
 import type { PeerInfo } from "../api.js";
 
 // Form 1: version byte, count, then per peer id (8 bytes), store id (8 bytes) and role (0 voter, 1 learner).
@@ -108,10 +109,6 @@ function writeUint(out: Buffer, at: number, value: number): void {
 
 function readUint(view: DataView, at: number): number {
   return view.getUint32(at) * 2 ** 32 + view.getUint32(at + 4);
-}
-
-function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
-  return new DataView(buffer, byteOffset, length);
 }
 
 function malformed(context: Uint8Array, count: number): RheaError {

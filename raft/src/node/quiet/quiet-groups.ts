@@ -127,7 +127,7 @@ export class QuietGroups {
     if (!ack.compared) return;
     const differing = new Set(ack.differing);
     for (const bucket of differing) for (const { group } of set.entries.entriesOf(bucket)) this.wake(group);
-    set.confirmAllBut(differing, this.#options.tick(), ack.sentMs);
+    set.confirmAllBut(differing, this.#options.tick());
   }
 
   // --- the follower's side ---

@@ -17,7 +17,6 @@ export class LedSet<G> {
   /** Groups that rest without their follower there, as the store cannot be reached. */
   readonly away = new Set<G>();
   readonly #confirmed = new Float64Array(BUCKETS);
-  readonly #provenMs = new Float64Array(BUCKETS);
   #woken: number[] = [];
 
   constructor(storeId: number) {
@@ -33,17 +32,9 @@ export class LedSet<G> {
     return Math.max(sinceTick, this.#confirmed[bucketOf(groupId)] ?? 0);
   }
 
-  /** Time, on this process's monotonic clock, at which a digest was sent that the follower has confirmed; 0 if none. */
-  provenMs({ groupId }: LedEntry<G>): number {
-    return this.#provenMs[bucketOf(groupId)] ?? 0;
-  }
-
   add(entry: LedEntry<G>): void {
     const bucket = bucketOf(entry.groupId);
-    if (this.entries.isEmptyBucket(bucket)) {
-      this.#confirmed[bucket] = entry.sinceTick;
-      this.#provenMs[bucket] = 0;
-    }
+    if (this.entries.isEmptyBucket(bucket)) this.#confirmed[bucket] = entry.sinceTick;
     this.entries.add(entry);
   }
 
@@ -57,13 +48,9 @@ export class LedSet<G> {
     return woken;
   }
 
-  /** The store found all buckets the same but these, comparing with what was sent at `sentMs`. */
-  confirmAllBut(differing: ReadonlySet<number>, tick: number, sentMs: number): void {
-    for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      if (differing.has(bucket)) continue;
-      this.#confirmed[bucket] = tick;
-      this.#provenMs[bucket] = Math.max(this.#provenMs[bucket] ?? 0, sentMs);
-    }
+  /** The store found all buckets the same but these. */
+  confirmAllBut(differing: ReadonlySet<number>, tick: number): void {
+    for (let bucket = 0; bucket < BUCKETS; bucket++) if (!differing.has(bucket)) this.#confirmed[bucket] = tick;
   }
 
   /** Returns the groups of buckets that were not confirmed for `ticks`. */

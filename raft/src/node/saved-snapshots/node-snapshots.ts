@@ -8,7 +8,7 @@ import type { GroupLog } from "../../log/api.js";
 import type { SnapshotFiles, SnapshotPosition, SnapshotStorage, StoredSnapshot } from "../../snapshot/api.js";
 import { copyFiles } from "../../snapshot/copy-files.js";
 import { snapshotFiles, snapshotWriter } from "../../snapshot/snapshot-files.js";
-import type { StateMachine } from "../api.js";
+import type { NodeMetrics, StateMachine } from "../api.js";
 import type { InstalledSnapshot, Pause } from "../apply.js";
 import { closing } from "../node-errors.js";
 import type { SaveSlots } from "./save-slots.js";
@@ -44,15 +44,7 @@ export interface OpenedSnapshots {
   readonly lost: string | undefined;
 }
 
-export interface SnapshotFigures {
-  readonly saved: number;
-  readonly failed: number;
-  /** Ms spent in successful saves, summed. */
-  readonly saveMs: number;
-  /** Index and bytes of the newest one; 0 if there is none. */
-  readonly newestIndex: number;
-  readonly newestBytes: number;
-}
+export type SnapshotFigures = Omit<NodeMetrics["snapshots"], "loaded" | "sent" | "notSent">;
 
 /** A snapshot lent for sending: it stays until it is given back. */
 export interface LentSnapshot {

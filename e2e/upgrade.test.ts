@@ -1,6 +1,7 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. The old programs come from the repository's
+ * comes into force with the last process and not before, and all replicas are equal in the end. New stores ask for the new level's command, the expiry of
+ * sessions, from their start on: it is refused while an old store would stop at it, and works afterwards. The old programs come from the repository's
  * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
@@ -10,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Admin } from "@rhea/client";
-import { connectAdmin } from "@rhea/client/env-node";
+import { connect, connectAdmin } from "@rhea/client/env-node";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
@@ -20,6 +21,8 @@ import { untilHealthy } from "./smoke/scene.js";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const LEVEL_FILE = "proto/src/feature-level.ts";
 const COUNTERS = 60;
+/** For how long new stores remember a client. */
+const SESSION_MS = 3_000;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
 
@@ -74,13 +77,21 @@ describe("an upgrade from the feature level before", function () {
   });
 
   const addressOf = (name: string) => parts.get(name)?.address ?? "127.0.0.1:0";
-  const start = async (name: string, programs: { readonly pd: string; readonly store: string }): Promise<void> => {
+  /** Starts a process, in the place of the one that runs under this name. */
+  const start = async (
+    name: string,
+    programs: { readonly pd: string; readonly store: string },
+    sessionMs?: number,
+  ): Promise<void> => {
+    parts.get(name)?.process.kill("SIGTERM");
+    await parts.get(name)?.process.ended;
     const isStore = STORES.includes(name);
     const members = MEMBERS.filter((member) => member !== name && parts.has(member)).map(addressOf);
     const process = launch(isStore ? programs.store : programs.pd, [
       ...["--name", name, "--data-dir", join(folder, name), "--cluster-id", "1"],
       ...["--address", addressOf(name), "--status-address", "127.0.0.1:0"],
       ...(programs === old ? [] : ["--cluster-key-file", join(folder, "key")]),
+      ...(sessionMs !== undefined && isStore ? ["--sessions.idle-ms", String(sessionMs)] : []),
       ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
     const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, 60_000);
@@ -91,13 +102,44 @@ describe("an upgrade from the feature level before", function () {
   /** The feature level that a store writes; builds without that figure are of level 1. */
   const levelOf = async (name: string): Promise<number> =>
     Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1] ?? 1);
+  const regionsOf = async (name: string) =>
+    JSON.parse(await page(name, "/debug/regions")) as { regionId: number; appliedIndex: number; sessions: number }[];
   /** How far a store has applied each of its regions. */
-  const appliedBy = async (name: string): Promise<string> => {
-    const regions = JSON.parse(await page(name, "/debug/regions")) as { regionId: number; appliedIndex: number }[];
-    return regions
+  const appliedBy = async (name: string): Promise<string> =>
+    (await regionsOf(name))
       .map(({ regionId, appliedIndex }) => `${regionId}: ${appliedIndex}`)
       .sort()
       .join();
+  /** The region at the end of the keys. Once it is split off nobody writes to it, so the sessions that it inherits are idle. */
+  const lastRegion = async (): Promise<number> => (await calls().regions()).routes.at(-1)?.region?.regionId ?? 0;
+  /** Resolves when every store's number of sessions in that region is as expected. */
+  const untilSessions = (what: string, isExpected: (sessions: number) => boolean): Promise<true> =>
+    until(
+      what,
+      async () => {
+        const last = await lastRegion();
+        const peers = (await Promise.all(STORES.map(regionsOf))).flat().filter(({ regionId }) => regionId === last);
+        return (peers.length === STORES.length && peers.every(({ sessions }) => isExpected(sessions))) || undefined;
+      },
+      60_000,
+    );
+  /** Has a new store lead that region until it has asked for its sessions to expire. */
+  const askForExpiry = async (): Promise<void> => {
+    const regionId = await lastRegion();
+    const storeId = (await calls().stores()).find(({ store }) => store?.name === "store-0")?.store?.storeId;
+    await until(
+      "a new store leads",
+      async () => {
+        if ((await calls().regions()).routes.at(-1)?.leader?.storeId === storeId) return true;
+        await calls()
+          .addOperation({ kind: "transfer-leader", regionId, storeId })
+          .catch(() => undefined);
+        return undefined;
+      },
+      60_000,
+    );
+    const askedByMs = performance.now() + 2 * SESSION_MS;
+    await until("its sessions are overdue", async () => performance.now() > askedByMs || undefined);
   };
   /** Values, sequences and sessions on a stopped store's disk. */
   const replicatedState = async (name: string): Promise<Map<string, string>> => {
@@ -135,25 +177,33 @@ describe("an upgrade from the feature level before", function () {
   it("loses nothing, does nothing twice, and leaves all replicas equal", async () => {
     for (const name of [...MEMBERS, ...STORES]) await start(name, old);
     await untilHealthy(calls(), 3, 60_000);
-    const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
+    const visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 60_000 });
+    await visitor.put("z/9", "once");
+    await visitor.close();
+    // The session of a client whose clock is ahead stays: on a busy machine a counter's retry can take longer than SESSION_MS.
+    const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS, 3_600_000);
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
+      if (name === order.at(-1)) await askForExpiry();
+      await untilSessions(`both sessions are kept before ${name}`, (sessions) => sessions === 2);
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       // Old builds take a key that they give away at that moment, so the border goes through none that is written; all epochs change.
       await split(`z/${order.length - index}`);
-      parts.get(name)?.process.kill("SIGTERM");
-      await parts.get(name)?.process.ended;
-      await start(name, PROGRAMS);
+      await start(name, PROGRAMS, SESSION_MS);
     }
     await until("the new level is in force", async () => {
       const levels = await Promise.all(STORES.map(levelOf));
       return levels.every((level) => level === FEATURE_LEVEL) ? true : undefined;
     });
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));
+    await untilSessions("the session of the visitor expires", (sessions) => sessions === 1);
     const { calls: counted, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
     assert(counted > COUNTERS, `only ${counted} calls`);
+    // While sessions fall due every few seconds, the logs never rest.
+    for (const name of STORES) await start(name, PROGRAMS);
+    await untilHealthy(calls(), 3, 60_000);
     await until("all stores have applied the same", async () => {
       const [first, ...others] = await Promise.all(STORES.map(appliedBy));
       return others.every((other) => other === first) ? true : undefined;

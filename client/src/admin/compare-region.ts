@@ -53,7 +53,8 @@ export async function compareRegion(
       return plain(await pd.callAt(address, VerifyMethods.Compare, request, { timeoutMs })) as RegionComparison;
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      if (!error.retryable || attempt >= ATTEMPTS) throw error;
+      const mayPass = error.retryable || error.details.retryAfterMs !== undefined;
+      if (!mayPass || attempt >= ATTEMPTS) throw error;
     }
     await new Promise<void>((resolve) => scheduler.setTimer(PAUSE_MS, resolve));
   }

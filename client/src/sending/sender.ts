@@ -87,7 +87,9 @@ export class Sender {
   readonly #onLost = (operation: Operation, error: RheaError, wasSent: boolean, from: StoreConnection): void => {
     if (operation.state === "done") return;
     if (wasSent && operation.isWrite && leavesDoubt(error.code)) operation.maybeApplied = true;
-    this.#failed(operation, error, from);
+    // A store that refuses the protocol itself is not waited for.
+    if (error.code === "VERSION_UNSUPPORTED") this.#reject(operation, error);
+    else this.#failed(operation, error, from);
   };
 
   constructor(options: ClientOptions, env: SenderEnvironment, router: Router, cluster: KnownCluster) {

@@ -25,6 +25,7 @@ export function judge(code: ErrorCode): Verdict {
     case "KEY_NOT_IN_REGION":
       return "moved";
     case "SERVER_BUSY":
+    case "VERSION_UNSUPPORTED": // until an upgrade has reached every process
       return "busy";
     case "DISK_FULL":
       return "full";
@@ -64,6 +65,7 @@ export function codeAtTheEnd(last: ErrorCode | undefined): ErrorCode {
   switch (last) {
     case "DISK_FULL":
     case "LEADER_NOT_AVAILABLE":
+    case "VERSION_UNSUPPORTED":
       return last;
     // Whoever is asked has no sound replica of the region: it can be served again once one is repaired or replaced.
     case "CORRUPTION":

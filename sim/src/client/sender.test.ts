@@ -390,6 +390,27 @@ describe("sender", () => {
       assert.ok(time.nowMs >= 700 && time.nowMs < 760, String(time.nowMs));
     });
 
+    it("waits for the feature level that a command needs, and says VERSION_UNSUPPORTED if it does not come", async () => {
+      const { client, front, stores, time } = await makeWorld();
+      front.intercept = () => wireError("VERSION_UNSUPPORTED");
+      const error = await time.finish(rejection(client.put("a", "1", { timeoutMs: 1_000 })));
+      assert.deepEqual([error.code, error.details.maybeApplied], ["VERSION_UNSUPPORTED", false]);
+      const write = client.put("a", "2");
+      await time.advance(5_000);
+      front.intercept = () => "serve";
+      await time.finish(write);
+      assert.deepEqual(await stores.data(), { a: "2" });
+    });
+
+    it("does not wait for a store that refuses its protocol", async () => {
+      const { client, front, time } = await makeWorld();
+      front.intercept = () => "drop";
+      const write = rejection(client.put("a", "1"));
+      await time.settle();
+      front.endStreams(new RheaError("VERSION_UNSUPPORTED", "another protocol"));
+      assert.equal((await time.finish(write, 100)).code, "VERSION_UNSUPPORTED");
+    });
+
     it("never repeats a caller's error", async () => {
       const { client, front, time } = await makeWorld();
       front.intercept = () => wireError("INVALID_ARGUMENT");

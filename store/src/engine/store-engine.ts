@@ -15,7 +15,6 @@ import { createKvService } from "../service/kv-service.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { LargeResults } from "../sessions/large-results.js";
 import { RewriteBudget } from "../sessions/rewrite-budget.js";
-import { SESSIONS_EXPIRE } from "../sessions/session-table.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
@@ -537,10 +536,9 @@ export class StoreEngineCore implements StoreEngine {
 
   #expireSessions(): void {
     this.#context.largeResults.trim();
-    if (this.featureLevel < SESSIONS_EXPIRE) return;
     const { limits, options } = this.#parts;
     const due = planExpiry([...this.#regions.values()], limits.sessionMs, options.env.clock.wallMs());
-    // Where it fails the region is still due in a second, here or at its next leader.
+    // If it fails, or the feature level does not allow it yet, the region is due again in a second.
     for (const { region, idleMs, issuedBefore } of due)
       execute(region, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore }).catch(
         () => undefined,

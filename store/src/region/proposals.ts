@@ -14,6 +14,7 @@ import type { RegionView } from "./view.js";
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
 const DISK_FULL_RETRY_MS = 250;
+const LEVEL_RETRY_MS = 250;
 /** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
 export const ENTRY_KEYS = 1_024;
 /**
@@ -124,7 +125,9 @@ export class ProposalQueue implements TurnTask {
     const { level, grows } = ruleOf(command);
     if (level > featureLevel) {
       const why = `the cluster is at ${featureLevel} until all its stores and PD members run a version that speaks it`;
-      return new RheaError("OPERATION_REFUSED", `this requires feature level ${level}: ${why}`);
+      return new RheaError("VERSION_UNSUPPORTED", `this requires feature level ${level}: ${why}`, {
+        details: { regionId: region.regionId, retryAfterMs: LEVEL_RETRY_MS },
+      });
     }
     const present = region.descriptor.epoch;
     if (epoch !== undefined && !isCheckedFor(command, epoch, present)) {

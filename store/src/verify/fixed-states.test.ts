@@ -103,7 +103,9 @@ describe("states fixed for comparisons", () => {
 
   it("are not fixed for, while a store of the cluster would not know the command", async () => {
     await open(1);
-    await assert.rejects(fix(1), { code: "OPERATION_REFUSED" });
+    await assert.rejects(fix(1), { code: "VERSION_UNSUPPORTED", details: { regionId: REGION, retryAfterMs: 250 } });
+    await env.time.finish(engine.raiseFeatureLevel(2));
+    await fix(1);
   });
 
   it("are waited for by whoever asks early; another peer and another cluster are told so", async () => {

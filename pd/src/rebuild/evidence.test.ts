@@ -1,19 +1,8 @@
 import assert from "node:assert/strict";
+import { sampleIdentity } from "../testing/samples.js";
 import { judgeReport, judgeStore, type Knowledge } from "./evidence.js";
 
-const store = (storeId: number, uuid = `u${storeId}`) => ({
-  storeId,
-  uuid,
-  name: `s${storeId}`,
-  address: "a:1",
-  statusAddress: "",
-  raftAddress: "",
-  incarnation: 1,
-  bootNonce: "",
-  labels: {},
-  version: "",
-  featureLevel: 1,
-});
+const store = (storeId: number, uuid = `u${storeId}`) => sampleIdentity(storeId, { uuid, address: "a:1" });
 const knows = (more: Partial<Knowledge> = {}): Knowledge => ({
   isBootstrapped: true,
   wasRebuilt: false,

@@ -1,23 +1,12 @@
 import assert from "node:assert/strict";
 import { StoreTable } from "../cluster/store-table.js";
 import type { RegionDescriptor, StoreIdentity } from "../cluster/index.js";
+import { sampleIdentity } from "../testing/samples.js";
 import { isIncomplete, makeSurvey } from "./survey.js";
 import type { Testimony } from "./testimonies.js";
 
-const identity = (storeId: number, more: Partial<StoreIdentity> = {}): StoreIdentity => ({
-  storeId,
-  uuid: `u${storeId}`,
-  name: `s${storeId}`,
-  address: `s${storeId}:1`,
-  statusAddress: "",
-  raftAddress: "",
-  incarnation: 3,
-  bootNonce: "",
-  labels: {},
-  version: "",
-  featureLevel: 1,
-  ...more,
-});
+const identity = (storeId: number, more: Partial<StoreIdentity> = {}) =>
+  sampleIdentity(storeId, { incarnation: 3, ...more });
 const region = (regionId: number, startKey: string, endKey: string, version = 2, confVer = 5): RegionDescriptor => ({
   regionId,
   startKey,

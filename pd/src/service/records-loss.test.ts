@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import { ClusterConfig } from "@rhea/proto";
 import type { ClusterSettings } from "../cluster/index.js";
+import { sampleIdentity } from "../testing/samples.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { allocId, bootstrap, setClusterConfig } from "./cluster-api.js";
 import { addOperation } from "./operations-api.js";
@@ -26,19 +27,7 @@ async function startCluster(count: number, regions: number, settings: Partial<Cl
   return { world, stores };
 }
 
-const identityOf = (storeId: number, uuid: string) => ({
-  storeId,
-  uuid,
-  name: `s${storeId}`,
-  address: `s${storeId}:1`,
-  statusAddress: "",
-  raftAddress: "",
-  incarnation: 1,
-  bootNonce: "01",
-  labels: {},
-  version: "",
-  featureLevel: 1,
-});
+const identityOf = (storeId: number, uuid: string) => sampleIdentity(storeId, { uuid, bootNonce: "01" });
 
 /** A store that never was in the cluster. */
 const newcomerOf = (storeId: number) => ({ ...identityOf(storeId, "ff"), name: "new", address: "new:1" });

@@ -6,6 +6,7 @@ import {
   type Cluster,
   type ClusterSettings,
   type RegionDescriptor,
+  type StoreIdentity,
 } from "../cluster/index.js";
 import { OperationTable } from "../operations/index.js";
 import { contextOf, type ScheduleContext } from "../schedule/index.js";
@@ -20,15 +21,19 @@ export function sampleCluster(count: number, settings: Partial<ClusterSettings> 
   return cluster;
 }
 
+export function sampleIdentity(storeId: number, more: Partial<StoreIdentity> = {}): StoreIdentity {
+  const place = { storeId, name: `s${storeId}`, address: `s${storeId}:1`, statusAddress: "", raftAddress: "" };
+  const process = { uuid: `u${storeId}`, incarnation: 1, bootNonce: "", version: "", featureLevel: 1 };
+  return { ...place, ...process, labels: {}, ...more };
+}
+
 /** Adds a live store. `stats` overrides what it reports. */
 export function addSampleStore(
   cluster: Cluster,
   storeId: number,
   options: { labels?: Record<string, string>; stats?: Parameters<typeof StoreStats.encode>[0] } = {},
 ): void {
-  const identity = { storeId, name: `s${storeId}`, address: `s${storeId}:1`, statusAddress: "", raftAddress: "" };
-  const process = { uuid: `u${storeId}`, incarnation: 1, bootNonce: "b", version: "", featureLevel: 1 };
-  cluster.stores.putIdentity({ ...identity, ...process, labels: options.labels ?? {} }, NOW);
+  cluster.stores.putIdentity(sampleIdentity(storeId, { bootNonce: "b", labels: options.labels ?? {} }), NOW);
   const stats = { storeId, capacity: 1e12, available: 5e11, ...options.stats };
   cluster.stores.heard(storeId, StoreStats.decode(StoreStats.encode(stats).finish()), NOW);
   cluster.stores.setConnected(storeId, true);

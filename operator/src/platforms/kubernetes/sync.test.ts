@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
-import type { RheaClusterStatus } from "../../api/index.js";
+import { clusterSettings, type RheaClusterStatus } from "../../api/index.js";
 import {
   RESOURCES,
   type CallOptions,
@@ -12,7 +12,7 @@ import {
 } from "../../kube/index.js";
 import type { MemberRecord, Observed, StoreRecord } from "../../plan/index.js";
 import { createExpectations } from "../../runtime/index.js";
-import { INTENT_ANNOTATION, ownedBy } from "../../specs/index.js";
+import { INTENT_ANNOTATION, labelsOf, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
 import { findHiddenClaims } from "./missing-claims.js";
@@ -139,14 +139,7 @@ function answersOfPd(onEvict: (storeId: number) => void = () => undefined): obje
   };
   const peers = storeIds.map((storeId) => ({ peerId: storeId, storeId, role: 0 }));
   const health = { regionId: 1, downPeerIds: [], reportedMsAgo: 0, hasQuorum: true, fullyReplicated: true };
-  const config = {
-    replicas: 3,
-    repair: "operator",
-    operationLimit: 8,
-    logLevel: "",
-    regionMaxBytes: 100_663_296,
-    regionMaxKeys: 960_000,
-  };
+  const config = { ...clusterSettings(makeFixture().objects().desired), logLevel: "" };
   const members = [{ memberId: 1, name: "demo-pd-0", leader: true, voter: true, healthy: true }];
   return {
     clusterInfo: () => Promise.resolve({ bootstrapped: true, members, config }),
@@ -458,16 +451,5 @@ describe("objects of members", () => {
 });
 
 function claimOf(member: string): PersistentVolumeClaim {
-  return { metadata: { name: `data-${member}`, namespace: "ns", labels: labels(member) } };
-}
-
-function labels(member: string): Record<string, string> {
-  return {
-    "app.kubernetes.io/name": "rhea",
-    "app.kubernetes.io/instance": "demo",
-    "app.kubernetes.io/managed-by": "rhea-operator",
-    "app.kubernetes.io/component": "store",
-    "rheakv.io/cluster": "demo",
-    "rheakv.io/store": member,
-  };
+  return { metadata: { name: `data-${member}`, namespace: "ns", labels: labelsOf({ name: "demo" }, "store", member) } };
 }

@@ -18,18 +18,6 @@ export interface ClientSetting {
   mark(name: string): void;
 }
 
-export interface RaftClients {
-  start(): void;
-  /** No new operations; those under way end by themselves. */
-  stop(): void;
-  readonly completed: number;
-  /** Clients that wait for an answer. */
-  readonly waiting: number;
-  /** An entry proposed with this context was applied where it was proposed. */
-  onAnswer(context: unknown): void;
-  onDropped(context: unknown, error: RheaError): void;
-}
-
 /** After this a client gives an operation up; its outcome stays open. */
 const TIMEOUT_MS = 700;
 
@@ -39,108 +27,119 @@ interface Call {
   readonly end: () => void;
 }
 
-/** Makes clients that are not started. */
-export function createRaftClients(setting: ClientSetting): RaftClients {
-  const { queue, random, history, groups } = setting;
-  let isStopped = true;
-  let completed = 0;
-  let waiting = 0;
-  let serial = 0;
+export class RaftClients {
+  readonly #setting: ClientSetting;
+  #isStopped = true;
+  #completed = 0;
+  #waiting = 0;
+  #serial = 0;
 
-  const finish = (call: Call, outcome: { readonly result: AppendListResult } | "failed" | "open"): void => {
+  constructor(setting: ClientSetting) {
+    this.#setting = setting;
+  }
+
+  start(): void {
+    if (!this.#isStopped) return;
+    this.#isStopped = false;
+    for (let i = 1; i <= this.#setting.clients; i++) this.#run(`c${i}`);
+  }
+
+  /** No new operations; those under way end by themselves. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  get completed(): number {
+    return this.#completed;
+  }
+
+  /** Clients that wait for an answer. */
+  get waiting(): number {
+    return this.#waiting;
+  }
+
+  /** An entry proposed with this context was applied where it was proposed. */
+  onAnswer(context: unknown): void {
+    this.#finish(context as Call, { result: null });
+  }
+
+  onDropped(context: unknown, error: RheaError): void {
+    this.#finish(context as Call, error.details.maybeApplied === true ? "open" : "failed");
+  }
+
+  #finish(call: Call, outcome: { readonly result: AppendListResult } | "failed" | "open"): void {
     if (call.isOver) return;
     call.isOver = true;
-    waiting--;
-    if (outcome === "failed") history.fail(call.id);
+    this.#waiting--;
+    if (outcome === "failed") this.#setting.history.fail(call.id);
     else if (outcome !== "open") {
-      completed++;
-      history.complete(call.id, outcome.result);
+      this.#completed++;
+      this.#setting.history.complete(call.id, outcome.result);
     }
     call.end();
-  };
-  const begin = (name: string, op: AppendListOp, end: () => void): Call => {
-    const call: Call = { id: history.invoke(name, op), isOver: false, end };
-    waiting++;
-    queue.plan(TIMEOUT_MS, () => {
-      finish(call, "open");
+  }
+
+  #begin(name: string, op: AppendListOp, end: () => void): Call {
+    const call: Call = { id: this.#setting.history.invoke(name, op), isOver: false, end };
+    this.#waiting++;
+    this.#setting.queue.plan(TIMEOUT_MS, () => {
+      this.#finish(call, "open");
     });
     return call;
-  };
+  }
 
-  const append = (name: string, groupId: number, key: string, end: () => void): void => {
-    const leaders = setting.stores().filter((store) => store.host?.group(groupId)?.isLeader === true);
-    const at = leaders.length === 0 ? undefined : random.pick(leaders);
-    const item = `${name}.${++serial}`;
-    const call = begin(name, { kind: "append", key: `${groupId}/${key}`, item }, end);
+  #append(name: string, groupId: number, key: string, end: () => void): void {
+    const leaders = this.#setting.stores().filter((store) => store.host?.group(groupId)?.isLeader === true);
+    const at = leaders.length === 0 ? undefined : this.#setting.random.pick(leaders);
+    const item = `${name}.${++this.#serial}`;
+    const call = this.#begin(name, { kind: "append", key: `${groupId}/${key}`, item }, end);
     const node = at?.host?.group(groupId);
     if (node === undefined) {
-      finish(call, "failed");
+      this.#finish(call, "failed");
       return;
     }
     try {
       node.apply({ data: Buffer.from(`${key} ${item}`, "latin1"), context: call });
     } catch (error) {
       if (!(error instanceof RheaError)) throw error;
-      finish(call, "failed");
+      this.#finish(call, "failed");
     }
-  };
+  }
 
-  const read = (name: string, groupId: number, key: string, end: () => void): void => {
-    const call = begin(name, { kind: "read", key: `${groupId}/${key}` }, end);
-    const able = setting.stores().filter((store) => store.machines.has(groupId));
+  #read(name: string, groupId: number, key: string, end: () => void): void {
+    const call = this.#begin(name, { kind: "read", key: `${groupId}/${key}` }, end);
+    const able = this.#setting.stores().filter((store) => store.machines.has(groupId));
     const leading = able.filter((store) => store.host?.group(groupId)?.isLeader === true);
-    const from = leading.length > 0 && random.chance(0.6) ? leading : able;
-    const at = from.length === 0 ? undefined : random.pick(from);
+    const from = leading.length > 0 && this.#setting.random.chance(0.6) ? leading : able;
+    const at = from.length === 0 ? undefined : this.#setting.random.pick(from);
     const machine = at?.machines.get(groupId);
     const node = at?.host?.group(groupId);
     if (node === undefined || machine === undefined) {
-      finish(call, "failed");
+      this.#finish(call, "failed");
       return;
     }
     node.readIndex().then(
       () => {
-        if (at?.machines.get(groupId) === machine) finish(call, { result: [...machine.read(key)] });
+        if (at?.machines.get(groupId) === machine) this.#finish(call, { result: [...machine.read(key)] });
       },
       () => {
-        setting.mark("readRefused");
-        finish(call, "failed");
+        this.#setting.mark("readRefused");
+        this.#finish(call, "failed");
       },
     );
-  };
+  }
 
-  const run = (name: string): void => {
+  #run(name: string): void {
+    const { queue, random, groups } = this.#setting;
     const again = (): void => {
-      queue.plan(random.fraction() * setting.pauseMs, () => {
-        if (isStopped) return;
+      queue.plan(random.fraction() * this.#setting.pauseMs, () => {
+        if (this.#isStopped) return;
         const groupId = random.pick(groups);
-        const key = `k${random.int(setting.keysPerGroup)}`;
-        if (random.chance(setting.readRatio)) read(name, groupId, key, again);
-        else append(name, groupId, key, again);
+        const key = `k${random.int(this.#setting.keysPerGroup)}`;
+        if (random.chance(this.#setting.readRatio)) this.#read(name, groupId, key, again);
+        else this.#append(name, groupId, key, again);
       });
     };
     again();
-  };
-
-  return {
-    get completed() {
-      return completed;
-    },
-    get waiting() {
-      return waiting;
-    },
-    start() {
-      if (!isStopped) return;
-      isStopped = false;
-      for (let i = 1; i <= setting.clients; i++) run(`c${i}`);
-    },
-    stop() {
-      isStopped = true;
-    },
-    onAnswer(context) {
-      finish(context as Call, { result: null });
-    },
-    onDropped(context, error) {
-      finish(context as Call, error.details.maybeApplied === true ? "open" : "failed");
-    },
-  };
+  }
 }

@@ -60,54 +60,127 @@ export interface RaftNemesisSetting {
   readonly mark: (name: string) => void;
 }
 
-export interface RaftNemesis {
-  readonly isActive: boolean;
-  start(): void;
-  /** Ends all harm: starts what is down, heals network and disks. */
-  stop(): void;
-  /** Takes one store down for a while, with or without power. */
-  strike(store: RaftProcess, how: "kill" | "crash" | "crashNow"): void;
-  /** Cuts one store off for a while. */
-  cutOff(store: RaftProcess, fromMs: number, toMs: number): void;
-  /** Cuts some stores off from all the others for a while. */
-  divide(side: readonly string[], fromMs: number, toMs: number): void;
-}
-
 const LOOK_EVERY_MS = 0.3;
 const MAX_LOOKS = 100;
 /** After this long a removal has come through, or its leader is known to be another. */
 const SHRINKING_MS = 600;
 
-/** Makes a nemesis that is not started. */
-export function createRaftNemesis(setting: RaftNemesisSetting): RaftNemesis {
-  const { queue, random, net, walls, groups, janitor, mark } = setting;
-  let isActive = false;
-  let shrunkAtMs = -Infinity;
+/** Picks faults by weight and does them, with the moves that they share. */
+export class RaftNemesis {
+  readonly setting: RaftNemesisSetting;
+  #isActive = false;
+  /** When a change was last asked for that may leave fewer voters. */
+  shrunkAtMs = -Infinity;
+  readonly #pairs: [RaftFault, number][];
+  readonly #total: number;
 
-  const stores = (): readonly RaftProcess[] => setting.stores();
-  const nodes = (): string[] => stores().map(({ node }) => node);
-  const up = (): RaftProcess[] => stores().filter((store) => store.host !== undefined && !store.isOutlaw);
-  const later = (fromMs: number, toMs: number, run: () => void): void => {
-    queue.plan(random.between(fromMs, toMs), run);
-  };
+  constructor(setting: RaftNemesisSetting) {
+    this.setting = setting;
+    this.#pairs = Object.entries(setting.weights) as [RaftFault, number][];
+    this.#total = this.#pairs.reduce((sum, [, weight]) => sum + weight, 0);
+  }
+
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
+  start(): void {
+    this.#isActive = true;
+    this.#tick();
+  }
+
+  /** Ends all harm: starts what is down, heals network and disks. */
+  stop(): void {
+    this.#isActive = false;
+    Object.assign(this.setting.net.faults, {
+      lossRatio: 0,
+      duplicateRatio: 0,
+      reorderRatio: 0,
+      tailRatio: 0.01,
+      ghostRatio: 0,
+    });
+    this.setting.walls.raze();
+    const mend = (): void => {
+      for (const store of this.stores()) {
+        store.disk.slowByMs = 0;
+        store.disk.failNext("write", "EIO", 0);
+        store.disk.failNext("datasync", "EIO", 0);
+        store.start();
+      }
+      // What a planned restart still takes down comes back by its own plan, or by this.
+      this.later(400, 400, () => {
+        if (!this.#isActive) mend();
+      });
+    };
+    mend();
+  }
+
+  /** Takes one store down for a while, with or without power. */
+  strike(store: RaftProcess, how: "kill" | "crash" | "crashNow"): void {
+    const fall = (): void => {
+      if (how === "kill") store.kill();
+      else store.crash();
+      this.later(20, 700, () => {
+        store.start();
+      });
+    };
+    if (how === "crash" && this.setting.random.chance(0.6)) this.#whenWriting(store, fall);
+    else fall();
+  }
+
+  /** Cuts one store off for a while. */
+  cutOff(store: RaftProcess, fromMs: number, toMs: number): void {
+    this.later(fromMs, toMs, this.setting.walls.raiseAround(store.node, this.nodes()));
+  }
+
+  /** Cuts some stores off from all the others for a while. */
+  divide(side: readonly string[], fromMs: number, toMs: number): void {
+    const others = this.nodes().filter((node) => !side.includes(node));
+    this.raiseFor(
+      side.flatMap((a) => others.flatMap((b) => between(a, b))),
+      fromMs,
+      toMs,
+    );
+  }
+
+  stores(): readonly RaftProcess[] {
+    return this.setting.stores();
+  }
+
+  nodes(): string[] {
+    return this.stores().map(({ node }) => node);
+  }
+
+  later(fromMs: number, toMs: number, run: () => void): void {
+    this.setting.queue.plan(this.setting.random.between(fromMs, toMs), run);
+  }
+
   /** At most a minority is down by harm, but for what hits all. */
-  const mayTakeDown = (): boolean =>
-    stores().filter((store) => !store.isUp).length < Math.max(1, Math.floor((stores().length - 1) / 2)) &&
-    stores().every((store) => !store.isOutlaw);
-  const leading = (): { readonly store: RaftProcess; readonly node: RaftNode } | undefined => {
+  mayTakeDown(): boolean {
+    return (
+      this.stores().filter((store) => !store.isUp).length < Math.max(1, Math.floor((this.stores().length - 1) / 2)) &&
+      this.stores().every((store) => !store.isOutlaw)
+    );
+  }
+
+  leading(): { readonly store: RaftProcess; readonly node: RaftNode } | undefined {
+    const { random, groups } = this.setting;
     const groupId = random.pick(groups);
-    const found = up().flatMap((store) => {
+    const found = this.#up().flatMap((store) => {
       const node = store.host?.group(groupId);
       return node?.isLeader === true ? [{ store, node }] : [];
     });
     return found.length === 0 ? undefined : random.pick(found);
-  };
-  const victim = (): RaftProcess => {
-    const running = up();
-    return running.length === 0 ? random.pick(stores()) : random.pick(running);
-  };
+  }
+
+  victim(): RaftProcess {
+    const running = this.#up();
+    return running.length === 0 ? this.setting.random.pick(this.stores()) : this.setting.random.pick(running);
+  }
+
   /** A refused administrative call is no finding: leaders move, other changes run. */
-  const attempt = (name: string, make: () => Promise<void>): void => {
+  attempt(name: string, make: () => Promise<void>): void {
+    const { mark } = this.setting;
     const call = (async () => {
       await make();
     })();
@@ -120,19 +193,56 @@ export function createRaftNemesis(setting: RaftNemesisSetting): RaftNemesis {
         if (RheaError.from(error).code === "TRANSFER_FAILED") mark("transferAborted");
       },
     );
-  };
-  const between = (a: string, b: string): Link[] => [
-    [a, b],
-    [b, a],
-  ];
-  const raiseFor = (links: readonly Link[], fromMs: number, toMs: number): void => {
-    later(fromMs, toMs, walls.raise(links));
-  };
-  const cutOff = (store: RaftProcess, fromMs: number, toMs: number): void => {
-    later(fromMs, toMs, walls.raiseAround(store.node, nodes()));
-  };
+  }
+
+  raiseFor(links: readonly Link[], fromMs: number, toMs: number): void {
+    this.later(fromMs, toMs, this.setting.walls.raise(links));
+  }
+
+  freeStore(peers: readonly PeerInfo[]): RaftProcess | undefined {
+    const free = this.#up().filter((store) => peers.every(({ storeId }) => storeId !== store.storeId));
+    return free.length === 0 ? undefined : this.setting.random.pick(free);
+  }
+
+  transfer(isCut: boolean): void {
+    const at = this.leading();
+    const voters = at?.node.listPeers().filter(({ role, peerId }) => role === "voter" && peerId !== at.node.peerId);
+    if (at === undefined || voters === undefined || voters.length === 0) return;
+    const target = this.setting.random.pick(voters);
+    if (isCut) this.raiseFor([[at.store.node, `s${target.storeId}`]], 100, 600);
+    this.attempt("transfer", () => at.node.transferLeadershipTo(target.peerId));
+  }
+
+  /** Destroys something on one disk: only while all is well otherwise, so that what is left can always mend it. */
+  harmDisk(kind: "flipBit" | "loseDisk" | "oldImage"): void {
+    const { queue, random, mark } = this.setting;
+    if (this.#isWell())
+      disturbDisk(
+        {
+          queue,
+          random,
+          stores: () => this.stores(),
+          hasMet: this.setting.hasMet,
+          isWell: () => this.#isWell(),
+          mark,
+        },
+        kind,
+        this.victim(),
+      );
+  }
+
+  /** Two voters of which one is lost can never be mended, whichever came first. */
+  isHarmed(): boolean {
+    return this.stores().some((store) => store.isDamaged || store.isLost);
+  }
+
+  #up(): RaftProcess[] {
+    return this.stores().filter((store) => store.host !== undefined && !store.isOutlaw);
+  }
+
   /** Acts when something is on its way to the disk, or after a while. */
-  const whenWriting = (store: RaftProcess, act: () => void): void => {
+  #whenWriting(store: RaftProcess, act: () => void): void {
+    const { queue, random } = this.setting;
     const { life } = store;
     let looks = 0;
     const look = (): void => {
@@ -141,285 +251,214 @@ export function createRaftNemesis(setting: RaftNemesisSetting): RaftNemesis {
       else queue.plan(random.fraction() * LOOK_EVERY_MS, act);
     };
     look();
-  };
-  const divide = (side: readonly string[], fromMs: number, toMs: number): void => {
-    const others = nodes().filter((node) => !side.includes(node));
-    raiseFor(
-      side.flatMap((a) => others.flatMap((b) => between(a, b))),
-      fromMs,
-      toMs,
+  }
+
+  #isWell(): boolean {
+    const { walls, queue, janitor, groups } = this.setting;
+    return (
+      walls.isClear &&
+      queue.nowMs - this.shrunkAtMs > SHRINKING_MS &&
+      this.stores().every((store) => store.host !== undefined && !store.isDamaged) &&
+      janitor.isTidy &&
+      groups.every((groupId) => (janitor.members(groupId)?.conf.voters.length ?? 0) >= 3)
     );
-  };
-  const strike = (store: RaftProcess, how: "kill" | "crash" | "crashNow"): void => {
-    const fall = (): void => {
-      if (how === "kill") store.kill();
-      else store.crash();
-      later(20, 700, () => {
-        store.start();
-      });
-    };
-    if (how === "crash" && random.chance(0.6)) whenWriting(store, fall);
-    else fall();
-  };
+  }
 
-  const freeStore = (peers: readonly PeerInfo[]): RaftProcess | undefined => {
-    const free = up().filter((store) => peers.every(({ storeId }) => storeId !== store.storeId));
-    return free.length === 0 ? undefined : random.pick(free);
-  };
-
-  const act: Record<RaftFault, () => void> = {
-    crash: () => {
-      if (!mayTakeDown()) return;
-      strike(victim(), "crash");
-      mark("crash");
-    },
-    kill: () => {
-      if (!mayTakeDown()) return;
-      strike(victim(), "kill");
-      mark("kill");
-    },
-    killLeader: () => {
-      const at = leading();
-      if (at === undefined || !mayTakeDown()) return;
-      strike(at.store, random.chance(0.5) ? "kill" : "crash");
-      mark("killLeader");
-    },
-    powerFailure: () => {
-      if (stores().some((store) => store.isOutlaw)) return;
-      for (const store of stores()) {
-        store.crash();
-        later(20, 300, () => {
-          store.start();
-        });
-      }
-      mark("powerFailure");
-    },
-    restartAll: () => {
-      if (stores().some((store) => store.isOutlaw)) return;
-      for (const store of stores())
-        later(0, 200, () => {
-          store.kill();
-          later(5, 150, () => {
-            store.start();
-          });
-        });
-      mark("restartAll");
-    },
-    move: () => {
-      if (!mayTakeDown()) return;
-      const store = victim();
-      setting.move(store.storeId);
-      strike(store, "kill");
-      mark("addressChange");
-    },
-    pause: () => {
-      victim().pause(random.between(20, 500));
-      mark("pause");
-    },
-    clockJump: () => {
-      victim().jumpWall(random.between(-600_000, 600_000));
-      mark("clockJump");
-    },
-    isolate: () => {
-      cutOff(victim(), 50, 600);
-      mark("partition");
-    },
-    isolateLeader: () => {
-      const at = leading();
-      if (at === undefined) return;
-      cutOff(at.store, 100, 600);
-      mark("partition");
-    },
-    minority: () => {
-      const at = leading();
-      if (at === undefined) return;
-      const peers = at.node.listPeers().filter(({ peerId }) => peerId !== at.node.peerId);
-      if (peers.length < 3) return;
-      // A leader that still hears from somebody, and from too few.
-      divide([at.store.node, `s${random.pick(peers).storeId}`], 150, 500);
-      mark("minority");
-    },
-    learnersOnly: () => {
-      const at = leading();
-      const learners = at?.node.listPeers().filter(({ role }) => role === "learner") ?? [];
-      if (at === undefined || learners.length === 0) return;
-      divide([at.store.node, ...learners.map(({ storeId }) => `s${storeId}`)], 150, 500);
-      mark("leaderAloneWithLearners");
-    },
-    halves: () => {
-      const all = nodes();
-      divide(
-        all.filter(() => random.chance(0.5)),
-        50,
-        500,
-      );
-      mark("halves");
-    },
-    oneWay: () => {
-      raiseFor([[victim().node, random.pick(stores()).node]], 50, 600);
-      mark("oneWay");
-    },
-    partial: () => {
-      const all = nodes();
-      const links = all.flatMap((a) => all.flatMap((b): Link[] => (a !== b && random.chance(0.3) ? [[a, b]] : [])));
-      raiseFor(links, 50, 400);
-      mark("partialPartition");
-    },
-    reset: () => {
-      net.reset(victim().node, random.pick(stores()).node);
-      mark("reset");
-    },
-    loss: () => {
-      Object.assign(net.faults, {
-        lossRatio: random.fraction() * 0.3,
-        duplicateRatio: random.fraction() * 0.2,
-        reorderRatio: random.fraction() * 0.2,
-        tailRatio: random.fraction() * 0.2,
-      });
-      mark("loss");
-      later(200, 1_000, () => {
-        Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0, tailRatio: 0.01 });
-      });
-    },
-    slowDisk: () => {
-      const { disk } = victim();
-      disk.slowByMs = random.between(2, 80);
-      mark("slowDisk");
-      later(100, 800, () => {
-        disk.slowByMs = 0;
-      });
-    },
-    diskError: () => {
-      if (!mayTakeDown()) return;
-      const store = victim();
-      const kind = random.chance(0.5) ? "write" : "datasync";
-      store.disk.failNext(kind, random.chance(0.5) ? "EIO" : "ENOSPC", 1);
-      mark(kind === "write" ? "diskError" : "failedSync");
-      later(100, 400, () => {
-        store.disk.failNext(kind, "EIO", 0);
-        store.start();
-      });
-    },
-    flipBit: () => {
-      harmDisk("flipBit");
-    },
-    loseDisk: () => {
-      harmDisk("loseDisk");
-    },
-    oldImage: () => {
-      harmDisk("oldImage");
-    },
-    transfer: () => {
-      transfer(false);
-    },
-    transferCut: () => {
-      transfer(true);
-    },
-    addLearner: () => {
-      const at = leading();
-      const free = at === undefined ? undefined : freeStore(at.node.listPeers());
-      if (at === undefined || free === undefined) return;
-      const peer: PeerInfo = { peerId: setting.newPeerId(), storeId: free.storeId, role: "learner" };
-      attempt("learnerAdded", () => at.node.addPeer(peer));
-    },
-    promote: () => {
-      const at = leading();
-      const learner = at?.node.listPeers().find(({ role }) => role === "learner");
-      if (at === undefined || learner === undefined) return;
-      const isDivided = !walls.isClear;
-      attempt("promoted", async () => {
-        await at.node.addPeer({ ...learner, role: "voter" });
-        if (isDivided) mark("promotedWhileDivided");
-      });
-    },
-    remove: () => {
-      const at = leading();
-      const peers = at?.node.listPeers() ?? [];
-      const voters = peers.filter(({ role }) => role === "voter");
-      if (at === undefined || voters.length < 3 || isHarmed()) return;
-      shrunkAtMs = queue.nowMs;
-      attempt("removed", () => at.node.removePeer(random.pick(peers).peerId));
-    },
-    change: () => {
-      const at = leading();
-      if (at === undefined || isHarmed()) return;
-      const peers = at.node.listPeers();
-      const free = freeStore(peers);
-      const voters = peers.filter(({ role }) => role === "voter");
-      const kept = voters.filter(() => random.chance(0.7));
-      const added: PeerInfo[] =
-        free === undefined ? [] : [{ peerId: setting.newPeerId(), storeId: free.storeId, role: "voter" }];
-      const next = [...kept, ...added];
-      if (next.length < 2 || kept.length === 0 || (kept.length === voters.length && added.length === 0)) return;
-      shrunkAtMs = queue.nowMs;
-      attempt("changePeers", () => at.node.changePeers(next));
-    },
-  };
-
-  const transfer = (isCut: boolean): void => {
-    const at = leading();
-    const voters = at?.node.listPeers().filter(({ role, peerId }) => role === "voter" && peerId !== at.node.peerId);
-    if (at === undefined || voters === undefined || voters.length === 0) return;
-    const target = random.pick(voters);
-    if (isCut) raiseFor([[at.store.node, `s${target.storeId}`]], 100, 600);
-    attempt("transfer", () => at.node.transferLeadershipTo(target.peerId));
-  };
-
-  /** Destroys something on one disk: only while all is well otherwise, so that what is left can always mend it. */
-  const harmDisk = (kind: "flipBit" | "loseDisk" | "oldImage"): void => {
-    if (isWell()) disturbDisk({ queue, random, stores, hasMet: setting.hasMet, isWell, mark }, kind, victim());
-  };
-  /** Two voters of which one is lost can never be mended, whichever came first. */
-  const isHarmed = (): boolean => stores().some((store) => store.isDamaged || store.isLost);
-  const isWell = (): boolean =>
-    // A removal that nobody knows the outcome of may still leave two voters, of which one must not lose its disk.
-    walls.isClear &&
-    queue.nowMs - shrunkAtMs > SHRINKING_MS &&
-    stores().every((store) => store.host !== undefined && !store.isDamaged) &&
-    janitor.isTidy &&
-    groups.every((groupId) => (janitor.members(groupId)?.conf.voters.length ?? 0) >= 3);
-
-  const pairs = Object.entries(setting.weights) as [RaftFault, number][];
-  const total = pairs.reduce((sum, [, weight]) => sum + weight, 0);
-  const pickFault = (): RaftFault => {
-    let left = random.fraction() * total;
-    for (const [fault, weight] of pairs) if ((left -= weight) < 0) return fault;
+  #pickFault(): RaftFault {
+    let left = this.setting.random.fraction() * this.#total;
+    for (const [fault, weight] of this.#pairs) if ((left -= weight) < 0) return fault;
     return "crash";
-  };
-  const tick = (): void => {
-    if (!isActive) return;
-    act[pickFault()]();
-    later(setting.restMs[0], setting.restMs[1], tick);
-  };
+  }
 
-  return {
-    get isActive() {
-      return isActive;
-    },
-    strike,
-    cutOff,
-    divide,
-    start: () => {
-      isActive = true;
-      tick();
-    },
-    stop: () => {
-      isActive = false;
-      Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0, tailRatio: 0.01, ghostRatio: 0 });
-      walls.raze();
-      const mend = (): void => {
-        for (const store of stores()) {
-          store.disk.slowByMs = 0;
-          store.disk.failNext("write", "EIO", 0);
-          store.disk.failNext("datasync", "EIO", 0);
+  #tick(): void {
+    if (!this.#isActive) return;
+    FAULTS[this.#pickFault()](this, this.setting);
+    this.later(this.setting.restMs[0], this.setting.restMs[1], () => this.#tick());
+  }
+}
+
+const FAULTS: Readonly<Record<RaftFault, (n: RaftNemesis, setting: RaftNemesisSetting) => void>> = {
+  crash: (n, { mark }) => {
+    if (!n.mayTakeDown()) return;
+    n.strike(n.victim(), "crash");
+    mark("crash");
+  },
+  kill: (n, { mark }) => {
+    if (!n.mayTakeDown()) return;
+    n.strike(n.victim(), "kill");
+    mark("kill");
+  },
+  killLeader: (n, { random, mark }) => {
+    const at = n.leading();
+    if (at === undefined || !n.mayTakeDown()) return;
+    n.strike(at.store, random.chance(0.5) ? "kill" : "crash");
+    mark("killLeader");
+  },
+  powerFailure: (n, { mark }) => {
+    if (n.stores().some((store) => store.isOutlaw)) return;
+    for (const store of n.stores()) {
+      store.crash();
+      n.later(20, 300, () => {
+        store.start();
+      });
+    }
+    mark("powerFailure");
+  },
+  restartAll: (n, { mark }) => {
+    if (n.stores().some((store) => store.isOutlaw)) return;
+    for (const store of n.stores())
+      n.later(0, 200, () => {
+        store.kill();
+        n.later(5, 150, () => {
           store.start();
-        }
-        // What a planned restart still takes down comes back by its own plan, or by this.
-        later(400, 400, () => {
-          if (!isActive) mend();
         });
-      };
-      mend();
-    },
-  };
+      });
+    mark("restartAll");
+  },
+  move: (n, { mark }) => {
+    if (!n.mayTakeDown()) return;
+    const store = n.victim();
+    n.setting.move(store.storeId);
+    n.strike(store, "kill");
+    mark("addressChange");
+  },
+  pause: (n, { random, mark }) => {
+    n.victim().pause(random.between(20, 500));
+    mark("pause");
+  },
+  clockJump: (n, { random, mark }) => {
+    n.victim().jumpWall(random.between(-600_000, 600_000));
+    mark("clockJump");
+  },
+  isolate: (n, { mark }) => {
+    n.cutOff(n.victim(), 50, 600);
+    mark("partition");
+  },
+  isolateLeader: (n, { mark }) => {
+    const at = n.leading();
+    if (at === undefined) return;
+    n.cutOff(at.store, 100, 600);
+    mark("partition");
+  },
+  minority: (n, { random, mark }) => {
+    const at = n.leading();
+    if (at === undefined) return;
+    const peers = at.node.listPeers().filter(({ peerId }) => peerId !== at.node.peerId);
+    if (peers.length < 3) return;
+    // A leader that still hears from somebody, and from too few.
+    n.divide([at.store.node, `s${random.pick(peers).storeId}`], 150, 500);
+    mark("minority");
+  },
+  learnersOnly: (n, { mark }) => {
+    const at = n.leading();
+    const learners = at?.node.listPeers().filter(({ role }) => role === "learner") ?? [];
+    if (at === undefined || learners.length === 0) return;
+    n.divide([at.store.node, ...learners.map(({ storeId }) => `s${storeId}`)], 150, 500);
+    mark("leaderAloneWithLearners");
+  },
+  halves: (n, { random, mark }) => {
+    const all = n.nodes();
+    n.divide(
+      all.filter(() => random.chance(0.5)),
+      50,
+      500,
+    );
+    mark("halves");
+  },
+  oneWay: (n, { random, mark }) => {
+    n.raiseFor([[n.victim().node, random.pick(n.stores()).node]], 50, 600);
+    mark("oneWay");
+  },
+  partial: (n, { random, mark }) => {
+    const all = n.nodes();
+    const links = all.flatMap((a) => all.flatMap((b): Link[] => (a !== b && random.chance(0.3) ? [[a, b]] : [])));
+    n.raiseFor(links, 50, 400);
+    mark("partialPartition");
+  },
+  reset: (n, { random, net, mark }) => {
+    net.reset(n.victim().node, random.pick(n.stores()).node);
+    mark("reset");
+  },
+  loss: (n, { random, net, mark }) => {
+    Object.assign(net.faults, {
+      lossRatio: random.fraction() * 0.3,
+      duplicateRatio: random.fraction() * 0.2,
+      reorderRatio: random.fraction() * 0.2,
+      tailRatio: random.fraction() * 0.2,
+    });
+    mark("loss");
+    n.later(200, 1_000, () => {
+      Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0, tailRatio: 0.01 });
+    });
+  },
+  slowDisk: (n, { random, mark }) => {
+    const { disk } = n.victim();
+    disk.slowByMs = random.between(2, 80);
+    mark("slowDisk");
+    n.later(100, 800, () => {
+      disk.slowByMs = 0;
+    });
+  },
+  diskError: (n, { random, mark }) => {
+    if (!n.mayTakeDown()) return;
+    const store = n.victim();
+    const kind = random.chance(0.5) ? "write" : "datasync";
+    store.disk.failNext(kind, random.chance(0.5) ? "EIO" : "ENOSPC", 1);
+    mark(kind === "write" ? "diskError" : "failedSync");
+    n.later(100, 400, () => {
+      store.disk.failNext(kind, "EIO", 0);
+      store.start();
+    });
+  },
+  flipBit: (n) => n.harmDisk("flipBit"),
+  loseDisk: (n) => n.harmDisk("loseDisk"),
+  oldImage: (n) => n.harmDisk("oldImage"),
+  transfer: (n) => n.transfer(false),
+  transferCut: (n) => n.transfer(true),
+  addLearner: (n) => {
+    const at = n.leading();
+    const free = at === undefined ? undefined : n.freeStore(at.node.listPeers());
+    if (at === undefined || free === undefined) return;
+    const peer: PeerInfo = { peerId: n.setting.newPeerId(), storeId: free.storeId, role: "learner" };
+    n.attempt("learnerAdded", () => at.node.addPeer(peer));
+  },
+  promote: (n, { walls, mark }) => {
+    const at = n.leading();
+    const learner = at?.node.listPeers().find(({ role }) => role === "learner");
+    if (at === undefined || learner === undefined) return;
+    const isDivided = !walls.isClear;
+    n.attempt("promoted", async () => {
+      await at.node.addPeer({ ...learner, role: "voter" });
+      if (isDivided) mark("promotedWhileDivided");
+    });
+  },
+  remove: (n, { queue, random }) => {
+    const at = n.leading();
+    const peers = at?.node.listPeers() ?? [];
+    const voters = peers.filter(({ role }) => role === "voter");
+    if (at === undefined || voters.length < 3 || n.isHarmed()) return;
+    n.shrunkAtMs = queue.nowMs;
+    n.attempt("removed", () => at.node.removePeer(random.pick(peers).peerId));
+  },
+  change: (n, { queue, random }) => {
+    const at = n.leading();
+    if (at === undefined || n.isHarmed()) return;
+    const peers = at.node.listPeers();
+    const free = n.freeStore(peers);
+    const voters = peers.filter(({ role }) => role === "voter");
+    const kept = voters.filter(() => random.chance(0.7));
+    const added: PeerInfo[] =
+      free === undefined ? [] : [{ peerId: n.setting.newPeerId(), storeId: free.storeId, role: "voter" }];
+    const next = [...kept, ...added];
+    if (next.length < 2 || kept.length === 0 || (kept.length === voters.length && added.length === 0)) return;
+    n.shrunkAtMs = queue.nowMs;
+    n.attempt("changePeers", () => at.node.changePeers(next));
+  },
+};
+
+function between(a: string, b: string): Link[] {
+  return [
+    [a, b],
+    [b, a],
+  ];
 }

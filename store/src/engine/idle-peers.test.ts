@@ -10,7 +10,7 @@ import { loadSnapshot } from "../region/snapshot-load.js";
 import { saveSnapshot } from "../region/snapshot-save.js";
 import { listRoutes } from "../service/routes.js";
 import { createFakeKv } from "../testing/fake-kv.js";
-import { createFakeRaft } from "../testing/fake-raft.js";
+import { FakeRaft } from "../testing/fake-raft.js";
 import { storesThatHold } from "../testing/fake-stores.js";
 import { REGION, bytes, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
@@ -23,7 +23,7 @@ const answers = new Map<number, readonly RegionDescriptor[]>();
 async function openBeside(others: Parameters<typeof storesThatHold>[1] = {}): Promise<Subject> {
   answers.clear();
   const env = createVirtualEnv(nodeDisk, storesThatHold(answers, others));
-  return open(createFakeKv({}), env, createFakeRaft(env.scheduler), STORES);
+  return open(createFakeKv({}), env, new FakeRaft(env.scheduler), STORES);
 }
 
 async function restart({ engine, env, kv, raft }: Subject): Promise<Subject> {
@@ -147,7 +147,7 @@ describe("a peer that a message made and nothing followed", () => {
 
   it("takes no row of its successor along when its end is finished after a crash", async () => {
     const subject = await overtaken();
-    const log = await subject.raft.openLog({} as Parameters<typeof subject.raft.openLog>[0]);
+    const log = await subject.raft.openLog();
     await log.append([{ kind: "destroyed", groupId: 50, peerId: 51, confVer: 4, version: 5 }]);
     const { env, engine, kv } = await restart(subject);
     await env.time.advance(1_000);

@@ -258,7 +258,7 @@ describe("peers that come and go", () => {
     const { env, kv, raft } = subject;
     await put(subject, "x", "1");
     await giveRightHalfAway(subject);
-    const log = await raft.openLog({} as Parameters<typeof raft.openLog>[0]);
+    const log = await raft.openLog();
     await log.append([{ kind: "destroyed", groupId: 50, peerId: 51, confVer: 9, version: 5 }]);
     const restarted = await open(kv, env, raft);
     await env.time.settle();

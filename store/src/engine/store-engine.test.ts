@@ -4,7 +4,7 @@ import { RheaError, type Disk } from "@rhea/common";
 import { encodeEntry } from "../format/entry.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { createFakeRaft } from "../testing/fake-raft.js";
+import { FakeRaft } from "../testing/fake-raft.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import type { RegionHandle } from "./api.js";
 import { REGION, bytes, execute, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
@@ -345,7 +345,7 @@ describe("split", () => {
     await put(subject, "x", "1");
     await splitAt(subject, "m");
     await settled(subject.env, subject.engine.close());
-    const raft = createFakeRaft(subject.env.scheduler);
+    const raft = new FakeRaft(subject.env.scheduler);
     const reopened = await open(subject.kv, subject.env, raft);
     assert.equal(reopened.engine.region(20)?.getLocal(bytes("x"))?.toString(), "1");
     assert.equal(reopened.engine.region(20)?.appliedIndex, 5);

@@ -8,7 +8,7 @@ import { StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
 import { over } from "../env-node/testing/crash-states.js";
 import { createFakeKv } from "../testing/fake-kv.js";
-import { createFakeRaft } from "../testing/fake-raft.js";
+import { FakeRaft } from "../testing/fake-raft.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { openEngineWith } from "../engine/open-engine-with.js";
 import { enlist, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
@@ -91,7 +91,7 @@ describe("registration", () => {
   async function openStore() {
     await nodeDisk.mkdir(join(root, "data"));
     const env = createVirtualEnv();
-    const raft = createFakeRaft(env.scheduler);
+    const raft = new FakeRaft(env.scheduler);
     const engine = await openEngineWith(
       {
         env,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { HostStats } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { createFakeKv } from "../testing/fake-kv.js";
-import { createFakeRaft } from "../testing/fake-raft.js";
+import { FakeRaft } from "../testing/fake-raft.js";
 import { storesThatHold } from "../testing/fake-stores.js";
 import { REGION, open, put, settled } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
@@ -14,7 +14,7 @@ const DISK = { space: async () => ({ totalBytes: 2, freeBytes: 1 }) } as never;
 async function leaving() {
   const answers = new Map<number, readonly RegionDescriptor[]>();
   const env = createVirtualEnv(undefined, storesThatHold(answers));
-  const subject = await open(createFakeKv({}), env, createFakeRaft(env.scheduler), [1, 2]);
+  const subject = await open(createFakeKv({}), env, new FakeRaft(env.scheduler), [1, 2]);
   const { engine, raft, region } = subject;
   engine.host.stats = () => ({}) as HostStats;
   await put(subject, "a", "1");

@@ -6,7 +6,7 @@ import type { RegionHandle } from "../engine/api.js";
 import { openEngineWith } from "../engine/open-engine-with.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { createFakeKv, type FakeKv } from "./fake-kv.js";
-import { createFakeRaft, type FakeRaft } from "./fake-raft.js";
+import { FakeRaft } from "./fake-raft.js";
 import { createVirtualEnv, type VirtualEnv } from "./virtual-env.js";
 
 /** The region: over the whole keyspace, with peer 11 on store 1. */
@@ -34,7 +34,7 @@ export async function settled<T>(env: VirtualEnv, promise: Promise<T>): Promise<
 export async function open(
   kv: FakeKv = createFakeKv({}),
   env = createVirtualEnv(),
-  raft = createFakeRaft(env.scheduler),
+  raft = new FakeRaft(env.scheduler),
   others?: readonly number[],
 ): Promise<Subject> {
   const engine = await settled(

@@ -5,7 +5,7 @@ import type { RegionHandle } from "../engine/api.js";
 import { openEngineWith } from "../engine/open-engine-with.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { createFakeRaft } from "../testing/fake-raft.js";
+import { FakeRaft } from "../testing/fake-raft.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
 
 const [REGION, PEER, CLUSTER] = [10, 11, 7];
@@ -38,7 +38,7 @@ describe("states fixed for comparisons", () => {
     kv = createFakeKv({});
     logged = [];
     const logger: Logger = { ...silentLogger, log: (level, message) => void logged.push(`${level} ${message}`) };
-    const raft = createFakeRaft(env.scheduler);
+    const raft = new FakeRaft(env.scheduler);
     const voters = [{ peerId: PEER, storeId: 1 }];
     const opened = openEngineWith(
       {

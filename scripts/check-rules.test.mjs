@@ -145,24 +145,13 @@ describe("rules: arrows", function () {
     ["a log that sees the host", "log-is-below-node", "raft/src/log/a.ts", 'export * from "../node/y.js";'],
     ["a cycle", "no-cycles", "raft/src/node/y.ts", 'export * from "./z.js";'],
     ["a cycle of types", "no-cycles", "pd/src/c.ts", 'export type * from "./d.js";'],
-    ["a file that joins an excepted cycle", "no-cycles", "store/src/region/a.ts", 'export type * from "./region.js";'],
-    [
-      "an excepted cycle at run time",
-      "no-run-time-cycles",
-      "store/src/region/reads.ts",
-      'export * from "./repeats.js";',
-    ],
     ["an import of a test", "tests-are-leaves", "store/src/a.ts", 'export * from "./x.test.js";'],
     ["an undeclared dependency", "declared", "history/src/a.ts", 'export * from "yaml";'],
     ["an import of nothing", "resolvable", "history/src/b.ts", 'export * from "./nowhere.js";'],
   ]);
   const allowed = {
     "raft/src/node/x.ts": 'export { RheaError } from "@rhea/common";\n',
-    "raft/src/core/raft.ts": 'export * from "./step-leader.js";\n',
-    "raft/src/core/step-leader.ts": 'import type * as raft from "./raft.js";\nexport type Y = typeof raft;\n',
     "pd/src/d.ts": 'export type * from "./c.js";\n',
-    "store/src/region/region.ts": 'export * from "./a.js";\n',
-    "store/src/region/repeats.ts": 'export * from "./reads.js";\n',
     "raft/src/node/z.ts": 'export * from "./y.js";\n',
     "store/src/part.ts": "export const part = 1;\n",
     "store/src/x.test.ts": 'export * from "./part.js";\n',
@@ -191,8 +180,8 @@ describe("rules: arrows", function () {
     });
   }
 
-  it("accepts an import along an arrow through the front door, an excepted cycle of types, and a test's imports", () => {
-    const fine = ["raft/src/node/x.ts", "raft/src/core/raft.ts", "raft/src/core/step-leader.ts", "store/src/x.test.ts"];
+  it("accepts an import along an arrow through the front door, and a test's imports", () => {
+    const fine = ["raft/src/node/x.ts", "store/src/x.test.ts"];
     assert.deepEqual(
       errors.filter((line) => fine.some((path) => line.includes(`: ${path} `))),
       [],

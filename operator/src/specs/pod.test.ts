@@ -21,6 +21,143 @@ function pdArgs(options: { isFirst: boolean; isInitialised: boolean; hasServed?:
   return pod.spec?.containers[0]?.args ?? [];
 }
 
+const probe = (path: string, periodSeconds: number, failureThreshold: number) => ({
+  httpGet: { path, port: "status", scheme: "HTTP" },
+  successThreshold: 1,
+  periodSeconds,
+  timeoutSeconds: 5,
+  failureThreshold,
+});
+
+/** The whole pod of the first test. */
+const STORE_POD = {
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: {
+    name: "demo-store-0",
+    namespace: "ns",
+    labels: {
+      "app.kubernetes.io/name": "rhea",
+      "app.kubernetes.io/instance": "demo",
+      "app.kubernetes.io/managed-by": "rhea-operator",
+      "rheakv.io/cluster": "demo",
+      "app.kubernetes.io/component": "store",
+      "rheakv.io/store": "demo-store-0",
+    },
+    ownerReferences: [
+      { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "u-1", controller: true },
+    ],
+    annotations: {
+      "rheakv.io/intent": JSON.stringify({
+        resources: "",
+        nodeSelector: "",
+        tolerations: "",
+        restartedAt: "",
+        "raft.tickMs": "50",
+        "raft.electionTicks": "",
+        "raft.heartbeatTicks": "",
+        image: "rhea:1",
+      }),
+    },
+  },
+  spec: {
+    hostname: "demo-store-0",
+    subdomain: "demo-stores",
+    restartPolicy: "Always",
+    terminationGracePeriodSeconds: 30,
+    automountServiceAccountToken: false,
+    enableServiceLinks: false,
+    securityContext: {
+      runAsNonRoot: true,
+      runAsUser: 65532,
+      runAsGroup: 65532,
+      fsGroup: 65532,
+      fsGroupChangePolicy: "OnRootMismatch",
+      seccompProfile: { type: "RuntimeDefault" },
+    },
+    imagePullSecrets: [{ name: "registry" }],
+    tolerations: [
+      { key: "node.kubernetes.io/not-ready", operator: "Exists", effect: "NoExecute" },
+      { key: "node.kubernetes.io/unreachable", operator: "Exists", effect: "NoExecute" },
+    ],
+    topologySpreadConstraints: [
+      {
+        maxSkew: 1,
+        topologyKey: "zone",
+        whenUnsatisfiable: "ScheduleAnyway",
+        labelSelector: {
+          matchLabels: { "rheakv.io/cluster": "demo", "app.kubernetes.io/component": "store" },
+        },
+      },
+    ],
+    containers: [
+      {
+        name: "store",
+        image: "rhea:1",
+        imagePullPolicy: "IfNotPresent",
+        command: ["rhea-store"],
+        args: [
+          "--cluster-id=42",
+          "--name=demo-store-0",
+          "--address=0.0.0.0:7410",
+          "--advertise-address=demo-store-0.demo-stores.ns.svc:7410",
+          "--status-address=0.0.0.0:7411",
+          "--data-dir=/var/lib/rhea/data",
+          "--cluster-name=demo",
+          "--pd=demo-pd.ns.svc:7400",
+          "--log-dir=/var/lib/rhea-log/log",
+          "--labels=host=$(NODE_NAME)",
+          "--engine=leveldb",
+          "--log-level=info",
+          "--raft.tick-ms=50",
+          "--raft.election-ticks=8",
+          "--raft.heartbeat-ticks=2",
+          "--tls.ca-file=/etc/rhea/tls/ca.crt",
+          "--tls.cert-file=/etc/rhea/tls/tls.crt",
+          "--tls.key-file=/etc/rhea/tls/tls.key",
+        ],
+        env: [
+          { name: "NODE_NAME", valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "spec.nodeName" } } },
+          { name: "UV_THREADPOOL_SIZE", value: "16" },
+          {
+            name: "GLIBC_TUNABLES",
+            value: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
+          },
+        ],
+        ports: [
+          { name: "grpc", containerPort: 7410, protocol: "TCP" },
+          { name: "raft", containerPort: 8410, protocol: "TCP" },
+          { name: "status", containerPort: 7411, protocol: "TCP" },
+        ],
+        resources: { requests: { cpu: "100m", memory: "256Mi" } },
+        startupProbe: probe("/livez", 2, 300),
+        livenessProbe: probe("/livez", 10, 6),
+        readinessProbe: probe("/readyz", 2, 3),
+        securityContext: {
+          allowPrivilegeEscalation: false,
+          readOnlyRootFilesystem: true,
+          runAsNonRoot: true,
+          capabilities: { drop: ["ALL"] },
+          seccompProfile: { type: "RuntimeDefault" },
+        },
+        terminationMessagePolicy: "FallbackToLogsOnError",
+        volumeMounts: [
+          { name: "data", mountPath: "/var/lib/rhea" },
+          { name: "log", mountPath: "/var/lib/rhea-log" },
+          { name: "tls", mountPath: "/etc/rhea/tls", readOnly: true },
+          { name: "tmp", mountPath: "/tmp" },
+        ],
+      },
+    ],
+    volumes: [
+      { name: "data", persistentVolumeClaim: { claimName: "data-demo-store-0" } },
+      { name: "log", persistentVolumeClaim: { claimName: "log-demo-store-0" } },
+      { name: "tls", secret: { secretName: "demo-store-0-tls", defaultMode: 0o440 } },
+      { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
+    ],
+  },
+};
+
 describe("pod of a store", () => {
   it("is at the restricted profile, has its settings as flags, its volumes, probes and certificate", () => {
     const object = rheaCluster({
@@ -28,140 +165,7 @@ describe("pod of a store", () => {
       imagePullSecrets: [{ name: "registry" }],
       config: { raft: { tickMs: 50 } },
     });
-    const probe = (path: string, periodSeconds: number, failureThreshold: number) => ({
-      httpGet: { path, port: "status", scheme: "HTTP" },
-      successThreshold: 1,
-      periodSeconds,
-      timeoutSeconds: 5,
-      failureThreshold,
-    });
-    assert.deepEqual(buildStorePod({ ...inputOf(object), name: "demo-store-0" }), {
-      apiVersion: "v1",
-      kind: "Pod",
-      metadata: {
-        name: "demo-store-0",
-        namespace: "ns",
-        labels: {
-          "app.kubernetes.io/name": "rhea",
-          "app.kubernetes.io/instance": "demo",
-          "app.kubernetes.io/managed-by": "rhea-operator",
-          "rheakv.io/cluster": "demo",
-          "app.kubernetes.io/component": "store",
-          "rheakv.io/store": "demo-store-0",
-        },
-        ownerReferences: [
-          { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "u-1", controller: true },
-        ],
-        annotations: {
-          "rheakv.io/intent": JSON.stringify({
-            resources: "",
-            nodeSelector: "",
-            tolerations: "",
-            restartedAt: "",
-            "raft.tickMs": "50",
-            "raft.electionTicks": "",
-            "raft.heartbeatTicks": "",
-            image: "rhea:1",
-          }),
-        },
-      },
-      spec: {
-        hostname: "demo-store-0",
-        subdomain: "demo-stores",
-        restartPolicy: "Always",
-        terminationGracePeriodSeconds: 30,
-        automountServiceAccountToken: false,
-        enableServiceLinks: false,
-        securityContext: {
-          runAsNonRoot: true,
-          runAsUser: 65532,
-          runAsGroup: 65532,
-          fsGroup: 65532,
-          fsGroupChangePolicy: "OnRootMismatch",
-          seccompProfile: { type: "RuntimeDefault" },
-        },
-        imagePullSecrets: [{ name: "registry" }],
-        tolerations: [
-          { key: "node.kubernetes.io/not-ready", operator: "Exists", effect: "NoExecute" },
-          { key: "node.kubernetes.io/unreachable", operator: "Exists", effect: "NoExecute" },
-        ],
-        topologySpreadConstraints: [
-          {
-            maxSkew: 1,
-            topologyKey: "zone",
-            whenUnsatisfiable: "ScheduleAnyway",
-            labelSelector: {
-              matchLabels: { "rheakv.io/cluster": "demo", "app.kubernetes.io/component": "store" },
-            },
-          },
-        ],
-        containers: [
-          {
-            name: "store",
-            image: "rhea:1",
-            imagePullPolicy: "IfNotPresent",
-            command: ["rhea-store"],
-            args: [
-              "--cluster-id=42",
-              "--name=demo-store-0",
-              "--address=0.0.0.0:7410",
-              "--advertise-address=demo-store-0.demo-stores.ns.svc:7410",
-              "--status-address=0.0.0.0:7411",
-              "--data-dir=/var/lib/rhea/data",
-              "--cluster-name=demo",
-              "--pd=demo-pd.ns.svc:7400",
-              "--log-dir=/var/lib/rhea-log/log",
-              "--labels=host=$(NODE_NAME)",
-              "--engine=leveldb",
-              "--log-level=info",
-              "--raft.tick-ms=50",
-              "--raft.election-ticks=8",
-              "--raft.heartbeat-ticks=2",
-              "--tls.ca-file=/etc/rhea/tls/ca.crt",
-              "--tls.cert-file=/etc/rhea/tls/tls.crt",
-              "--tls.key-file=/etc/rhea/tls/tls.key",
-            ],
-            env: [
-              { name: "NODE_NAME", valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "spec.nodeName" } } },
-              { name: "UV_THREADPOOL_SIZE", value: "16" },
-              {
-                name: "GLIBC_TUNABLES",
-                value: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
-              },
-            ],
-            ports: [
-              { name: "grpc", containerPort: 7410, protocol: "TCP" },
-              { name: "raft", containerPort: 8410, protocol: "TCP" },
-              { name: "status", containerPort: 7411, protocol: "TCP" },
-            ],
-            resources: { requests: { cpu: "100m", memory: "256Mi" } },
-            startupProbe: probe("/livez", 2, 300),
-            livenessProbe: probe("/livez", 10, 6),
-            readinessProbe: probe("/readyz", 2, 3),
-            securityContext: {
-              allowPrivilegeEscalation: false,
-              readOnlyRootFilesystem: true,
-              runAsNonRoot: true,
-              capabilities: { drop: ["ALL"] },
-              seccompProfile: { type: "RuntimeDefault" },
-            },
-            terminationMessagePolicy: "FallbackToLogsOnError",
-            volumeMounts: [
-              { name: "data", mountPath: "/var/lib/rhea" },
-              { name: "log", mountPath: "/var/lib/rhea-log" },
-              { name: "tls", mountPath: "/etc/rhea/tls", readOnly: true },
-              { name: "tmp", mountPath: "/tmp" },
-            ],
-          },
-        ],
-        volumes: [
-          { name: "data", persistentVolumeClaim: { claimName: "data-demo-store-0" } },
-          { name: "log", persistentVolumeClaim: { claimName: "log-demo-store-0" } },
-          { name: "tls", secret: { secretName: "demo-store-0-tls", defaultMode: 0o440 } },
-          { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
-        ],
-      },
-    });
+    assert.deepEqual(buildStorePod({ ...inputOf(object), name: "demo-store-0" }), STORE_POD);
   });
 
   it("mounts no certificate and no second volume where there is none", () => {

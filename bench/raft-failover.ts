@@ -19,9 +19,7 @@ async function killLeader(trio: Trio, leader: number): Promise<{ readonly next: 
   const followers = trio.members.filter(({ storeId }) => storeId !== leader);
   const elected = new Promise<number>((resolve) => {
     for (const member of followers) {
-      member.onLeading = () => {
-        resolve(member.storeId);
-      };
+      member.onLeading = () => resolve(member.storeId);
     }
   });
   const tooLate = sleep(LIMIT_MS).then((): never => {

@@ -103,9 +103,7 @@ const calls: MemberCalls = {
   async open(request) {
     member = await openHost(request, {
       onApply: (_group, entries) => onApplied?.(entries),
-      onLeading: (group, term) => {
-        say({ kind: "leading", group, term });
-      },
+      onLeading: (group, term) => say({ kind: "leading", group, term }),
     });
     return { address: member.address };
   },
@@ -141,12 +139,8 @@ process.on("message", ({ id, call, argument }: MemberRequest) => {
   Promise.resolve()
     .then(() => run(argument))
     .then(
-      (result) => {
-        say({ kind: "answer", id, result });
-      },
-      (error: unknown) => {
-        say({ kind: "error", id, message: RheaError.from(error).message });
-      },
+      (result) => say({ kind: "answer", id, result }),
+      (error: unknown) => say({ kind: "error", id, message: RheaError.from(error).message }),
     );
 });
 process.on("disconnect", () => process.exit(0));

@@ -85,9 +85,7 @@ export async function openHost(request: OpenRequest, events: MemberEvents): Prom
     connect: (given) => {
       for (const [id, at] of given) addresses.set(id, at);
     },
-    createGroups: (groups) => {
-      createGroups(host, log, storeId, groups, events);
-    },
+    createGroups: (groups) => createGroups(host, log, storeId, groups, events),
     campaign: ({ firstGroup, count, stores }) => {
       for (let groupId = firstGroup; groupId < firstGroup + count; groupId++)
         if (stores[groupId % stores.length] === storeId) host.group(groupId)?.campaign();

@@ -30,9 +30,7 @@ export class Member {
     this.storeId = storeId;
     const prof = profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${join(profile, `store-${storeId}`)}`];
     this.#process = fork(MAIN, { execArgv: ["--import=tsx", ...prof], serialization: "json" });
-    this.#process.on("message", (message: MemberMessage) => {
-      this.#onMessage(message);
-    });
+    this.#process.on("message", (message: MemberMessage) => this.#onMessage(message));
     this.#process.on("exit", (code, signal) => {
       const error = new Error(`member ${storeId} ended with ${signal ?? `code ${String(code)}`}`);
       for (const { reject } of this.#waiting.values()) reject(error);

@@ -10,9 +10,7 @@ const callScheduler: Scheduler = {
   setTimer(delayMs, run) {
     const timer = setTimeout(run, delayMs);
     return {
-      cancel: () => {
-        clearTimeout(timer);
-      },
+      cancel: () => clearTimeout(timer),
     };
   },
   nextTurn(run) {

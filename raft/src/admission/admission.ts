@@ -308,9 +308,7 @@ export class Admission {
         this.#isNoted = true;
         this.#look();
       },
-      (error: unknown) => {
-        this.#options.onFatal(RheaError.from(error));
-      },
+      (error: unknown) => this.#options.onFatal(RheaError.from(error)),
     );
   }
 

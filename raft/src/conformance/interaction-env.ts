@@ -103,9 +103,7 @@ export class InteractionEnv {
         id: this.#nodes.length + 1,
         storage,
         random: (n) => this.#nextRandom(n),
-        onEvent: (event) => {
-          this.output.log(raftEventLevel(event.kind), renderEvent(event));
-        },
+        onEvent: (event) => this.output.log(raftEventLevel(event.kind), renderEvent(event)),
       });
       this.#nodes.push({ raw, storage, options, appendWork: [], applyWork: [] });
     }
@@ -141,9 +139,7 @@ export class InteractionEnv {
   /** Does the oldest application that waits, and sends its responses. */
   processApplyThread(id: PeerId): void {
     const node = this.#node(id);
-    this.#process(node.applyWork.shift(), "no apply work to perform", (m) => {
-      apply(node, m.entries);
-    });
+    this.#process(node.applyWork.shift(), "no apply work to perform", (m) => apply(node, m.entries));
   }
 
   /** Delivers or drops what is in transit (of one type, if given) and returns how many messages that were. */
@@ -174,9 +170,7 @@ export class InteractionEnv {
       for (const id of ids) {
         if (this.raw(id).hasReady())
           run(id, "handling Ready", () => {
-            this.output.indented(() => {
-              this.processReady(id);
-            });
+            this.output.indented(() => this.processReady(id));
           });
       }
       for (const id of ids) {
@@ -191,20 +185,14 @@ export class InteractionEnv {
         const { appendWork } = this.#node(id);
         if (appendWork.length === 0) continue;
         run(id, "processing append thread", () => {
-          while (appendWork.length > 0)
-            this.output.indented(() => {
-              this.processAppendThread(id);
-            });
+          while (appendWork.length > 0) this.output.indented(() => this.processAppendThread(id));
         });
       }
       for (const id of ids) {
         const { applyWork } = this.#node(id);
         if (applyWork.length === 0) continue;
         run(id, "processing apply thread", () => {
-          while (applyWork.length > 0)
-            this.output.indented(() => {
-              this.processApplyThread(id);
-            });
+          while (applyWork.length > 0) this.output.indented(() => this.processApplyThread(id));
         });
       }
     }

@@ -287,9 +287,7 @@ function forEachId(env: InteractionEnv, args: Args, title: string, body: (id: Pe
       continue;
     }
     env.output.write(`> ${id} ${title}\n`);
-    env.output.indented(() => {
-      body(id);
-    });
+    env.output.indented(() => body(id));
   }
 }
 

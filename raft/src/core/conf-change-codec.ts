@@ -26,9 +26,7 @@ export function encodeConfChangeV2(change: ConfChangeV2): Uint8Array {
   out[0] = VERSION;
   out[1] = TRANSITIONS.indexOf(transition);
   out[2] = changes.length;
-  changes.forEach((single, i) => {
-    writeSingle(out, 3 + i * CHANGE_BYTES, single);
-  });
+  changes.forEach((single, i) => writeSingle(out, 3 + i * CHANGE_BYTES, single));
   out.set(context, head);
   return out;
 }

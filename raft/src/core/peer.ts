@@ -77,11 +77,7 @@ export class Peer {
     this.config = resolveRaftConfig(config);
     this.id = this.config.id;
     const { onEvent } = config;
-    this.emit =
-      onEvent &&
-      ((event) => {
-        onEvent({ ...event, id: this.id });
-      });
+    this.emit = onEvent && ((event) => onEvent({ ...event, id: this.id }));
     const { storage, applied, maxCommittedSizePerReady } = this.config;
     const { readOnlyOption, electionTick } = this.config;
     this.lease = readOnlyOption === "leaseBased" ? new Lease(electionTick) : undefined;

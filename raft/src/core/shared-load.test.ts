@@ -121,19 +121,13 @@ describe("what groups have in flight to one process together", () => {
 
   it("counts nothing of followers that were lost or removed, nor of a leader that stepped down or was given up", () => {
     const ends = [
-      (): void => {
-        group.raw(1).reportUnreachable(3);
-      },
+      (): void => group.raw(1).reportUnreachable(3),
       (): void => {
         group.raw(1).proposeConfChange({ type: "removeNode", nodeId: 3, context: new Uint8Array() });
         group.settle();
       },
-      (): void => {
-        group.elect(2);
-      },
-      (): void => {
-        group.raw(1).close();
-      },
+      (): void => group.elect(2),
+      (): void => group.raw(1).close(),
     ];
     for (const end of ends) {
       group = new Group({ loadOf: (id) => (id === 3 ? load : { bytes: 0 }) });

@@ -13,9 +13,7 @@ export function describeOnSignal(
   write: (text: string) => void = (text) => void process.stderr.write(`${text}\n`),
   signal: NodeJS.Signals = "SIGUSR2",
 ): () => void {
-  const describe = (): void => {
-    write(server.describe());
-  };
+  const describe = (): void => write(server.describe());
   process.on(signal, describe);
   return () => {
     process.off(signal, describe);

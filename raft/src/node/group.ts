@@ -89,9 +89,7 @@ export class Group extends NodeCalls implements RaftNode {
     this.members = new MemberList(peers, confState);
     this.#candidacy = new Candidacy(this.members, host, this.#priority);
     this.#contacts = new Contacts(this.members, this.quiet, host);
-    this.#staged = new StagedSlot((snapshot) => {
-      host.discardStaged(snapshot);
-    });
+    this.#staged = new StagedSlot((snapshot) => host.discardStaged(snapshot));
     this.#orders = new StoreOrders(log, this.#staged);
     this.#notices = new Notices(stateMachine);
     this.#cutter = new LogCutter(log, host.limits);

@@ -48,9 +48,7 @@ describe("raft host: proposals, failures and restarts", () => {
     const leader = world.leader() as TestStore;
     const [follower] = world.others(leader) as [TestStore];
     throws(
-      () => {
-        follower.node().apply({ data: Buffer.from("x") });
-      },
+      () => follower.node().apply({ data: Buffer.from("x") }),
       (error: RheaError) => error.code === "NOT_LEADER" && error.details.leader?.storeId === leader.storeId,
     );
   });
@@ -58,17 +56,13 @@ describe("raft host: proposals, failures and restarts", () => {
   it("refuses a proposal that expects another term", async () => {
     const leader = await world.elected();
     const expectedTerm = leader.node().term - 1;
-    throws(() => {
-      leader.node().apply({ data: Buffer.from("x"), expectedTerm });
-    }, code("PROPOSAL_DROPPED"));
+    throws(() => leader.node().apply({ data: Buffer.from("x"), expectedTerm }), code("PROPOSAL_DROPPED"));
   });
 
   it("refuses proposals beyond the limit at once", async () => {
     const leader = await world.elected();
     for (let i = 0; i < 16_384; i++) leader.node().apply({ data: Buffer.from("x") });
-    throws(() => {
-      leader.node().apply({ data: Buffer.from("x") });
-    }, code("SERVER_BUSY"));
+    throws(() => leader.node().apply({ data: Buffer.from("x") }), code("SERVER_BUSY"));
     await world.time.until("room again", () => leader.texts().length === 16_384);
     leader.node().apply({ data: Buffer.from("y") });
   });

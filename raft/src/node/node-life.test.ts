@@ -67,12 +67,7 @@ describe("raft node: what its user sees", () => {
     };
     for (const text of ["a", "b", "c"]) propose(text, 100_000);
     propose("late", 200);
-    throws(
-      () => {
-        node.apply({ data: Buffer.from("x") });
-      },
-      { code: "SERVER_BUSY" },
-    );
+    throws(() => node.apply({ data: Buffer.from("x") }), { code: "SERVER_BUSY" });
     equal(node.metrics().proposals.waitingForRoom, 2);
     await world.time.advance(400);
     deepEqual(
@@ -249,12 +244,7 @@ describe("raft node: what its user sees", () => {
     await rejects(read, { code: "SHUTTING_DOWN" });
     equal(node.status().state, "shutting");
     equal(stops, 0);
-    throws(
-      () => {
-        node.apply({ data: Buffer.from("x") });
-      },
-      { code: "SHUTTING_DOWN" },
-    );
+    throws(() => node.apply({ data: Buffer.from("x") }), { code: "SHUTTING_DOWN" });
     equal(store.host.group(7), undefined);
     release();
     await node.join();

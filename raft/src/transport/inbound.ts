@@ -27,9 +27,7 @@ export class Inbound {
 
   /** Registers the method on the owner's server. */
   addTo(server: RpcServer): void {
-    server.stream(RaftMethods.Messages, (stream: BatchStream) => {
-      this.#accept(stream);
-    });
+    server.stream(RaftMethods.Messages, (stream: BatchStream) => this.#accept(stream));
   }
 
   close(): void {
@@ -73,9 +71,7 @@ export class Inbound {
           if (noted === undefined) welcome(handshake);
           else {
             early = [];
-            void noted.then(() => {
-              welcome(handshake);
-            });
+            void noted.then(() => welcome(handshake));
           }
         }
       },

@@ -212,12 +212,8 @@ export class PeerLink {
     this.#unanswered = 0;
     this.#state = { kind: "open", channel, stream, timer };
     stream.listen({
-      onMessage: (reply) => {
-        this.#onReply(reply, stream);
-      },
-      onClose: (error) => {
-        this.#onClose(stream, error);
-      },
+      onMessage: (reply) => this.#onReply(reply, stream),
+      onClose: (error) => this.#onClose(stream, error),
       onDrain: () => {
         if (this.#isCurrent(stream)) {
           this.#isWritable = true;

@@ -33,9 +33,7 @@ function flipBit({ queue, random, mark }: HarmSetting, store: RaftProcess): void
   store.kill();
   store.disk.flipBit(safe.path, random.int(safe.bytes));
   mark("flipBit");
-  queue.plan(random.between(20, 300), () => {
-    store.start();
-  });
+  queue.plan(random.between(20, 300), () => store.start());
 }
 
 function loseDisk({ queue, random, mark }: HarmSetting, store: RaftProcess): void {
@@ -43,9 +41,7 @@ function loseDisk({ queue, random, mark }: HarmSetting, store: RaftProcess): voi
   store.crash();
   store.disk.wipe();
   mark("loseDisk");
-  queue.plan(random.between(20, 300), () => {
-    store.start();
-  });
+  queue.plan(random.between(20, 300), () => store.start());
 }
 
 /**
@@ -57,9 +53,7 @@ function bringBackOldImage(setting: HarmSetting, store: RaftProcess): void {
   const bringBack = store.disk.image();
   const isFree = (): boolean => store.host !== undefined && !store.isDamaged && !store.isLost;
   const restart = (delayMs: number): void => {
-    queue.plan(delayMs, () => {
-      store.start();
-    });
+    queue.plan(delayMs, () => store.start());
   };
   queue.plan(random.between(100, 600), () => {
     if (!isFree()) return;
@@ -86,9 +80,7 @@ function bringBackOldImage(setting: HarmSetting, store: RaftProcess): void {
       bringBack();
       restart(random.between(5, 100));
       if (!store.isOutlaw) return;
-      queue.plan(OUTLAW_MS, () => {
-        banish(store);
-      });
+      queue.plan(OUTLAW_MS, () => banish(store));
     });
   });
 }

@@ -81,10 +81,7 @@ export function createFigureEightScene({ queue, random, walls, stores, mark }: S
       if (act === "stays") unlessItMovesOn(random.between(50, 300), end);
       else if (act === "atOldCommit") awaited = { store, term };
       else if (random.chance(0.85)) exile(store);
-      else
-        unlessItMovesOn(random.fraction() ** 2 * 30, () => {
-          exile(store);
-        });
+      else unlessItMovesOn(random.fraction() ** 2 * 30, () => exile(store));
       unlessItMovesOn(PATIENCE_MS, end);
     },
     onCommitted: (store, groupId, firstTerm) => {

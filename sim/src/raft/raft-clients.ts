@@ -82,9 +82,7 @@ export class RaftClients {
   #begin(name: string, op: AppendListOp, end: () => void): Call {
     const call: Call = { id: this.#setting.history.invoke(name, op), isOver: false, end };
     this.#waiting++;
-    this.#setting.queue.plan(TIMEOUT_MS, () => {
-      this.#finish(call, "open");
-    });
+    this.#setting.queue.plan(TIMEOUT_MS, () => this.#finish(call, "open"));
     return call;
   }
 

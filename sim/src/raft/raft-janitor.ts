@@ -118,9 +118,7 @@ export class Janitor {
     this.#busy.set(groupId, this.#setting.nowMs() + PATIENCE_MS);
     call
       .then(
-        () => {
-          this.#setting.mark(name);
-        },
+        () => this.#setting.mark(name),
         () => undefined,
       )
       .finally(() => {

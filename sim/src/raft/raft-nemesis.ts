@@ -120,9 +120,7 @@ export class RaftNemesis {
     const fall = (): void => {
       if (how === "kill") store.kill();
       else store.crash();
-      this.later(20, 700, () => {
-        store.start();
-      });
+      this.later(20, 700, () => store.start());
     };
     if (how === "crash" && this.setting.random.chance(0.6)) this.#whenWriting(store, fall);
     else fall();
@@ -185,9 +183,7 @@ export class RaftNemesis {
       await make();
     })();
     call.then(
-      () => {
-        mark(name);
-      },
+      () => mark(name),
       (error: unknown) => {
         mark(`${name}Refused`);
         if (RheaError.from(error).code === "TRANSFER_FAILED") mark("transferAborted");
@@ -298,9 +294,7 @@ const FAULTS: Readonly<Record<RaftFault, (n: RaftNemesis, setting: RaftNemesisSe
     if (n.stores().some((store) => store.isOutlaw)) return;
     for (const store of n.stores()) {
       store.crash();
-      n.later(20, 300, () => {
-        store.start();
-      });
+      n.later(20, 300, () => store.start());
     }
     mark("powerFailure");
   },
@@ -309,9 +303,7 @@ const FAULTS: Readonly<Record<RaftFault, (n: RaftNemesis, setting: RaftNemesisSe
     for (const store of n.stores())
       n.later(0, 200, () => {
         store.kill();
-        n.later(5, 150, () => {
-          store.start();
-        });
+        n.later(5, 150, () => store.start());
       });
     mark("restartAll");
   },

@@ -164,9 +164,7 @@ export class RaftProcess {
     this.#time = own;
     this.#life++;
     this.#processNet = network;
-    this.#open(own, network).catch((error: unknown) => {
-      this.#fail(RheaError.from(error), own);
-    });
+    this.#open(own, network).catch((error: unknown) => this.#fail(RheaError.from(error), own));
   }
 
   /** kill -9: what was written stays. */
@@ -201,9 +199,7 @@ export class RaftProcess {
     this.#host
       .destroyGroup(groupId, { confVer: membershipIndex, version: 1 })
       .then(() => removeState(view, groupId))
-      .catch((error: unknown) => {
-        this.#fail(RheaError.from(error), own);
-      });
+      .catch((error: unknown) => this.#fail(RheaError.from(error), own));
   }
 
   #noteSize(opened: RaftLog): void {
@@ -240,9 +236,7 @@ export class RaftProcess {
       segmentBytes: this.#setting.shape.segmentBytes,
       cacheBytes: this.#setting.shape.cacheBytes,
       incarnation,
-      onFailed: (error) => {
-        this.#fail(error, own);
-      },
+      onFailed: (error) => this.#fail(error, own),
     });
     if (!isOwn()) return;
     const { isOutlaw } = this;
@@ -334,9 +328,7 @@ export class RaftProcess {
         const peers: readonly PeerInfo[] = [];
         this.#startGroup(own, view, created, groupId, emptyState(toPeer, confStateOf(peers), peers));
       },
-      onFatal: (error) => {
-        this.#fail(error, own);
-      },
+      onFatal: (error) => this.#fail(error, own),
     });
     return created;
   }
@@ -374,22 +366,14 @@ export class RaftProcess {
       onMembers: (conf, peers, index) => {
         if (!isOutlaw) this.#setting.onMembers(this, groupId, conf, peers, index);
       },
-      onAnswer: (context) => {
-        this.#setting.onAnswer(context);
-      },
-      onDropped: (context, error) => {
-        this.#setting.onDropped(context, error);
-      },
+      onAnswer: (context) => this.#setting.onAnswer(context),
+      onDropped: (context, error) => this.#setting.onDropped(context, error),
       onSnapshotLoaded: () => {
         this.#setting.mark("snapshotLoaded");
         if (machine.state.confState.votersOutgoing.length > 0) this.#setting.mark("snapshotLoadedInJoint");
       },
-      onError: (error) => {
-        this.#fail(error, own);
-      },
-      onDiskFailed: (error) => {
-        this.#fail(RheaError.from(error), own);
-      },
+      onError: (error) => this.#fail(error, own),
+      onDiskFailed: (error) => this.#fail(RheaError.from(error), own),
     });
     const { applied, appliedTerm, confState, peers, peerId } = state;
     running.createGroup({ groupId, peerId, stateMachine: machine, applied, appliedTerm, confState, peers });

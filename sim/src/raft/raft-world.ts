@@ -258,23 +258,15 @@ class RaftWorld {
       shape: this.#shape.process,
       logger,
       addressOf: (storeId) => `s${storeId}:${this.#ports.get(storeId) ?? 7410}`,
-      register: (storeId, incarnation) => {
-        this.#janitor.register(storeId, incarnation);
-      },
+      register: (storeId, incarnation) => this.#janitor.register(storeId, incarnation),
       onLeader: (store, groupId, term) => this.#onLeader(store, groupId, term),
       onMembers: (store, groupId, conf, peers, index) => this.#onMembers(store, groupId, conf, peers, index),
-      onCommitted: (store, groupId, firstTerm) => {
-        this.#scene.onCommitted(store, groupId, firstTerm);
-      },
+      onCommitted: (store, groupId, firstTerm) => this.#scene.onCommitted(store, groupId, firstTerm),
       onInstall: (store) => {
         if (this.#random.chance(this.#shape.crashAtInstallRatio)) this.#crashSoon(store, "crashAtInstall");
       },
-      onAnswer: (context) => {
-        this.#clients.onAnswer(context);
-      },
-      onDropped: (context, error) => {
-        this.#clients.onDropped(context, error);
-      },
+      onAnswer: (context) => this.#clients.onAnswer(context),
+      onDropped: (context, error) => this.#clients.onDropped(context, error),
       onRefused: (store, error) => {
         this.#mark(`refused ${error.code}`);
         store.isLost = true;

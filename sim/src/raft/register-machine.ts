@@ -207,9 +207,7 @@ export class RegisterMachine implements StateMachine {
           this.#isPersisting = false;
           this.#persistLater();
         },
-        (error: unknown) => {
-          this.#setting.onDiskFailed(error);
-        },
+        (error: unknown) => this.#setting.onDiskFailed(error),
       );
     });
   }

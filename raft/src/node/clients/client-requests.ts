@@ -44,9 +44,7 @@ export class ClientRequests {
       groupId,
       limits: host.limits,
       budget: host.proposalBudget,
-      onRoom: () => {
-        group.wake();
-      },
+      onRoom: () => group.wake(),
       onDropped: (context, error) => {
         notices.addDropped(context, error);
         group.wake();

@@ -56,12 +56,7 @@ describe("proposal queue", () => {
 
   it("refuses what no message can carry, and takes what one can", () => {
     const most = 15 * 1024 * 1024;
-    throws(
-      () => {
-        queue.add(task("a", most + 1), 1_000);
-      },
-      { code: "BATCH_TOO_LARGE" },
-    );
+    throws(() => queue.add(task("a", most + 1), 1_000), { code: "BATCH_TOO_LARGE" });
     equal(queue.count + queue.parked, 0);
     queue = make(new ProposalBudget(1_000, 2 * most));
     queue.add(task("b", most), undefined);
@@ -115,20 +110,10 @@ describe("proposal queue", () => {
   it("is full by what waits and what is in the log, by count and by bytes", () => {
     submit(["a", "b"], 3, 10);
     for (const context of ["c", "d"]) queue.add(task(context), undefined);
-    throws(
-      () => {
-        queue.add(task("e"), undefined);
-      },
-      { code: "SERVER_BUSY", details: { regionId: 7, retryAfterMs: 50 } },
-    );
+    throws(() => queue.add(task("e"), undefined), { code: "SERVER_BUSY", details: { regionId: 7, retryAfterMs: 50 } });
     queue = make(new ProposalBudget(1_000, 1_000));
     queue.add(task("a", 60), undefined);
-    throws(
-      () => {
-        queue.add(task("b", 41), undefined);
-      },
-      { code: "SERVER_BUSY" },
-    );
+    throws(() => queue.add(task("b", 41), undefined), { code: "SERVER_BUSY" });
     queue.add(task("c", 40), undefined);
   });
 
@@ -143,12 +128,7 @@ describe("proposal queue", () => {
     queue.add(task("f"), 1_000);
     equal(take(11, 3), "a");
     equal(wakes, 1);
-    throws(
-      () => {
-        queue.add(task("late"), undefined);
-      },
-      { code: "SERVER_BUSY" },
-    );
+    throws(() => queue.add(task("late"), undefined), { code: "SERVER_BUSY" });
     flush(queue, 3, 14);
     equal(queue.parked, 1);
     for (const index of [12, 13, 14]) take(index, 3);
@@ -174,12 +154,7 @@ describe("proposal queue", () => {
   it("bounds how many wait for room", () => {
     submit(["a", "b", "c", "d"], 3, 10);
     for (let i = 0; i < 4; i++) queue.add(task(`w${i}`), 1_000);
-    throws(
-      () => {
-        queue.add(task("one too many"), 1_000);
-      },
-      { code: "SERVER_BUSY" },
-    );
+    throws(() => queue.add(task("one too many"), 1_000), { code: "SERVER_BUSY" });
   });
 
   it("refuses all that waits when leadership is gone, and gives back what it had", () => {
@@ -201,12 +176,7 @@ describe("proposal queue", () => {
     queue = make(budget);
     other.add(task("x"), undefined);
     other.add(task("y"), undefined);
-    throws(
-      () => {
-        queue.add(task("a"), undefined);
-      },
-      { code: "SERVER_BUSY" },
-    );
+    throws(() => queue.add(task("a"), undefined), { code: "SERVER_BUSY" });
     queue.add(task("b"), 1_000);
     flush(other, 3, 10);
     equal(other.take(entry(11, 3), 0)?.context, "x");

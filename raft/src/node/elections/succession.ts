@@ -31,9 +31,7 @@ export class Succession {
     this.#options = options;
     const { rng, scheduler, limits, links, mayCampaign, run } = options;
     this.#takeOver = new TakeOver({ rng, scheduler, mayCampaign, run, tickMs: limits.tickMs });
-    const elect = (groups: readonly Group[]): void => {
-      this.#elect(groups);
-    };
+    const elect = (groups: readonly Group[]): void => this.#elect(groups);
     this.#first = new FirstElection({ links, heartbeatTicks: limits.heartbeatTicks, elect });
   }
 

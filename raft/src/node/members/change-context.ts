@@ -42,9 +42,7 @@ function encodePlain(peers: readonly PeerInfo[]): Uint8Array {
   const out = Buffer.alloc(2 + peers.length * PEER_BYTES);
   out[0] = PLAIN;
   out[1] = peers.length;
-  peers.forEach((peer, i) => {
-    writePeer(out, 2 + i * PEER_BYTES, peer);
-  });
+  peers.forEach((peer, i) => writePeer(out, 2 + i * PEER_BYTES, peer));
   return out;
 }
 

@@ -76,9 +76,7 @@ export class GroupAdmin {
         if (successor !== undefined) group.requireCore().transferLeader(successor);
         group.wake();
       },
-      wake: () => {
-        group.wake();
-      },
+      wake: () => group.wake(),
     });
     this.#reset = new GroupReset({
       ...place,
@@ -97,16 +95,12 @@ export class GroupAdmin {
         return term;
       },
       isStill: () => group.isStill(),
-      halt: () => {
-        group.halt();
-      },
+      halt: () => group.halt(),
       append: async (records: readonly LogRecord[], hardState: HardState) => {
         await options.log.append(records);
         options.observer?.onHardState?.(groupId, peerId, hardState);
       },
-      restart: () => {
-        group.restart();
-      },
+      restart: () => group.restart(),
     });
   }
 

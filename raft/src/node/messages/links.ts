@@ -113,9 +113,7 @@ export class Links {
       rng,
       logger,
       resolve,
-      onDropped: ({ groupId = 0, toPeer = 0 }) => {
-        onDropped(groupId, toPeer);
-      },
+      onDropped: ({ groupId = 0, toPeer = 0 }) => onDropped(groupId, toPeer),
       onBroken,
       onGone,
       onUp,

@@ -14,9 +14,7 @@ export class Notices {
 
   add(notice: (stateMachine: StateMachine) => void): void {
     const stateMachine = this.#stateMachine;
-    this.#waiting.push(() => {
-      notice(stateMachine);
-    });
+    this.#waiting.push(() => notice(stateMachine));
   }
 
   addDropped(context: unknown, error: RheaError): void {

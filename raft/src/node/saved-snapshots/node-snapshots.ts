@@ -273,17 +273,11 @@ export class NodeSnapshots implements ScheduledGroup {
         if (isNew) {
           write(position)
             .finally(giveBack)
-            .then(() => {
-              resolve(true);
-            }, reject);
+            .then(() => resolve(true), reject);
         } else resolve(false);
       };
-      const cancel = (): void => {
-        reject(closing(groupId));
-      };
-      const wait = (): void => {
-        this.#options.atRest({ begin, cancel });
-      };
+      const cancel = (): void => reject(closing(groupId));
+      const wait = (): void => this.#options.atRest({ begin, cancel });
       const retry = (): void => {
         wasCalled = true;
         wait();

@@ -97,12 +97,8 @@ export class SnapshotSchedule {
     };
     // Whoever saves has logged what went wrong.
     group.save().then(
-      () => {
-        end(true);
-      },
-      () => {
-        end(false);
-      },
+      () => end(true),
+      () => end(false),
     );
   }
 

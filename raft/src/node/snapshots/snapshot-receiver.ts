@@ -53,9 +53,7 @@ export class SnapshotReceiver {
 
   /** Registers the method on the owner's server. */
   addTo(server: RpcServer): void {
-    server.stream(RaftMethods.Snapshot, (stream: ChunkStream) => {
-      this.#accept(stream);
-    });
+    server.stream(RaftMethods.Snapshot, (stream: ChunkStream) => this.#accept(stream));
   }
 
   close(): void {
@@ -111,9 +109,7 @@ export class SnapshotReceiver {
       tail = tail.then(step).catch(fail);
     };
     stream.listen({
-      onMessage: (chunk) => {
-        enqueue(() => take(chunk));
-      },
+      onMessage: (chunk) => enqueue(() => take(chunk)),
       onClose: (error) => {
         enqueue(async () => {
           // Sealed and handed over: the group finishes it even though nobody hears of it.

@@ -84,9 +84,7 @@ export class SnapshotSender {
     }
     this.#count++;
     this.#run(job).then(
-      () => {
-        this.#end(job, "finish");
-      },
+      () => this.#end(job, "finish"),
       (error: unknown) => {
         const { code, message } = RheaError.from(error);
         const { groupId, toStore } = job;
@@ -189,9 +187,7 @@ class Transfer {
     this.#stream = stream;
     let lastSeen = -1;
     let timer = scheduler.setTimer(STALL_MS, check);
-    const abort = (error: RheaError): void => {
-      this.abort(error);
-    };
+    const abort = (error: RheaError): void => this.abort(error);
     const progress = (): number => this.#writtenBytes;
     function check(): void {
       if (progress() === lastSeen) abort(new RheaError("DEADLINE_EXCEEDED", `no progress in ${STALL_MS} ms`));
@@ -200,9 +196,7 @@ class Transfer {
         timer = scheduler.setTimer(STALL_MS, check);
       }
     }
-    this.#cancelTimer = () => {
-      timer.cancel();
-    };
+    this.#cancelTimer = () => timer.cancel();
     this.done = new Promise((resolve, reject) => {
       const end = (error: Error | undefined): void => {
         this.#hasEnded = true;

@@ -82,9 +82,7 @@ export class StateKeeper {
       hasMembers: this.#applier.confState.voters.length > 0,
       readStaged: (file) => host.readStaged(file),
       installation: (snapshot) => this.installation(snapshot),
-      finishInstall: (staging) => {
-        host.finishInstall(groupId, { staging });
-      },
+      finishInstall: (staging) => host.finishInstall(groupId, { staging }),
       condemn: (reason) => host.condemn(groupId, reason),
     });
     if (plan.kind === "load") {
@@ -119,9 +117,7 @@ export class StateKeeper {
     return {
       saved,
       prepare: () => this.#snapshots?.adopt(snapshot, host.options.disk) ?? Promise.resolve(files),
-      onLoaded: () => {
-        host.finishInstall(groupId, snapshot);
-      },
+      onLoaded: () => host.finishInstall(groupId, snapshot),
     };
   }
 
@@ -178,9 +174,7 @@ export class StateKeeper {
         this.#applier.addPause(pause);
         this.#group.wakeForUpkeep();
       },
-      onStored: () => {
-        this.#group.considerTruncation();
-      },
+      onStored: () => this.#group.considerTruncation(),
     });
   }
 }

@@ -69,9 +69,7 @@ export class TextMachine implements StateMachine {
       this.#apply(entries);
       return;
     }
-    return waiting.then(() => {
-      this.#apply(entries);
-    });
+    return waiting.then(() => this.#apply(entries));
   }
 
   onConfChange(change: CommittedConfChange): boolean {

@@ -86,9 +86,7 @@ export class ServedGroups {
     const { scheduler, farewellMs, logger, onFatal } = this.#options;
     logger.log("info", "peer was removed from its group", { groupId });
     scheduler.setTimer(farewellMs, () => {
-      this.#destroy(group).catch((error: unknown) => {
-        onFatal(RheaError.from(error));
-      });
+      this.#destroy(group).catch((error: unknown) => onFatal(RheaError.from(error)));
     });
   }
 

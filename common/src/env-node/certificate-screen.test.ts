@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { X509Certificate, createPublicKey, generateKeyPairSync, type KeyObject } from "node:crypto";
+import { X509Certificate, constants, generateKeyPairSync, sign, type KeyPairKeyObjectResult } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
@@ -11,47 +11,49 @@ function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
   return Buffer.concat([Buffer.from(length < 128 ? [tag, length] : [tag, 0x82, length >> 8, length & 255]), body]);
 }
 
-/** A certificate for a key, as PEM. Nobody here checks its signature. */
-function certificateFor(key: KeyObject, signatureBytes = 64): string {
-  const [algorithm, name, time] = [der(0x30, "06032b6570"), der(0x30), der(0x17, Buffer.from("490101000000Z"))];
-  const info = key.export({ type: "spki", format: "der" });
-  const signed = der(0x30, "a003020102020101", algorithm, name, der(0x30, time, time), name, info);
-  return new X509Certificate(der(0x30, signed, algorithm, der(0x03, Buffer.alloc(1 + signatureBytes)))).toString();
+interface Holder {
+  readonly name: string;
+  readonly keys: KeyPairKeyObjectResult;
+  readonly digest?: string;
+  readonly padding?: number;
 }
 
-const curve = (namedCurve: string, paramEncoding: "named" | "explicit" = "named") =>
-  certificateFor(generateKeyPairSync("ec", { namedCurve, paramEncoding }).publicKey);
+const holder = (name: string): Holder => ({ name, keys: generateKeyPairSync("ed25519") });
+const curve = (namedCurve: string) => generateKeyPairSync("ec", { namedCurve });
+const IS_CA = der(0xa3, der(0x30, der(0x30, "0603551d130101ff", der(0x04, der(0x30, "0101ff")))));
 
-function rsa(modulusBytes: number, exponentBytes: number): string {
-  const ones = (bytes: number) => Buffer.alloc(bytes, 255).toString("base64url");
-  const [n, e] = [ones(modulusBytes), ones(exponentBytes)];
-  return certificateFor(createPublicKey({ key: { kty: "RSA", n, e }, format: "jwk" }));
+/** As PEM. It always names Ed25519 as its algorithm, which only OpenSSL's verification would mind. */
+function certificate(subject: Holder, issuer: Holder, extensions = IS_CA): string {
+  const nameOf = ({ name }: Holder) => der(0x30, der(0x31, der(0x30, "0603550403", der(0x0c, Buffer.from(name)))));
+  const [algorithm, time] = [der(0x30, "06032b6570"), der(0x17, Buffer.from("490101000000Z"))];
+  const key = subject.keys.publicKey.export({ type: "spki", format: "der" });
+  const names = [nameOf(issuer), der(0x30, time, time), nameOf(subject)];
+  const signed = der(0x30, "a003020102020101", algorithm, ...names, key, extensions);
+  const signature = sign(issuer.digest, signed, { key: issuer.keys.privateKey, padding: issuer.padding });
+  return new X509Certificate(der(0x30, signed, algorithm, der(0x03, "00", signature))).toString();
 }
 
 describe("the screening of a client's certificates", () => {
-  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
-  const own = { cert: certificateFor(publicKey), key: privateKey.export({ type: "pkcs8", format: "pem" }) };
-  const asked = { requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
+  const [root, middle, client, stranger] = [holder("root"), holder("middle"), holder("client"), holder("stranger")];
+  const key = client.keys.privateKey.export({ type: "pkcs8", format: "pem" });
+  const leaf = (issuer: Holder) => certificate(client, issuer, Buffer.alloc(0));
+  const trusted = [stranger, root].map((ca) => new X509Certificate(certificate({ ...root, name: ca.name }, root)));
   let server: Server;
   let refusal: string;
 
   beforeEach(async () => {
     refusal = "";
-    server = createServer({ ...own, ...asked }, (socket) => socket.end("served"));
-    readInTurns(
-      server,
-      () => "",
-      (_, why) => (refusal = why),
-    );
+    const asked = { requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
+    server = createServer({ key, cert: leaf(root), ...asked }, (socket) => socket.end("served"));
+    readInTurns(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => (refusal = why) });
     await once(server.listen(0, "127.0.0.1"), "listening");
   });
   afterEach(() => void server.close());
 
-  /** Shows `chain` behind its own certificate, in small records. */
-  async function show(chain: string, options: ConnectionOptions = {}) {
+  /** In small records. */
+  async function show(cert: string, options: ConnectionOptions = {}) {
     const { port } = server.address() as AddressInfo;
-    const cert = own.cert + chain;
-    const socket = connect({ ...own, cert, ...options, port, host: "127.0.0.1", rejectUnauthorized: false });
+    const socket = connect({ key, cert, ...options, port, host: "127.0.0.1", rejectUnauthorized: false });
     const seen: { answer: string; session?: Buffer; isResumed?: boolean } = { answer: "" };
     socket.setMaxSendFragment(512);
     socket.on("secureConnect", () => (seen.isResumed = socket.isSessionReused()));
@@ -61,28 +63,42 @@ describe("the screening of a client's certificates", () => {
   }
 
   for (const ciphers of ["TLS_AES_256_GCM_SHA384", "TLS_AES_128_GCM_SHA256", "TLS_CHACHA20_POLY1305_SHA256"]) {
-    it(`passes the usual keys under ${ciphers}`, async () => {
-      const chain = curve("P-256") + curve("P-384") + curve("P-521") + rsa(256, 3) + rsa(1_024, 4);
+    it(`passes a chain up to its root under ${ciphers}`, async () => {
+      const chain = leaf(middle) + certificate(middle, root) + certificate(root, root);
       assert.deepEqual([(await show(chain, { ciphers })).answer, refusal], ["served", ""]);
     });
   }
 
+  it("passes the usual kinds of signature", async function () {
+    this.timeout(20_000);
+    const rsa = generateKeyPairSync("rsa", { modulusLength: 2_048 });
+    for (const kind of [
+      { keys: curve("P-256"), digest: "sha256" },
+      { keys: curve("P-384"), digest: "sha384" },
+      { keys: rsa, digest: "sha512" },
+      { keys: rsa, digest: "sha256", padding: constants.RSA_PKCS1_PSS_PADDING },
+    ]) {
+      const ca = { ...middle, ...kind };
+      assert.deepEqual([(await show(leaf(ca) + certificate(ca, root))).answer, refusal], ["served", ""]);
+    }
+  });
+
   it("passes a second hello, and a session that is resumed", async () => {
-    const { session } = await show("", { ecdhCurve: "P-384:X25519" });
-    const { answer, isResumed } = await show("", { session });
+    const { session } = await show(leaf(root), { ecdhCurve: "P-384:X25519" });
+    const { answer, isResumed } = await show(leaf(root), { session });
     assert.deepEqual([answer, isResumed], ["served", true]);
   });
 
   for (const [what, chain, why] of [
-    ["a curve that is spelled out", () => curve("P-256", "explicit"), /a key that is not/],
-    ["a rare curve", () => curve("secp256k1"), /a key that is not/],
-    ["a long exponent", () => rsa(384, 380), /an RSA key/],
-    ["a long modulus", () => rsa(2_048, 3), /an RSA key/],
-    ["seven certificates", () => own.cert.repeat(6), /a chain of over 6/],
-    ["20 KB", () => certificateFor(publicKey, 20_000), /bytes of certificates/],
+    ["a home-made CA", leaf(middle) + certificate(middle, middle), /no trusted CA/],
+    ["a signer that only has a CA's name", leaf(stranger), /no trusted CA/],
+    ["a home-made certificate behind a good one", leaf(root) + certificate(middle, middle), /no trusted CA/],
+    ["what a client has signed", leaf(root) + certificate(middle, client), /no trusted CA/],
+    ["seven certificates", leaf(root).repeat(7), /a chain of over 6/],
+    ["20 KB", certificate({ ...client, name: "x".repeat(20_000) }, root), /bytes of certificates/],
   ] as const) {
     it(`refuses ${what}`, async () => {
-      assert.equal((await show(chain())).answer, "");
+      assert.equal((await show(chain)).answer, "");
       assert.match(refusal, why);
     });
   }

@@ -1,16 +1,14 @@
 /**
- * Looks at a client's certificates before OpenSSL does. It parses and verifies them in one step that cannot be interrupted, and before it asks whether it
- * trusts them: a home-made curve takes it a quarter of a second, a chain of them half a minute. Go bounds keys for this reason (CVE-2023-29409); Node has
- * no hook. So the client's first encrypted message is decrypted here too, with the secret that Node tells for debugging (RFC 8446, sections 5.2 and 7.3).
+ * Keeps certificates that no trusted CA has signed from OpenSSL. It works on them in one step that cannot be interrupted, and before it asks whether it
+ * trusts them: a home-made curve takes it a quarter of a second, a thousand distribution points two. Node has no hook. So the client's first encrypted
+ * message is decrypted here too, with the secret that Node tells for debugging (RFC 8446, sections 5.2 and 7.3). This only ever refuses: OpenSSL still
+ * verifies what passes.
  */
-import { createDecipheriv, createHmac, type CipherGCMTypes } from "node:crypto";
+import { X509Certificate, constants, createDecipheriv, createHmac, verify, type CipherGCMTypes } from "node:crypto";
 
 const CHAIN = { certificates: 6, bytes: 16 << 10, records: 48 } as const;
-const RSA_BYTES = { modulus: 1 + 8_192 / 8, exponent: 5 } as const;
-/** Contents of an AlgorithmIdentifier, in hexadecimal digits: P-256, P-384, P-521, Ed25519, Ed448. */
-const CURVES = /^(06072a8648ce3d0201(06082a8648ce3d030107|06052b8104002[23])|06032b657[01])$/;
-/** RSA and RSA-PSS, whose parameters cost nothing. */
-const RSA = /^06092a864886f70d01010[1a]/;
+const DIGESTS = ["sha256", "sha384", "sha512"];
+const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE-----" } as const;
 
 const RECORD = { headerBytes: 5, tagBytes: 16, handshake: 22, encrypted: 23 } as const;
 const MESSAGE = { headerBytes: 4, certificate: 11, finished: 20 } as const;
@@ -29,6 +27,11 @@ export class CertificateScreen {
   #record = Buffer.alloc(0);
   #message = Buffer.alloc(0);
   #sequence = 0;
+  readonly #trusted: readonly X509Certificate[];
+
+  constructor(trusted: readonly X509Certificate[]) {
+    this.#trusted = trusted;
+  }
 
   /** Takes a line of the server's "keylog" event. It comes before the client can know the secret. */
   onKeyLog(line: Buffer): void {
@@ -60,7 +63,7 @@ export class CertificateScreen {
     if (message[0] !== MESSAGE.certificate) throw new Error(`handshake message ${message[0]} instead of a certificate`);
     if (length > CHAIN.bytes) throw new Error(`${length} bytes of certificates; at most ${CHAIN.bytes} are allowed`);
     if (message.length < MESSAGE.headerBytes + length) return false;
-    checkChain(new Reader(message.subarray(MESSAGE.headerBytes)));
+    checkChain(new Reader(message.subarray(MESSAGE.headerBytes)), this.#trusted);
     return true;
   }
 
@@ -93,31 +96,49 @@ function expandLabel(hash: string, secret: Buffer, name: string, bytes: number):
   return createHmac(hash, secret).update(info).digest().subarray(0, bytes);
 }
 
-function checkChain(message: Reader): void {
+/** Each certificate must be signed by a trusted CA, or by a CA among the others. */
+function checkChain(message: Reader, trusted: readonly X509Certificate[]): void {
   message.vector(1);
-  const list = message.vector(3);
-  for (let count = 1; list.rest.length > 0; count++) {
-    if (count > CHAIN.certificates) throw new Error(`a chain of over ${CHAIN.certificates} certificates`);
-    checkKey(list.vector(3));
-    list.vector(2);
+  const unproven = new Set<Buffer>();
+  for (const list = message.vector(3); list.rest.length > 0; list.vector(2)) unproven.add(list.vector(3).rest);
+  if (unproven.size > CHAIN.certificates) throw new Error(`a chain of over ${CHAIN.certificates} certificates`);
+  const signers = [...trusted];
+  for (const signer of signers) {
+    for (const der of unproven) {
+      if (!isSignedBy(der, signer)) continue;
+      unproven.delete(der);
+      if (unproven.size === 0) return;
+      // As PEM: in other bytes Node would look for a PEM text first.
+      const proven = new X509Certificate(`${PEM.begin}\n${der.toString("base64")}\n${PEM.end}\n`);
+      if (proven.ca) signers.push(proven);
+    }
   }
+  if (unproven.size > 0) throw new Error("a certificate that no trusted CA has signed");
+}
+
+/** The signed bytes name the algorithm, but nothing in them is believed yet: the usual ones are tried. */
+function isSignedBy(der: Buffer, signer: X509Certificate): boolean {
+  const { signed, issuer, signature } = partsOf(der);
+  if (!issuer.equals(partsOf(signer.raw).subject)) return false;
+  const key = signer.publicKey;
+  if (key.asymmetricKeyType?.startsWith("ed") === true) return verify(null, signed, key, signature);
+  const forms =
+    key.asymmetricKeyType === "rsa" ? [{ key }, { key, padding: constants.RSA_PKCS1_PSS_PADDING }] : [{ key }];
+  return forms.some((form) => DIGESTS.some((digest) => verify(digest, signed, form, signature)));
 }
 
 /** RFC 5280, section 4.1. */
-function checkKey(certificate: Reader): void {
-  const signed = certificate.der(DER.sequence).der(DER.sequence);
-  if (signed.rest[0] === DER.version) signed.der(DER.version);
-  signed.der(DER.integer);
-  // The signature's algorithm, issuer, validity, subject.
-  for (let i = 0; i < 4; i++) signed.der(DER.sequence);
-  const info = signed.der(DER.sequence);
-  const algorithm = info.der(DER.sequence).rest.toString("hex");
-  if (CURVES.test(algorithm)) return;
-  if (!RSA.test(algorithm)) throw new Error("a key that is not RSA, P-256, P-384, P-521, Ed25519 or Ed448");
-  const key = new Reader(info.der(DER.bits).rest.subarray(1)).der(DER.sequence);
-  const [modulus, exponent] = [key.der(DER.integer).rest, key.der(DER.integer).rest];
-  if (modulus.length > RSA_BYTES.modulus || exponent.length > RSA_BYTES.exponent)
-    throw new Error("an RSA key of over 8,192 bits, or with an exponent of over 40");
+function partsOf(der: Buffer): Readonly<Record<"signed" | "issuer" | "subject" | "signature", Buffer>> {
+  const certificate = new Reader(der).der(DER.sequence);
+  const all = certificate.rest;
+  const fields = certificate.der(DER.sequence);
+  const signed = all.subarray(0, all.length - certificate.rest.length);
+  if (fields.rest[0] === DER.version) fields.der(DER.version);
+  fields.der(DER.integer);
+  const next = () => fields.der(DER.sequence).rest;
+  const [, issuer, , subject] = [next(), next(), next(), next()];
+  certificate.der(DER.sequence);
+  return { signed, issuer, subject, signature: certificate.der(DER.bits).rest.subarray(1) };
 }
 
 /** Takes fields off the front of some bytes. What OpenSSL could read in another way, such as a field without a length, is refused. */

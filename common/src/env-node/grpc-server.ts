@@ -259,11 +259,11 @@ export class GrpcServer implements RpcServer {
         for (const listener of listenersOf(this.#server)) {
           const { source } = this.#options;
           if (source !== undefined) {
-            readInTurns(
-              listener,
-              (socket) => readerOf(socket, source.material.owner),
-              (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
-            );
+            readInTurns(listener, {
+              trusted: () => source.material.trusted,
+              ownerOf: (socket) => readerOf(socket, source.material.owner),
+              onRefused: (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
+            });
           }
           this.#connections.watch(listener);
           listener.on("session", (session: Http2Session) => this.#watchSilence(session));

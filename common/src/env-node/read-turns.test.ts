@@ -8,11 +8,7 @@ describe("reading in turns", () => {
   /** Sends each of `sent` on a connection of its own, and resolves when they are closed. */
   async function serve(sent: readonly Buffer[], onConnection: (socket: Socket) => void): Promise<void> {
     server = createServer({ allowHalfOpen: true }, onConnection);
-    readInTurns(
-      server,
-      () => "",
-      (_, why) => assert.fail(why),
-    );
+    readInTurns(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
     await once(server.listen(0, "127.0.0.1"), "listening");
     const sockets = sent.map((bytes) => connect((server.address() as AddressInfo).port, "127.0.0.1").end(bytes));
     await Promise.all(

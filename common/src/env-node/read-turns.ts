@@ -2,6 +2,7 @@
  * Stands between a TLS port's sockets and TLS itself. Left alone, Node reads 2 MiB of every connection in one turn of the event loop, whatever that costs:
  * seconds, for handshakes, one-byte records or tiny frames. Here bytes are handed on in slices, and timed. Whose time is used up is read in a later turn.
  */
+import type { X509Certificate } from "node:crypto";
 import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
@@ -45,13 +46,14 @@ class Account {
 class MeteredSocket extends Duplex {
   readonly socket: Socket;
   /** Until the client's certificates have passed. */
-  screen: CertificateScreen | undefined = new CertificateScreen();
+  screen: CertificateScreen | undefined;
   /** Undefined: it never waits. */
   #account: Account | undefined;
   #bytesLeft = HANDSHAKE_BYTES;
 
-  constructor(socket: Socket, strangers: Account) {
+  constructor(socket: Socket, strangers: Account, screen: CertificateScreen) {
     super();
+    this.screen = screen;
     this.socket = socket.setNoDelay();
     this.#account = strangers;
     socket.on("data", (chunk: Buffer) => this.#handOn(chunk));
@@ -125,17 +127,21 @@ function meteredUnder(socket: TLSSocket): MeteredSocket {
   return (socket as unknown as { _handle: { _parentWrap: { stream: MeteredSocket } } })._handle._parentWrap.stream;
 }
 
-/** Call it before adding listeners for "connection". All handshakes share one owner's time; after them `ownerOf` says whose it is, undefined: no limit. */
-export function readInTurns(
-  server: Server,
-  ownerOf: (socket: TLSSocket) => string | undefined,
-  onRefused: (remote: string | undefined, why: string) => void,
-): void {
+interface ReadRules {
+  /** The CAs of this moment. */
+  readonly trusted: () => readonly X509Certificate[];
+  /** Whose time a connection takes after its handshake; undefined: no limit. All handshakes share one owner's. */
+  readonly ownerOf: (socket: TLSSocket) => string | undefined;
+  readonly onRefused: (remote: string | undefined, why: string) => void;
+}
+
+/** Call it before adding listeners for "connection". */
+export function readInTurns(server: Server, { trusted, ownerOf, onRefused }: ReadRules): void {
   const listeners = server.listeners("connection") as ((socket: Duplex) => void)[];
   const strangers = new Account();
   const accounts = new Map<string | undefined, Account>();
   server.removeAllListeners("connection").on("connection", (socket) => {
-    const metered = new MeteredSocket(socket, strangers);
+    const metered = new MeteredSocket(socket, strangers, new CertificateScreen(trusted()));
     metered.once("refused", ({ message }: Error) => onRefused(socket.remoteAddress, message));
     for (const listener of listeners) listener.call(server, metered);
   });

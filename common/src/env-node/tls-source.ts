@@ -29,6 +29,7 @@ interface TlsMaterial {
   readonly options: SecureContextOptions;
   /** The same for connections. */
   readonly context: SecureContext;
+  readonly trusted: readonly X509Certificate[];
   /** Serial number, issuer and expiry of the own certificate, for messages. */
   readonly identity: string;
   /** Who the own certificate names; undefined if it names no role. */
@@ -66,7 +67,7 @@ function certificates(file: string, text: string): X509Certificate[] {
 }
 
 function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
-  certificates(files.caFile, ca);
+  const trusted = certificates(files.caFile, ca);
   const [leaf] = certificates(files.certFile, cert);
   let privateKey;
   try {
@@ -80,7 +81,7 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   const options: SecureContextOptions = { ca, cert, key, ...HANDSHAKES };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
-    return { options, context: createSecureContext(options), identity, owner: callerOf(leaf.subjectAltName) };
+    return { options, context: createSecureContext(options), trusted, identity, owner: callerOf(leaf.subjectAltName) };
   } catch (cause) {
     throw refuse(files.certFile, reason(cause), cause);
   }

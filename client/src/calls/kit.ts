@@ -40,7 +40,7 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     );
   let { identity } = operation;
   if (identity === undefined) {
-    const session = kit.sender.sessions.current();
+    const session = kit.sender.sessions.current(kit.clock.monotonicMs());
     identity = {
       session,
       seq: session.begin(),

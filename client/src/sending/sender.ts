@@ -420,7 +420,7 @@ export class Sender {
       isBatching,
       cluster: this.#cluster,
       maxInflight: maxInflightPerStore,
-      clientId: this.sessions.current().clientId,
+      clientId: this.sessions.current(clock.monotonicMs()).clientId,
       onResult: this.#onResult,
       onLost: this.#onLost,
     });

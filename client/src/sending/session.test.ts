@@ -34,16 +34,29 @@ describe("session", () => {
     assert.equal(session.lowestOutstanding, seq + 1);
   });
 
+  it("leaves a session whose oldest write has hung for a second, but none that is idle or moves", () => {
+    const sessions = new Sessions(createRandom(3));
+    const first = sessions.current(0);
+    first.end(first.begin());
+    const seq = sessions.current(5_000).begin();
+    sessions.current(5_900).begin();
+    first.end(seq);
+    assert.deepEqual(
+      [6_000, 6_999, 7_000].map((nowMs) => sessions.current(nowMs) === first),
+      [true, true, false],
+    );
+  });
+
   it("begins a session of a new client id when one write holds up the window", () => {
     const sessions = new Sessions(createRandom(3));
-    const first = sessions.current();
+    const first = sessions.current(0);
     first.begin();
     for (let i = 1; i < SESSION_WINDOW; i++) {
-      assert.equal(sessions.current(), first);
+      assert.equal(sessions.current(0), first);
       first.end(first.begin());
     }
-    assert.ok(first.isFull);
-    const second = sessions.current();
+    assert.ok(!first.takesMore(0));
+    const second = sessions.current(0);
     assert.notEqual(second, first);
     assert.notDeepEqual(second.clientId, first.clientId);
   });
@@ -51,25 +64,25 @@ describe("session", () => {
   it("comes back to a session that has room again instead of leaving its results with the stores for good", () => {
     const sessions = new Sessions(createRandom(3));
     const fill = (session: Session): number[] => Array.from({ length: SESSION_WINDOW }, () => session.begin());
-    const first = sessions.current();
+    const first = sessions.current(0);
     const seqs = fill(first);
-    const second = sessions.current();
+    const second = sessions.current(0);
     for (const seq of seqs) first.end(seq);
     fill(second);
-    assert.equal(sessions.current(), first);
+    assert.equal(sessions.current(0), first);
     assert.equal(sessions.count, 2);
   });
 
   it("goes on using all sessions of a busy time, so that the stores hear that the last answers have arrived", () => {
     const sessions = new Sessions(createRandom(3));
     const writes = Array.from({ length: 3 * SESSION_WINDOW }, () => {
-      const session = sessions.current();
+      const session = sessions.current(0);
       return { session, seq: session.begin() };
     });
     for (const { session, seq } of writes) session.end(seq);
     const used = new Set<Session>();
     for (let i = 0; i < 3 * SESSION_WINDOW; i++) {
-      const session = sessions.current();
+      const session = sessions.current(0);
       used.add(session);
       session.end(session.begin());
     }

@@ -4,6 +4,8 @@ import { LIMITS } from "@rhea/proto";
 
 /** Seqs between the lowest outstanding and the newest that a store remembers per client. */
 export const SESSION_WINDOW: number = LIMITS.sessionWindow;
+/** A write that has been a session's oldest for so long hangs. Stores store all results behind it again with every write, and limit that. */
+const STUCK_MS = 1_000;
 
 /**
  * One client id with its sequence numbers. A seq stays outstanding until its write has an answer or was given up; stores forget the
@@ -14,6 +16,9 @@ export class Session {
   readonly clientId: Buffer;
   #next = 1;
   #lowest = 1;
+  /** The lowest seq as {@link Session.takesMore} saw it last, and since when. */
+  #seenLowest = 0;
+  #seenSinceMs = 0;
   /** How many commands carry a seq (parts of a divided list share one), by seq modulo the window. */
   readonly #holders = new Uint16Array(SESSION_WINDOW);
 
@@ -26,11 +31,16 @@ export class Session {
     return this.#lowest;
   }
 
-  get isFull(): boolean {
-    return this.#next - this.#lowest >= SESSION_WINDOW;
+  /** False while its window is full, or a write hangs. */
+  takesMore(nowMs: number): boolean {
+    if (this.#seenLowest !== this.#lowest || this.#lowest === this.#next) {
+      this.#seenLowest = this.#lowest;
+      this.#seenSinceMs = nowMs;
+    }
+    return this.#next - this.#lowest < SESSION_WINDOW && nowMs - this.#seenSinceMs < STUCK_MS;
   }
 
-  /** Takes the next seq. Only while not full. */
+  /** Takes the next seq. Only while it takes more. */
   begin(): number {
     const seq = this.#next++;
     this.#holders[seq % SESSION_WINDOW] = 1;
@@ -54,7 +64,7 @@ export class Session {
 /**
  * The sessions of one client. One write that hangs keeps its session's window from moving; further writes then go to another session, so that
  * a region in trouble does not hold up the others. Stores keep a session's last results until a later write of the same session tells them
- * that these have arrived. So no session is left behind: all take turns, and a new one is begun only when all are full.
+ * that these have arrived. So no session is left behind: all take turns, and a new one is begun only when none takes more.
  */
 export class Sessions {
   /** What is added to the wall clock for the time of issue: stores say so when they cannot take the clock's own. */
@@ -77,10 +87,10 @@ export class Sessions {
     return this.#sessions.length;
   }
 
-  /** The session for the next write; it has room. */
-  current(): Session {
-    if (this.#current.isFull || this.#left-- === 0) {
-      const next = this.#sessions.find((session) => !session.isFull) ?? new Session(this.#rng.bytes(16));
+  /** The session for a write at monotonic `nowMs`; it has room. */
+  current(nowMs: number): Session {
+    if (!this.#current.takesMore(nowMs) || this.#left-- === 0) {
+      const next = this.#sessions.find((session) => session.takesMore(nowMs)) ?? new Session(this.#rng.bytes(16));
       this.#sessions = [...this.#sessions.filter((session) => session !== next), next];
       this.#current = next;
       this.#left = SESSION_WINDOW - 1;

@@ -258,11 +258,12 @@ function answeredFromSession(
 function finish(region: Region, application: Application, result: CommandResultInit): void {
   const { command, pending } = application;
   const { revision, sessions } = region;
-  const { rewrittenBytes } = sessions;
+  const { overdrawnBytes } = sessions;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
   if (command.clientId.length > 0 && !sessions.record(command, bytes, application, region.time.stamp))
     region.context.largeResults.put(command, bytes);
-  region.context.rewrites.count(application.user, bytes.length, sessions.rewrittenBytes - rewrittenBytes);
+  if (sessions.overdrawnBytes > overdrawnBytes)
+    region.context.rewrites.spend(application.user, sessions.overdrawnBytes - overdrawnBytes);
   pending?.sink.command(pending.id, bytes);
 }
 

@@ -82,10 +82,13 @@ describe("what a region remembers of its clients", () => {
     let seq = 1;
     while (seq <= 8) await send(1, seq++, 1, CommandKind.CMD_PUT_IF_ABSENT);
     while (seq < 100 && (await send(1, seq, 1, CommandKind.CMD_NOOP)) === "ok") seq++;
-    assert.deepEqual([seq, await send(1, seq, 1, CommandKind.CMD_NOOP)], [18, "SERVER_BUSY"]);
-    assert.equal(await send(2, 1, 1, CommandKind.CMD_NOOP), "ok");
+    assert.deepEqual([seq, await send(1, seq, 1, CommandKind.CMD_NOOP)], [22, "SERVER_BUSY"]);
+    for (let other = 1; other < 50; other++)
+      assert.equal(await send(2, other, Math.max(1, other - 4), CommandKind.CMD_PUT_IF_ABSENT), "ok");
+    assert.equal(await send(1, seq, 1, CommandKind.CMD_NOOP), "SERVER_BUSY");
     await env.time.advance(1_000);
-    for (; seq < 100; seq++) assert.equal(await send(1, seq, seq - 1, CommandKind.CMD_PUT_IF_ABSENT), "ok");
+    assert.equal(await send(1, seq++, 1, CommandKind.CMD_NOOP), "ok");
+    assert.equal(await send(1, seq, seq, CommandKind.CMD_NOOP), "ok");
   });
 
   it("takes no command from the far future, and says which time would do", async () => {

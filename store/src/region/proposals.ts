@@ -156,9 +156,8 @@ export class ProposalQueue implements TurnTask {
     const backlog = this.#backlogs?.get(user) ?? 0;
     if (backlog >= (weigh(pending) === 1 ? 2 : 1) * BACKLOG)
       return busy(region, `writes of this user that count as ${backlog} keys are not applied yet`, 0);
-    if (!region.context.rewrites.refuses(user, region.sessions, command)) return undefined;
-    const bytes = region.sessions.recordBytes(command);
-    return busy(region, `this client has not acknowledged ${bytes} bytes of results`, BUSY_RETRY_MS);
+    if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldOverdraw(command)) return undefined;
+    return busy(region, "this client leaves too many results unacknowledged", BUSY_RETRY_MS);
   }
 }
 

@@ -19,6 +19,8 @@ const TABLE_BYTES = 16 << 20;
 /** What a session and a result take of memory, about, beside the result's own bytes. */
 const SESSION_BYTES = 512;
 const RESULT_BYTES = 64;
+/** What may be stored again for free: so many bytes for each command, and each result so many times. Not replicated. */
+const CREDIT = { command: 2 << 10, times: 8 } as const;
 /** Sessions that go in one step. */
 const DROPS_AT_ONCE = 2_000;
 /** No leader takes a command that was issued later. Earlier versions did, and such a watermark would refuse everybody. */
@@ -46,6 +48,8 @@ export type SessionLookup =
 
 interface Session extends SessionRecord {
   resultBytes: number;
+  /** Bytes of its results that may still be stored again for free. Not replicated. */
+  credit: number;
 }
 
 /** The part of a command that identifies it. */
@@ -67,8 +71,8 @@ const NEW: SessionLookup = { kind: "new" };
 
 /** Sessions of one key range. */
 export class SessionTable {
-  /** Bytes of earlier results that commands have made to be stored again: a session is one record. Not replicated. */
-  rewrittenBytes = 0;
+  /** Bytes of results that were stored again beyond their sessions' credit (`rewrite-budget.ts`). Not replicated. */
+  overdrawnBytes = 0;
   /** By their last use, oldest first, unless some were loaded since. */
   #sessions = new Map<string, Session>();
   #isInOrder = true;
@@ -105,10 +109,14 @@ export class SessionTable {
     return Math.max(oldest?.usedAt ?? 0, this.#heads.get(0)?.usedAt ?? 0);
   }
 
-  /** What the results in the session of a command's client take when they are stored. */
-  recordBytes({ clientId }: CommandIdentity): number {
+  /** Whether the command would have more results stored again than its session has earned. */
+  wouldOverdraw({ clientId, lowestOutstanding }: CommandIdentity): boolean {
     const session = this.#sessions.get(toLatin1(clientId));
-    return session === undefined ? 0 : storedBytes(session);
+    if (session === undefined) return false;
+    let left = session.credit + CREDIT.command;
+    for (const [seq, result] of session.results)
+      if (seq >= lowestOutstanding && (left -= RESULT_HEAD_BYTES + (result?.length ?? 0)) < 0) return true;
+    return false;
   }
 
   /** Judges a command before it is applied. */
@@ -139,12 +147,15 @@ export class SessionTable {
     if (session.user !== 0 && session.user !== user) this.#handOver(session, user, stamp);
     const before = weigh(session);
     raiseFloor(session, command.lowestOutstanding);
-    if (!this.#dirty.has(clientId)) this.rewrittenBytes += storedBytes(session);
+    const credit = session.credit + CREDIT.command - (this.#dirty.has(clientId) ? 0 : storedBytes(session));
+    if (credit < 0) this.overdrawnBytes -= credit;
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
     session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
     if (isKept) session.resultBytes += result.length;
+    const earned = Math.max(0, credit) + (isKept ? CREDIT.times * result.length : 0);
+    session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
     if (session.resultBytes > OLD_CLIENT_BYTES)
       dropOldestResults(session, featureLevel < 2 ? 0 : OLD_SMALL_RESULT_BYTES);
     this.#count(session, weigh(session) - before);
@@ -212,7 +223,7 @@ export class SessionTable {
   }
 
   #add(clientId: string, record: SessionRecord): Session {
-    const session = { ...record, resultBytes: 0 };
+    const session = { ...record, resultBytes: 0, credit: 0 };
     for (const result of record.results.values()) session.resultBytes += result?.length ?? 0;
     this.#sessions.set(clientId, session);
     this.#count(session, weigh(session));

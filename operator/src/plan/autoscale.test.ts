@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
 import type { AutoscaleMemory, Observed } from "./observed.js";
-import { KILLED, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./plan-fixture.js";
+import { KILLED, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
 import { plan, type Plan } from "./plan.js";
 
 const AUTOSCALE: AutoscaleDemand = {

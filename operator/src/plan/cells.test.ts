@@ -13,7 +13,7 @@ import {
   region,
   view,
   wanted,
-} from "./plan-fixture.js";
+} from "./testing/plan-fixture.js";
 
 /** What PD says of the store. */
 const PD = {

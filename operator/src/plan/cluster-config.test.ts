@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { PdUser } from "./observed.js";
-import { NOW, actionsOf, blockedOf, observed, view, wanted } from "./plan-fixture.js";
+import { NOW, actionsOf, blockedOf, observed, view, wanted } from "./testing/plan-fixture.js";
 import { plan } from "./plan.js";
 
 describe("settings in the plan", () => {

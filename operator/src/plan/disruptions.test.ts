@@ -1,6 +1,17 @@
 import assert from "node:assert/strict";
 import type { Observed } from "./observed.js";
-import { KILLED, NOW, observed, pdMember, pdRecord, pdStore, record, region, view, wanted } from "./plan-fixture.js";
+import {
+  KILLED,
+  NOW,
+  observed,
+  pdMember,
+  pdRecord,
+  pdStore,
+  record,
+  region,
+  view,
+  wanted,
+} from "./testing/plan-fixture.js";
 import { plan } from "./plan.js";
 
 function cluster(stores: number, replicas: number, dead = 0, change: Parameters<typeof region>[2] = {}): Observed {

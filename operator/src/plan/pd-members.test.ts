@@ -13,7 +13,7 @@ import {
   record,
   view,
   wanted,
-} from "./plan-fixture.js";
+} from "./testing/plan-fixture.js";
 
 const LOST_HOST = (sinceMs: number): Host => ({ name: "h", state: "notReady", sinceMs, isCordoned: false, labels: {} });
 

@@ -14,7 +14,7 @@ import {
   region,
   view,
   wanted,
-} from "./plan-fixture.js";
+} from "./testing/plan-fixture.js";
 import { plan } from "./plan.js";
 
 function conditionOf(seen: Observed, type: string, desired: DesiredCluster = wanted()): string {

@@ -14,7 +14,7 @@ import {
   region,
   view,
   wanted,
-} from "./plan-fixture.js";
+} from "./testing/plan-fixture.js";
 
 describe("plan of replacement", () => {
   const spare = { nextOrdinal: 4, stores: [record(0), record(1), record(2, { process: DISK_LOST }), record(3)] };

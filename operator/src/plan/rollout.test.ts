@@ -14,7 +14,7 @@ import {
   region,
   view,
   wanted,
-} from "./plan-fixture.js";
+} from "./testing/plan-fixture.js";
 import { plan } from "./plan.js";
 
 const OLD: ProcessState = { ...RUNNING, outdated: "image v1 -> v2" } as ProcessState;

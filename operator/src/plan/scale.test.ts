@@ -12,7 +12,7 @@ import {
   region,
   view,
   wanted,
-} from "./plan-fixture.js";
+} from "./testing/plan-fixture.js";
 
 /** A process that has ended five times within a minute; its next start is due. */
 const CRASHING: ProcessState = { ...FAILING, failures: 5, failingSinceMs: NOW - 60_000 } as ProcessState;

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import type { AutoscaleDemand, DesiredCluster } from "../../api/resolve.js";
 import { describeStep } from "../action.js";
 import type { AutoscaleMemory, Observed, PdView } from "../observed.js";
-import { wanted } from "../plan-fixture.js";
+import { wanted } from "../testing/plan-fixture.js";
 import { plan, type Plan } from "../plan.js";
 import { BAD_IMAGE, end, hasPdQuorum, isLive, newCluster, passTime, pdVoters, type SimCluster } from "./cluster.js";
 import { execute, observe } from "./executor.js";

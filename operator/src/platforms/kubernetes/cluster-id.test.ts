@@ -3,7 +3,7 @@ import { RESOURCES } from "../../kube/index.js";
 import { CLUSTER_ID_ANNOTATION, buildVolumeClaim, idOfNamedPlace } from "../../specs/index.js";
 import { clusterIdOf } from "./cluster-id.js";
 import { CLUSTERS, type RheaClusterObject } from "./deps.js";
-import { makeFixture, type Fixture } from "./platform-fixture.js";
+import { makeFixture, type Fixture } from "./testing/platform-fixture.js";
 
 const idOf = (fixture: Fixture) => fixture.objects().identity.clusterId;
 const recreate = (

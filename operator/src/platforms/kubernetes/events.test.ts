@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import type { PdOperation } from "../../plan/index.js";
-import { operation } from "../../plan/plan-fixture.js";
+import { operation } from "../../plan/testing/plan-fixture.js";
 import { memoryOf } from "./deps.js";
 import { tellRepairs } from "./events.js";
-import { makeFixture } from "./platform-fixture.js";
+import { makeFixture } from "./testing/platform-fixture.js";
 
 const repair = (operationId: number, change: Partial<PdOperation> = {}) =>
   operation({

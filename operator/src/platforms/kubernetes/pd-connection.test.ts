@@ -4,7 +4,7 @@ import { RESOURCES } from "../../kube/index.js";
 import { labelsOf } from "../../specs/index.js";
 import { memoryOf, type PdCalls, type PdTarget } from "./deps.js";
 import { pollPd } from "./pd-connection.js";
-import { makeFixture } from "./platform-fixture.js";
+import { makeFixture } from "./testing/platform-fixture.js";
 
 /** A PD with one running pod, which fails as `failWith` says. */
 function makePd() {

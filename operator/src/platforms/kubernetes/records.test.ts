@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import { plan, type PdStore, type PdView } from "../../plan/index.js";
-import { pdMember, pdStore, view } from "../../plan/plan-fixture.js";
+import { pdMember, pdStore, view } from "../../plan/testing/plan-fixture.js";
 import { labelsOf, type Component } from "../../specs/index.js";
 import { CLUSTERS, STORES } from "./deps.js";
-import { makeFixture, type Fixture } from "./platform-fixture.js";
+import { makeFixture, type Fixture } from "./testing/platform-fixture.js";
 import { nextOrdinal, pdRecords, storeRecords, type RecordSources } from "./records.js";
 import { takeTime } from "./times.js";
 

@@ -5,7 +5,7 @@ import { RESOURCES } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { labelsOf } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
-import { makeFixture } from "./platform-fixture.js";
+import { makeFixture } from "./testing/platform-fixture.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { clusterStatus } from "./status.js";
 import { takeTime } from "./times.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
 import type { Host, PdStore, StoreRecord } from "../../plan/index.js";
-import { observed, pdStore, record, view } from "../../plan/plan-fixture.js";
+import { observed, pdStore, record, view } from "../../plan/testing/plan-fixture.js";
 import type { PdCalls } from "./deps.js";
 import { syncLabels } from "./sync-labels.js";
 

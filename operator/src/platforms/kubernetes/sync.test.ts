@@ -16,7 +16,7 @@ import { INTENT_ANNOTATION, labelsOf, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
 import { findHiddenClaims } from "./missing-claims.js";
-import { makeFixture, type Fixture } from "./platform-fixture.js";
+import { makeFixture, type Fixture } from "./testing/platform-fixture.js";
 import { reconcileCluster } from "./reconcile.js";
 import { syncMembers } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeClient, type Secret } from "../../kube/index.js";
 import { buildSecret, buildVolumeClaim, labelsOf, ownedBy } from "../../specs/index.js";
-import { makeFixture } from "./platform-fixture.js";
+import { makeFixture } from "./testing/platform-fixture.js";
 import { Writer } from "./writer.js";
 
 describe("deleting an object", () => {

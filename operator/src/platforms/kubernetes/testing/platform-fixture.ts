@@ -1,6 +1,6 @@
 /** Caches and a client in memory, for the tests beside it. What is written stands in the caches at once. */
 import { RheaError, silentLogger } from "@rhea/common";
-import type { RheaClusterSpec } from "../../api/index.js";
+import type { RheaClusterSpec } from "../../../api/index.js";
 import {
   RESOURCES,
   objectKey,
@@ -9,11 +9,11 @@ import {
   type KubeObject,
   type ObjectKey,
   type Resource,
-} from "../../kube/index.js";
-import { createExpectations } from "../../runtime/index.js";
-import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
-import { CLUSTERS, STORES, type Caches, type RheaClusterObject } from "./deps.js";
-import { Writer } from "./writer.js";
+} from "../../../kube/index.js";
+import { createExpectations } from "../../../runtime/index.js";
+import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
+import { CLUSTERS, STORES, type Caches, type RheaClusterObject } from "../deps.js";
+import { Writer } from "../writer.js";
 
 /** What the tests drive. */
 export interface Fixture {

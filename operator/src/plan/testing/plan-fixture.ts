@@ -1,6 +1,6 @@
 /** A settled cluster of three stores for the tests of the plan, with every part replaceable. Used by tests alone. */
-import { clusterSettings, resolveCluster, type DesiredCluster } from "../api/index.js";
-import { describeStep } from "./action.js";
+import { clusterSettings, resolveCluster, type DesiredCluster } from "../../api/index.js";
+import { describeStep } from "../action.js";
 import type {
   Observed,
   PdMember,
@@ -11,8 +11,8 @@ import type {
   PdView,
   ProcessState,
   StoreRecord,
-} from "./observed.js";
-import { plan } from "./plan.js";
+} from "../observed.js";
+import { plan } from "../plan.js";
 
 /** The present of all tests, in ms. */
 export const NOW = 1_000_000;

@@ -7,12 +7,12 @@ export const PD_CONFIG = {
   clusterId: {
     type: "integer",
     min: 1,
-    doc: "id of the cluster; default: that of dataDir, else of the members to join, else a random one",
+    doc: "id of the cluster; default: from dataDir, else from the members joined, else random",
   },
   copyOf: {
     type: "strings",
     default: [],
-    doc: "ids of clusters of which dataDir may be a copy: it is taken over into cluster clusterId",
+    doc: "if dataDir is a copy of one of these clusters, adopt it into clusterId",
   },
   name: { type: "string", required: true, format: "name", doc: "name of this PD member" },
   address: {
@@ -24,7 +24,7 @@ export const PD_CONFIG = {
   advertiseAddress: {
     type: "string",
     format: "address",
-    doc: "host:port under which others reach it; default: the one it listens on",
+    doc: "host:port to advertise; default: the listen address",
   },
   statusAddress: {
     type: "string",
@@ -32,12 +32,12 @@ export const PD_CONFIG = {
     format: "address",
     doc: "host:port of the status pages (HTTP)",
   },
-  dataDir: { type: "string", required: true, doc: "directory of its data" },
+  dataDir: { type: "string", required: true, doc: "data directory" },
   join: {
     type: "strings",
     default: [],
     format: "address",
-    doc: "host:port of PD's members: an empty dataDir becomes a new member there; later, further places to look for them",
+    doc: "host:port of PD's members: with an empty dataDir, join them; afterwards, extra addresses to find them at",
   },
   initialState: {
     type: "string",

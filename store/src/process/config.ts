@@ -7,17 +7,17 @@ export const STORE_CONFIG = {
     type: "string",
     required: true,
     format: "name",
-    doc: "the store's name, unique in its cluster, never reused after its disk was lost",
+    doc: "the store's name, unique in its cluster; never reuse it after a disk loss",
   },
   clusterId: {
     type: "integer",
     min: 1,
-    doc: "the cluster's id; default: that of dataDir, at a first start that of PD",
+    doc: "the cluster's id; default: from dataDir, or from PD at the first start",
   },
   copyOf: {
     type: "strings",
     default: [],
-    doc: "ids of clusters of which dataDir may be a copy: it is taken over into cluster clusterId",
+    doc: "if dataDir is a copy of one of these clusters, adopt it into clusterId",
   },
   clusterName: { type: "string", default: "rhea", format: "name", doc: "the cluster's name in logs" },
   address: {
@@ -29,7 +29,7 @@ export const STORE_CONFIG = {
   advertiseAddress: {
     type: "string",
     format: "address",
-    doc: "host:port at which others reach this store; default: the address",
+    doc: "host:port to advertise; default: the listen address",
   },
   statusAddress: {
     type: "string",
@@ -39,10 +39,10 @@ export const STORE_CONFIG = {
   },
   pd: { type: "strings", default: [], format: "address", doc: "host:port of PD's members" },
   fakePd: { type: "string", doc: "JSON file with fixed stores and regions, instead of PD" },
-  dataDir: { type: "string", required: true, doc: "directory of everything that this store keeps" },
+  dataDir: { type: "string", required: true, doc: "data directory" },
   logDir: { type: "string", doc: "directory of the write-ahead log, may be on another volume; default: dataDir/log" },
   engine: { type: "string", default: "leveldb", values: ["leveldb", "memory"], doc: "the key-value engine" },
-  labels: { type: "map", default: {}, doc: "where the store stands, for placement: zone, rack, host" },
+  labels: { type: "map", default: {}, doc: "the store's location, for placement: zone, rack, host" },
   logLevel: {
     type: "string",
     default: "info",
@@ -56,38 +56,38 @@ export const STORE_CONFIG = {
     default: 8,
     min: 3,
     max: 1_000,
-    doc: "ticks without a word from the leader before an election, a few more at random",
+    doc: "election timeout in ticks; a random amount is added",
   },
   "raft.heartbeatTicks": { type: "integer", default: 2, min: 1, max: 100, doc: "ticks between a leader's heartbeats" },
   "disk.reserveBytes": {
     type: "integer",
     default: 268_435_456,
     min: 0,
-    doc: "free bytes on a volume below which the store takes only deletes, and leads nothing that others with room can lead",
+    doc: "below this many free bytes on a volume, accept only deletes and transfer leadership to stores with room",
   },
   "kept.ms": {
     type: "integer",
     default: 600_000,
     min: 0,
-    doc: "ms for which the data of a replica that left this store are kept at least; less while the disk is short of space",
+    doc: "minimum ms to keep a removed replica's data; shorter while the disk is short of space",
   },
   "sessions.idleMs": {
     type: "integer",
     default: 600_000,
     min: 1_000,
-    doc: "ms for which a client's last writes are remembered, so that a retry gets its answer; less while they take much memory",
+    doc: "ms to remember a client's last writes, to deduplicate retries; shorter under memory pressure",
   },
   "overlay.maxBytes": {
     type: "integer",
     default: 67_108_864,
     min: 1_048_576,
-    doc: "bytes applied and not yet in the engine over which writes are refused as busy",
+    doc: "refuse writes as busy above this many bytes applied but not yet in the engine",
   },
   "verify.intervalMs": {
     type: "integer",
     default: 86_400_000,
     min: 0,
-    doc: "ms in which the replicas of every region are compared once, spread evenly; 0: only by rheactl verify",
+    doc: "compare each region's replicas once in this many ms; 0 = only on rheactl verify",
   },
   "leveldb.cacheBytes": { type: "integer", default: 33_554_432, min: 0, doc: "bytes of LevelDB's block cache" },
   "leveldb.writeBufferBytes": {
@@ -102,7 +102,7 @@ export const STORE_CONFIG = {
     default: 3_000,
     min: 0,
     max: 600_000,
-    doc: "ms to hand leaders away at SIGTERM",
+    doc: "ms to wait for leadership transfers on SIGTERM",
   },
 } as const;
 

@@ -59,8 +59,8 @@ export interface RpcChannel {
     options: { timeoutMs: number; signal?: AbortSignal },
   ): Promise<Res>;
   stream<ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>): RpcStream<Res, ReqInit>;
-  /** Bytes that have arrived on its present connection, parts of messages too. Absent where messages arrive whole. */
-  receivedBytes?(): number;
+  /** Bytes that its present connection has carried, parts of messages too. Absent where messages travel whole. */
+  traffic?(): { readonly received: number; readonly sent: number };
   close(): void;
 }
 

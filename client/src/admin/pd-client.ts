@@ -20,6 +20,8 @@ import type { CallOptions } from "../options.js";
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 300;
+/** A new channel may take so long until its first answer; the network itself gives up sooner where nobody is. */
+const OPENING_MS = 8_000;
 
 /** What PD calls need from outside. */
 export interface PdEnvironment {
@@ -36,6 +38,8 @@ export class PdClient {
   /** Configured members first, then those learned from hints. */
   readonly #addresses: string[];
   readonly #channels = new Map<string, RpcChannel>();
+  /** When the channels were made that have had no answer yet. */
+  readonly #openedMs = new WeakMap<RpcChannel, number>();
   #leader = 0;
   #isClosed = false;
 
@@ -81,7 +85,9 @@ export class PdClient {
           const { clusterId } = await channel.unary(PdMethods.ClusterInfo, { header: this.header }, limits);
           this.header.meet(clusterId, "PD");
         }
-        return await channel.unary(method, request, limits);
+        const answer = await channel.unary(method, request, limits);
+        this.#openedMs.delete(channel);
+        return answer;
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (options.signal?.aborted === true) throw error;
@@ -128,6 +134,7 @@ export class PdClient {
     if (channel === undefined) {
       channel = this.#env.net.connect(address);
       this.#channels.set(address, channel);
+      this.#openedMs.set(channel, this.#env.clock.monotonicMs());
     }
     return channel;
   }
@@ -143,8 +150,10 @@ export class PdClient {
     const isSilent = error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
     if (isSilent || isStranger(error)) {
       // A fresh channel connects at once; the old one might sit in its own back-off.
-      this.#channels.get(from)?.close();
-      this.#channels.delete(from);
+      if (error.code !== "DEADLINE_EXCEEDED" || !this.#isOpening(from)) {
+        this.#channels.get(from)?.close();
+        this.#channels.delete(from);
+      }
       this.#leader = (this.#leader + 1) % this.#addresses.length;
       return false;
     }
@@ -158,6 +167,13 @@ export class PdClient {
     if (index < 0) index = this.#addresses.push(hint) - 1;
     this.#leader = index;
     return true;
+  }
+
+  /** Such a channel stays: when many clients come at once, each handshake that is begun anew makes all the others slower. */
+  #isOpening(address: string): boolean {
+    const channel = this.#channels.get(address);
+    const openedMs = channel && this.#openedMs.get(channel);
+    return openedMs !== undefined && this.#env.clock.monotonicMs() < openedMs + OPENING_MS;
   }
 
   #pauseMs(attempt: number): number {

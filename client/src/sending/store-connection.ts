@@ -38,8 +38,9 @@ const OPENING_MS = 8_000;
 /** What the slowest line to a store is taken to carry. */
 const SLOW_BYTES_PER_MS = 1_000;
 
-/** So many bytes are a part of an answer, and no ping of the network. */
-const ARRIVING_BYTES = 4_096;
+/** Traffic that shows life while the sign of it waits in line: more than the network's pings, and more than HTTP/2 sends without the store's consent. */
+const PROGRESS_BYTES = { received: 4_096, sent: 128 << 10 } as const;
+const NO_TRAFFIC = { received: 0, sent: 0 };
 
 /** Codes with which a store ends a stream that hold for everything on it. */
 const STREAM_CODES: ReadonlySet<string> = new Set([
@@ -103,7 +104,7 @@ export class StoreConnection implements Carrier {
   readonly #inflight = new Map<number, Operation>();
   /** When a sign of life was asked for that has not come yet; undefined: none is owed. */
   #pingedMs: number | undefined;
-  #receivedAtPing = 0;
+  #atPing = NO_TRAFFIC;
   /** When the present stream was begun. */
   #openedMs = 0;
   #nextId = 1;
@@ -155,17 +156,15 @@ export class StoreConnection implements Carrier {
    */
   ping(): number {
     const now = this.#options.clock.monotonicMs();
-    const received = this.#channel?.receivedBytes?.() ?? 0;
-    if (this.#pingedMs === undefined) {
-      this.#receivedAtPing = received;
+    const moved = this.#channel?.traffic?.() ?? NO_TRAFFIC;
+    const isArriving = moved.received - this.#atPing.received >= PROGRESS_BYTES.received;
+    if (this.#pingedMs === undefined || isArriving || moved.sent - this.#atPing.sent >= PROGRESS_BYTES.sent) {
+      // During a long download the store needs a sign of life too.
+      const greets = this.#pingedMs === undefined || isArriving;
+      this.#atPing = moved;
       // Behind what is still on its way there, over a slow line too.
       this.#pingedMs = now + (this.#stream?.queuedBytes ?? 0) / SLOW_BYTES_PER_MS;
-      if (this.#stream !== undefined) this.#greet(this.#stream);
-    } else if (received - this.#receivedAtPing >= ARRIVING_BYTES) {
-      // A large answer is on its way over a slow line, and the sign of life waits behind it. The store needs one too.
-      this.#receivedAtPing = received;
-      this.#pingedMs = now;
-      if (this.#stream !== undefined) this.#greet(this.#stream);
+      if (greets && this.#stream !== undefined) this.#greet(this.#stream);
     }
     return now - this.#pingedMs;
   }

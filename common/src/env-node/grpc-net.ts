@@ -9,7 +9,7 @@ import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
 import { ChannelSecurity } from "./grpc-security.js";
 import { GrpcServer } from "./grpc-server.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, detailsOf, fromStatus, identity } from "./grpc-stream.js";
-import { PING_MS, SilenceWatch } from "./silence-watch.js";
+import { PING_MS, SilenceWatch, writesOf } from "./silence-watch.js";
 import { nodeClock } from "./time.js";
 import { TlsSource } from "./tls-source.js";
 
@@ -203,8 +203,9 @@ class GrpcChannel implements RpcChannel {
     );
   }
 
-  receivedBytes(): number {
-    return this.#security.receivedBytes;
+  traffic(): { received: number; sent: number } {
+    const { socket } = this.#security;
+    return { received: socket?.bytesRead ?? 0, sent: socket === undefined ? 0 : writesOf(socket).sent };
   }
 
   close(): void {

@@ -69,8 +69,9 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     return this.#progress;
   }
 
-  get receivedBytes(): number {
-    return this.#newest?.bytesRead ?? 0;
+  /** The newest attempt's TCP socket. */
+  get socket(): Socket | undefined {
+    return this.#newest;
   }
 
   /** Why the newest attempt that reached the other side was cut off without a word, if it was. */

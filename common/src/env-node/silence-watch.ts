@@ -59,11 +59,15 @@ export class SilenceWatch {
   }
 }
 
-function note(socket: Socket, seen: Seen): void {
-  // HTTP/2 writes past the socket's own counters. Node's timeouts read the same fields.
+/** HTTP/2 writes past the socket's own counters. Node's timeouts read the same fields. */
+export function writesOf(socket: Socket): { readonly sent: number; readonly unsent: number } {
   const { _handle: handle } = socket as { _handle?: { bytesWritten: number; writeQueueSize: number } | null };
   const unsent = handle?.writeQueueSize ?? 0;
-  const sent = (handle?.bytesWritten ?? 0) - unsent;
+  return { sent: (handle?.bytesWritten ?? 0) - unsent, unsent };
+}
+
+function note(socket: Socket, seen: Seen): void {
+  const { sent, unsent } = writesOf(socket);
   // Nothing more is read while bytes wait here for their turn, or while a write is unfinished. But a full kernel takes more only when the peer has answered.
   const waitsForTurn = socket.readableLength > 0 && unsent === 0;
   const isHeard = socket.bytesRead !== seen.read || waitsForTurn || (seen.wasFull && sent > seen.sent);

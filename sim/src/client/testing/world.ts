@@ -35,7 +35,8 @@ class Sockets implements Pick<Net, "connect"> {
       };
     };
     const unary: RpcChannel["unary"] = (...call) => channel.unary(...call);
-    return { address, stream, unary, receivedBytes: () => this.receivedBytes(), close: () => channel.close() };
+    const traffic = () => ({ received: this.receivedBytes(), sent: 0 });
+    return { address, stream, unary, traffic, close: () => channel.close() };
   }
 }
 

@@ -3,11 +3,14 @@ import type { Context } from "./judge.js";
 import { pdQuorum, type JudgedPd } from "./judge-pd.js";
 import { outdatedOf } from "./member-facts.js";
 
+/** PD's leader calls a member healthy for 3 s after its last word, and Kubernetes tells start times in whole seconds. */
+const EARLIER_RUN_MS = 4_000;
+
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has moved. Each waits until all
  * the others are healthy voters. Regions and stores do not matter here: they serve without PD.
  */
-export function planPdRollout({ pds, view, desired }: Context): PlanPart {
+export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   const kept = pds.filter(({ verdict }) => verdict.kind !== "dead" && verdict.kind !== "removed");
   const outdated = kept.filter(({ record: { process } }) => outdatedOf(process) !== undefined);
   if (outdated.length === 0) return NOTHING;
@@ -19,12 +22,12 @@ export function planPdRollout({ pds, view, desired }: Context): PlanPart {
   const { name, process } = next.record;
   const changed = outdatedOf(process) ?? "";
   const others = pds.filter(({ record, verdict }) => record.name !== name && verdict.kind !== "removed");
-  const unwell = others.filter(({ verdict }) => verdict.kind !== "live");
+  const unwell = others.filter((other) => other.verdict.kind !== "live" || isUnproven(other, now - view.ageMs));
   if (unwell.length > 0) {
     const names = unwell.map(({ record, verdict }) =>
       "why" in verdict ? `${record.name}: ${verdict.why}` : record.name,
     );
-    const isWaiting = unwell.every(({ verdict }) => verdict.kind === "starting");
+    const isWaiting = unwell.every(({ verdict }) => verdict.kind === "starting" || verdict.kind === "live");
     return blocked(name, `the change of ${changed} waits for ${names.join("; ")}`, { isWaiting });
   }
   const quorum = pdQuorum(view).text;
@@ -45,6 +48,11 @@ export function planPdRollout({ pds, view, desired }: Context): PlanPart {
     proof: others.length === 0 ? "regions are served without PD" : quorum,
     undo: "revert the settings: it is restarted again",
   });
+}
+
+/** Whether what PD said of a member at `askedMs` may still be about its run before the restart. */
+function isUnproven({ record: { process } }: JudgedPd, askedMs: number): boolean {
+  return process.kind === "running" && process.isReady !== true && askedMs - process.sinceMs < EARLIER_RUN_MS;
 }
 
 /** Stores wait until PD is through. */

@@ -187,6 +187,12 @@ describe("rollout over PD", () => {
     assert.deepEqual(actionsOf(pds([YOUNG, YOUNG, YOUNG], 1), three), ["move leaders off demo-store-0"]);
   });
 
+  it("does not take PD's word for a member that has only just restarted: it may be about the run before", () => {
+    const restarted = { kind: "running", sinceMs: NOW - 2_000 } as const;
+    assert.deepEqual(actionsOf(pds([OLD, restarted, OLD], 0), three), []);
+    assert.deepEqual(actionsOf(pds([OLD, { ...restarted, isReady: true }, OLD], 0), three), ["restart demo-pd-2"]);
+  });
+
   it("stands still at a member that cannot start, and restarts it first when the settings change again", () => {
     assert.deepEqual(actionsOf(pds([OLD, noImage(), OLD], 0, 1), three), []);
     assert.match(blockedOf(pds([OLD, noImage(), OLD], 0, 1), three), /waits for demo-pd-1: image v2 cannot be pulled/);

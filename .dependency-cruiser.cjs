@@ -18,9 +18,6 @@ const ARROWS = {
 };
 const PACKAGES = Object.keys(ARROWS);
 
-/** The files whose types may refer to each other; `no-cycles` says why. Any other file that joins their circle is refused. */
-const KNOTS = ["^operator/src/platforms/simulated/placement/(?:placement|schedule)\\.ts$"];
-
 /** The doors of a package: the source files its `exports` name. */
 function doors(folder) {
   let manifest;
@@ -85,19 +82,10 @@ module.exports = {
     {
       name: "no-cycles",
       comment:
-        "Files do not import each other in a circle, not even for types: move what both need, or name what the lower one needs in an interface. " +
-        "Excepted is the simulated Placement with its schedule.",
+        "Files do not import each other in a circle, not even for types: move what both need, or name what the lower one needs in an interface.",
       severity: "error",
-      from: { pathNot: KNOTS },
+      from: {},
       to: { circular: true },
-    },
-    {
-      name: "no-run-time-cycles",
-      comment:
-        "Where no-cycles makes an exception, only types may close the circle: such an import is gone at run time.",
-      severity: "error",
-      from: { path: KNOTS },
-      to: { circular: true, viaOnly: { dependencyTypesNot: ["type-only"] } },
     },
     {
       name: "core-is-pure",

@@ -1,4 +1,4 @@
-/** Looks for planted bugs, two at a time: `mutant-campaign.ts [NAME...]`, a row of the README's table per bug on standard output. */
+/** Looks for planted bugs, two at a time: `mutant-campaign.ts [NAME...]`, a line per bug on standard output. */
 import { catchMutant } from "../env-node/campaign-process.js";
 import { MUTANTS } from "../mutants/index.js";
 

@@ -2,7 +2,7 @@
 import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { STORE_MUTANTS, type Mutant, type TestedMutant } from "../mutants/index.js";
+import { OPERATOR_MUTANTS, STORE_MUTANTS, type Mutant, type TestedMutant } from "../mutants/index.js";
 import type { RaftWorldReport } from "../raft/raft-world.js";
 import type { WorldReport } from "../world/sim-world.js";
 
@@ -21,9 +21,14 @@ export interface CampaignPart {
 interface Reports {
   readonly raft: RaftWorldReport;
   readonly store: WorldReport;
+  readonly cluster: WorldReport;
 }
 
-const SCRIPTS = { raft: "sim/src/bin/raft-campaign.ts", store: "sim/src/bin/campaign.ts" };
+const SCRIPTS = {
+  raft: "sim/src/bin/raft-campaign.ts",
+  store: "sim/src/bin/campaign.ts",
+  cluster: "sim/src/bin/cluster-campaign.ts",
+};
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const LOADER = new URL("../../scripts/mutant-loader.mjs", import.meta.url).href;
 
@@ -79,7 +84,7 @@ export async function catchMutant(
 ): Promise<RaftWorldReport | WorldReport | undefined> {
   let caught: RaftWorldReport | WorldReport | undefined;
   const { flavour, caughtWithin: count } = mutant;
-  const world = STORE_MUTANTS.includes(mutant) ? "store" : "raft";
+  const world = STORE_MUTANTS.includes(mutant) ? "store" : OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
   await runPart(world, { from: 1, count, step: 1, flavour, mutant }, signal, (report) => {
     if (report.failure === undefined) return undefined;
     caught = report;

@@ -3,11 +3,19 @@ import { CORE_MUTANTS } from "./core-mutants.js";
 import { LOG_MUTANTS } from "./log-mutants.js";
 import { NODE_MUTANTS } from "./node-mutants.js";
 import type { Mutant } from "./mutant.js";
+import { OPERATOR_MUTANTS } from "./operator-mutants.js";
 import { STORE_MUTANTS } from "./store-mutants.js";
 
 export type { Mutant, TestedMutant } from "./mutant.js";
 export { TESTED_MUTANTS } from "./tested-mutants.js";
+export { OPERATOR_MUTANTS } from "./operator-mutants.js";
 export { STORE_MUTANTS } from "./store-mutants.js";
 
 /** Every mutant for the worlds. */
-export const MUTANTS: readonly Mutant[] = [...CORE_MUTANTS, ...LOG_MUTANTS, ...NODE_MUTANTS, ...STORE_MUTANTS];
+export const MUTANTS: readonly Mutant[] = [
+  ...CORE_MUTANTS,
+  ...LOG_MUTANTS,
+  ...NODE_MUTANTS,
+  ...STORE_MUTANTS,
+  ...OPERATOR_MUTANTS,
+];

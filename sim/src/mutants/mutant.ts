@@ -1,4 +1,5 @@
 /** A bug to plant in the product, as changes of its text: see `sim/scripts/mutant-loader.mjs`. */
+import type { Plot } from "../cluster/run-cluster-world.js";
 import type { Flavour } from "../raft/flavours.js";
 import type { Focus } from "../world/focus.js";
 
@@ -27,8 +28,8 @@ export interface TestedMutant extends PlantedBug {
 
 /** One that worlds must notice. */
 export interface Mutant extends PlantedBug {
-  /** The kind of raft world, or the focus of store worlds, that it is looked for in. */
-  readonly flavour: Flavour | Focus;
+  /** The kind of raft world, the focus of store worlds or the plot of cluster worlds that it is looked for in. */
+  readonly flavour: Flavour | Focus | Plot;
   /** Seeds from 1 on, within which it must be caught. */
   readonly caughtWithin: number;
 }

@@ -1,4 +1,4 @@
-/** The planted bugs: each must still fit the source, and be caught within the seeds that the README states. */
+/** The planted bugs: each must still fit the source, and be caught within its number of seeds. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -24,7 +24,13 @@ const TIMEOUT_MS = 4_000;
 export interface ClientsOptions {
   readonly queue: EventQueue;
   readonly random: SimRandom;
-  readonly net: SimNet;
+  readonly net: Pick<SimNet, "processNet">;
+  /** Ms that a client rests after a call that failed, beside its pause: waiting calls are dear. Default 0. */
+  readonly backoffMs?: number;
+  /** Of a call; default 4,000. */
+  readonly timeoutMs?: number;
+  /** How many clients; default 12. */
+  readonly count?: number;
   /** Addresses of PD's members. */
   readonly pd: readonly string[];
   /** Of their names and values; default none. */
@@ -75,22 +81,21 @@ export function createClients(options: ClientsOptions): Clients {
   let rushUntilMs = 0;
   let rushKeys: readonly string[] = [];
 
-  const takeNumber = async (client: RheaClient, name: string): Promise<void> => {
+  const takeNumber = async (client: RheaClient, name: string): Promise<boolean> => {
     const key = `q${random.int(SEQUENCES)}`;
     const id = sequences.invoke(name, { kind: "next", key, step: 1 });
     try {
       sequences.complete(id, (await client.getSequence(key)).start);
       completed++;
+      return true;
     } catch (thrown) {
       if (!(thrown instanceof RheaError)) throw thrown;
       if (thrown.details.maybeApplied === false) sequences.fail(id);
+      return false;
     }
   };
-  const runOne = async (client: RheaClient, name: string, serial: number): Promise<void> => {
-    if (random.chance(0.1)) {
-      await takeNumber(client, name);
-      return;
-    }
+  const runOne = async (client: RheaClient, name: string, serial: number): Promise<boolean> => {
+    if (random.chance(0.1)) return takeNumber(client, name);
     const key = queue.nowMs < rushUntilMs ? random.pick(rushKeys) : drawKey(random);
     const op = drawOperation(random, key, `${name}-${serial}`, held);
     const id = history.invoke(name, op);
@@ -101,10 +106,12 @@ export function createClients(options: ClientsOptions): Clients {
       if (op.kind === "get") held.set(op.key, typeof result === "string" ? result : null);
       else if (op.kind === "delete") held.set(op.key, null);
       else if (op.kind === "put" || result === true) held.set(op.key, op.value);
+      return true;
     } catch (thrown) {
       // Outcome unknown unless the client is certain; reads have no effect either way.
       if (!(thrown instanceof RheaError)) throw thrown;
       if (op.kind === "get" || thrown.details.maybeApplied === false) history.fail(id);
+      return false;
     }
   };
 
@@ -114,7 +121,7 @@ export function createClients(options: ClientsOptions): Clients {
     time: ProcessTime,
   ): { readonly client: RheaClient; readonly start: () => void; readonly wake: () => void } => {
     const client = createClient(
-      { pd, timeoutMs: TIMEOUT_MS, attemptTimeoutMs },
+      { pd, timeoutMs: options.timeoutMs ?? TIMEOUT_MS, attemptTimeoutMs },
       { net: net.processNet(name, time).net, clock: time.clock, scheduler: time.scheduler, rng: random },
     );
     let serial = 0;
@@ -129,10 +136,13 @@ export function createClients(options: ClientsOptions): Clients {
         return;
       }
       runOne(client, name, serial++).then(
-        () => {
+        (isDone) => {
           // Once there are enough operations, time is for the faults.
           const calm = history.operations().length < wanted ? 2 : 6;
-          restFor(random.fraction() * (queue.nowMs < rushUntilMs ? 4 : calm * pauseMs));
+          restFor(
+            random.fraction() * (queue.nowMs < rushUntilMs ? 4 : calm * pauseMs) +
+              (isDone ? 0 : (options.backoffMs ?? 0)),
+          );
         },
         (error: unknown) => {
           options.onViolation(error instanceof Error ? error : new Error(String(error)));
@@ -153,7 +163,7 @@ export function createClients(options: ClientsOptions): Clients {
     };
   };
 
-  const all = Array.from({ length: CLIENTS }, (_, i) =>
+  const all = Array.from({ length: options.count ?? CLIENTS }, (_, i) =>
     startOne(
       `${prefix}c${i}`,
       createProcessTime(queue, random, { rate: 1, wallOffsetMs: random.between(-1000, 1000) }),

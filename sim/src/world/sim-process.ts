@@ -54,7 +54,7 @@ export interface SimProcess<Running> {
 }
 
 /** A fault of the simulated disk stops the process, as it should; anything else is a finding. */
-function isPlannedFault(error: unknown): boolean {
+export function isPlannedFault(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     if ("code" in at && (at.code === "EIO" || at.code === "ENOSPC")) return true;
   }
@@ -62,7 +62,7 @@ function isPlannedFault(error: unknown): boolean {
 }
 
 /** Errors after which a process is replaced, never started again. */
-const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "CORRUPTION"]);
+export const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "CORRUPTION"]);
 
 /** Makes a process that is not started. `open` runs at each start. */
 export function createSimProcess<Running>(

@@ -5,11 +5,14 @@ import { PeerRole } from "@rhea/proto";
 import { descriptorFromProto, type RegionDescriptor, type RegionHandle } from "@rhea/store";
 import type { SimStore } from "./sim-store.js";
 
+/** What is looked at of a store. */
+export type SeenStore = Pick<SimStore, "node" | "storeId" | "engine">;
+
 /**
  * Checks every live store: its regions do not overlap; regions with equal epochs are equal on all stores; no comparison found replicas that
  * differ. Throws InvariantError.
  */
-export function checkWorld(stores: readonly SimStore[]): void {
+export function checkWorld(stores: readonly SeenStore[]): void {
   const byEpoch = new Map<string, string>();
   for (const { storeId, engine } of stores) {
     if (engine === undefined) continue;
@@ -41,14 +44,11 @@ export function checkWorld(stores: readonly SimStore[]): void {
   }
 }
 
-/** Replicas that PD keeps of each region. */
-const REPLICAS = 3;
-
 /**
  * Whether every region is led, has all its replicas, and together they tile the keyspace: empty if so, else what is missing. "still": also whether
  * all stores are up and have applied what their leaders have.
  */
-export function isConverged(stores: readonly SimStore[], how: "members" | "still" = "still"): string {
+export function isConverged(stores: readonly SeenStore[], how: "members" | "still" = "still", replicas = 3): string {
   const down = stores.find((store) => store.engine === undefined);
   if (down !== undefined) return `${down.node} is not up`;
   const led = leaders(stores);
@@ -62,7 +62,7 @@ export function isConverged(stores: readonly SimStore[], how: "members" | "still
   if (reach !== "") return `no leader for keys from ${JSON.stringify(reach)} on`;
   for (const { regionId, descriptor, appliedIndex } of led) {
     const voters = descriptor.peers.filter(({ role }) => role === PeerRole.VOTER);
-    if (voters.length !== REPLICAS || descriptor.peers.length !== REPLICAS)
+    if (voters.length !== replicas || descriptor.peers.length !== replicas)
       return `region ${regionId} has ${descriptor.peers.length} peers, ${voters.length} of them voters`;
     for (const { storeId } of descriptor.peers) {
       const store = stores.find((one) => one.storeId === storeId);
@@ -78,7 +78,7 @@ export function isConverged(stores: readonly SimStore[], how: "members" | "still
 }
 
 /** The leaders' handles in key order; of two that claim a region the newer. */
-function leaders(stores: readonly SimStore[]): readonly RegionHandle[] {
+function leaders(stores: readonly SeenStore[]): readonly RegionHandle[] {
   const found = new Map<number, RegionHandle>();
   for (const { engine } of stores)
     for (const region of engine?.regions() ?? [])
@@ -88,7 +88,7 @@ function leaders(stores: readonly SimStore[]): readonly RegionHandle[] {
 
 /** Whether PD's map is that of the stores, and PD has nothing more to do: empty if so, else what differs. */
 export function compareWithPd(
-  stores: readonly SimStore[],
+  stores: readonly SeenStore[],
   { routes }: ScanRegionsResponse,
   operations: readonly Operation[],
 ): string {
@@ -107,7 +107,7 @@ export function compareWithPd(
 }
 
 /** Compares the data of every region on all its peers, byte for byte. Call when {@link isConverged} says so. Throws InvariantError. */
-export async function compareReplicas(stores: readonly SimStore[]): Promise<void> {
+export async function compareReplicas(stores: readonly SeenStore[]): Promise<void> {
   const seen = new Map<number, { storeId: number; crc: number }>();
   const members = new Set<string>();
   for (const { engine } of stores) {

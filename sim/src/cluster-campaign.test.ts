@@ -1,0 +1,57 @@
+/** Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that world alone and tells its story, `PLOT=losses` with it one of that plot. */
+import assert from "node:assert/strict";
+import { PLOTS, runClusterWorld, type Plot } from "./cluster/run-cluster-world.js";
+import { runPart } from "./env-node/campaign-process.js";
+import type { WorldReport } from "./world/sim-world.js";
+
+const SEEDS = 12;
+const TIMEOUT_MS = 8 * 60_000;
+/** A campaign in which one of these never happens tests less than it says. */
+const SOMETIMES = [
+  ...["killedAtWrite", "evictionRefused", "volumeLost", "claimDeleted", "nodeRemoved", "watchSilent"],
+  ...["nodeDark", "staleCache", "partition", "clockStep", "upgrade", "scale"],
+];
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const given = process.env["WORLD"];
+
+describe("cluster worlds", function () {
+  this.timeout(TIMEOUT_MS);
+
+  it(`world ${given ?? 1} holds every invariant and replays exactly`, async () => {
+    const [seed, plot] = [Number(given ?? 1), PLOTS.find((name) => name === process.env["PLOT"])];
+    const report = await runClusterWorld(seed, plot, given === undefined ? undefined : print);
+    assert.deepEqual(await runClusterWorld(seed, plot), report, "the world depends on something that is not its seed");
+    assert.equal(report.failure, undefined);
+  });
+
+  if (given !== undefined) return;
+  let abort: AbortController;
+
+  beforeEach(() => {
+    abort = new AbortController();
+  });
+
+  afterEach(() => {
+    abort.abort();
+  });
+
+  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, and clusters whose claims are all deleted`, async () => {
+    const reports: WorldReport[] = [];
+    const findings: string[] = [];
+    const run = (plot: Plot, from: number, count: number) =>
+      runPart("cluster", { from, count, step: 1, flavour: plot }, abort.signal, (report) => {
+        const replay = `WORLD=${report.seed} PLOT=${plot} npx mocha sim/src/cluster-campaign.test.ts`;
+        if (report.failure !== undefined) findings.push(`${report.failure}\n  ${replay}`);
+        return void reports.push(report);
+      });
+    const runOthers = async (): Promise<void> => {
+      for (const plot of ["idleHour", "claimsMarked", "claimsRemoved"] as const) await run(plot, 1, 1);
+    };
+    await Promise.all([run("chaos", 2, SEEDS), runOthers()]);
+    assert(findings.length === 0, findings.join("\n"));
+    const missing = SOMETIMES.filter((name) => reports.every(({ faults }) => faults[name] === undefined));
+    assert.deepEqual(missing, [], "these never happened in the whole campaign");
+    assert(reports.reduce((sum, { completed }) => sum + completed, 0) > 50 * SEEDS, "clients got few answers");
+  });
+});

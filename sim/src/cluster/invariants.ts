@@ -1,0 +1,197 @@
+/** What the operator must never do, whatever the faults: each of its writes is held against what is true at that moment. */
+import type { RheaClusterSpec } from "@rhea/operator";
+import type { Pod } from "@rhea/operator/kube";
+import type { HistoryEntry } from "../kubernetes/api-server/api-server.js";
+import { isSame } from "../kubernetes/api-server/json.js";
+import { checkWorld } from "../world/world-checks.js";
+import { hasQuorum, type Group, type Serving } from "./census.js";
+import { MANAGER, memberOf } from "./names.js";
+import type { World } from "./world.js";
+
+/**
+ * What changed less than this ago the operator need not know: heartbeats take 5 s, PD's answers may be 5 s old, caches lag. What it did itself
+ * it must know at once.
+ */
+const KNOWLEDGE_MS = 45_000;
+
+export class Invariants {
+  readonly #world: World;
+  /** When each member was last seen alive. */
+  readonly #aliveMs = new Map<string, number>();
+  /** Since when each member has been alive without a break. */
+  readonly #sinceMs = new Map<string, number>();
+  /** The processes that the operator has stopped, by name, until another one of that name serves. */
+  readonly #stopped = new Map<string, Serving>();
+  /** Specs that were replaced, and when. */
+  readonly #earlierSpecs: { readonly spec: RheaClusterSpec; readonly untilMs: number }[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+    world.server.onChange((entry) => {
+      const spec = entry.plural === "rheaclusters" ? (entry.previous?.spec as RheaClusterSpec | undefined) : undefined;
+      if (spec !== undefined && !isSame(spec, entry.object.spec))
+        this.#earlierSpecs.push({ spec, untilMs: world.queue.nowMs });
+      if (entry.manager === MANAGER) this.#report(this.#judgeWrite(entry));
+    });
+  }
+
+  /** What is judged every second. */
+  checkState(): void {
+    const world = this.#world;
+    const { census, spec } = world;
+    this.#look();
+    checkWorld(census.engines);
+    const replacements = [...(census.leader?.operations.running() ?? [])].filter(
+      ({ kind, origin }) => kind === "replace-peer" && origin === "operator",
+    );
+    const under = new Set(
+      replacements.flatMap(({ steps }) => steps.flatMap((step) => (step.kind === "removePeer" ? step.storeId : []))),
+    );
+    const allowed = spec.failover?.maxReplacements ?? 3;
+    if (under.size > allowed)
+      world.violation(`${under.size} stores are under replacement, failover.maxReplacements is ${allowed}`);
+    const lost = census.groups.find((group) => !hasQuorum(group, (name) => world.hasData(name)));
+    if (lost !== undefined) world.violation(`${describe(lost)} has lost the data of a majority for good`);
+    const identities = [...census.serving].flatMap(({ store }) => store?.storeId ?? []);
+    // A store on a wiped volume registers anew if its tombstone comes before the operator does.
+    const names = census.allStores.map(({ name }) => name).filter((name) => !world.doomed.has(name));
+    if (new Set(names).size < names.length) world.violation(`a name is registered twice: ${names.join(", ")}`);
+    if (new Set(identities).size < identities.length) world.violation("two processes run with one store's identity");
+  }
+
+  /** Judges a call to PD as it is made. PD refuses most of these itself; the operator must not count on that. */
+  checkPdCall(method: string, subject: unknown): void {
+    this.#look();
+    this.#report(this.#judgePdCall(method, subject));
+  }
+
+  #report(wrong: string | undefined): void {
+    if (wrong !== undefined) this.#world.violation(`the operator ${wrong}`);
+  }
+
+  #look(): void {
+    const { census, queue, machines } = this.#world;
+    const alive = [...census.look().serving].filter(({ node }) => machines.isReachable(node));
+    for (const serving of alive) {
+      this.#aliveMs.set(serving.name, queue.nowMs);
+      if (!this.#sinceMs.has(serving.name)) this.#sinceMs.set(serving.name, queue.nowMs);
+      if (this.#stopped.get(serving.name) !== serving) this.#stopped.delete(serving.name);
+    }
+    for (const name of this.#sinceMs.keys()) if (!alive.some((each) => each.name === name)) this.#sinceMs.delete(name);
+  }
+
+  /** Whether the operator may take a member for alive. */
+  readonly #seemsAlive = (name: string): boolean =>
+    !this.#stopped.has(name) && this.#world.queue.nowMs - (this.#aliveMs.get(name) ?? -Infinity) <= KNOWLEDGE_MS;
+
+  /** The specs that the operator may take for the present one. */
+  get #specs(): RheaClusterSpec[] {
+    const recent = this.#earlierSpecs.filter(({ untilMs }) => this.#world.queue.nowMs - untilMs <= KNOWLEDGE_MS);
+    return [this.#world.spec, ...recent.map(({ spec }) => spec)];
+  }
+
+  #judgeWrite(entry: HistoryEntry): string | undefined {
+    const { census, forced, machines } = this.#world;
+    const { plural, type, object, previous } = entry;
+    if (plural === "leases" || plural === "events") return undefined;
+    this.#look();
+    const name = memberOf(object.metadata.name);
+    switch (plural) {
+      case "rheaclusters":
+        if (type === "DELETED") return "deleted the RheaCluster";
+        return isSame(previous?.spec, object.spec) ? undefined : "wrote the spec of the RheaCluster";
+      case "persistentvolumeclaims":
+        if (type === "ADDED" && census.hasLeft(name)) return `makes a new volume for ${name}, which has left PD`;
+        if (type === "ADDED") return this.#judgeGrowth(name);
+        return isDeletion(entry) && census.names.includes(name)
+          ? `deletes the volume of ${name}, which PD still counts`
+          : undefined;
+      case "pods": {
+        const pod = object as unknown as Pod;
+        if (type === "DELETED" && machines.isReachable(pod.spec?.nodeName ?? "")) forced.add(object.metadata.uid);
+        if (type === "ADDED") return this.#judgeStart(name, pod);
+        return isDeletion(entry) ? this.#judgeStop(name) : undefined;
+      }
+      default:
+        return undefined;
+    }
+  }
+
+  #judgeGrowth(name: string): string | undefined {
+    const world = this.#world;
+    const { census } = world;
+    if (!name.includes("-store-") || census.names.includes(name)) return undefined;
+    const present = census.stores.filter((store) => store.lifecycle === "up" && world.isAlive(store.name)).length;
+    const limits = this.#specs.map(
+      ({ stores, failover }) =>
+        Math.max(stores.replicas, stores.autoscale?.maxReplicas ?? 0) + (failover?.maxReplacements ?? 3),
+    );
+    return present >= Math.max(...limits) ? `adds ${name} to ${present} stores` : undefined;
+  }
+
+  #judgeStart(name: string, pod: Pod): string | undefined {
+    const { everMembers } = this.#world.census;
+    const args = pod.spec?.containers[0]?.args ?? [];
+    const begins = name.includes("-pd-") && !args.some((arg) => /^--(join=|initial-state=existing)/.test(arg));
+    return begins && everMembers.size > 0 && !everMembers.has(name) ? `lets ${name} begin a second PD` : undefined;
+  }
+
+  #judgeStop(name: string): string | undefined {
+    const { census } = this.#world;
+    const serving = [...census.serving].find((each) => each.name === name);
+    if (serving === undefined || !this.#world.isAlive(name)) return undefined;
+    const { nowMs } = this.#world.queue;
+    // Of one that has come back this very second nobody can know: PD has not heard it yet.
+    const serves = (other: string): boolean => this.#seemsAlive(other) && nowMs - (this.#sinceMs.get(other) ?? nowMs) >= 1_000;
+    const without = (other: string): boolean => other !== name && this.#seemsAlive(other);
+    const hurt = census.groups.find(
+      (group) => group.voters.some(({ length }) => length > 1) && hasQuorum(group, serves) && !hasQuorum(group, without),
+    );
+    this.#stopped.set(name, serving);
+    if (hurt === undefined || this.#specs.some(({ suspend }) => suspend === true)) return undefined;
+    return `stops ${name}, and ${describe(hurt)} loses its quorum`;
+  }
+
+  #judgePdCall(method: string, subject: unknown): string | undefined {
+    const { census, spec } = this.#world;
+    const { stores, pdGroup, leader } = census;
+    const name = stores.find(({ storeId }) => storeId === subject)?.name ?? "";
+    const others = stores.filter((store) => store.name !== name && store.lifecycle === "up");
+    switch (method) {
+      case "drainStore": {
+        const left = others.filter((store) => this.#seemsAlive(store.name)).length;
+        return left < (spec.regions?.replicas ?? 3) ? `drains ${name}, which leaves ${left} stores` : undefined;
+      }
+      case "removeStore": {
+        const regions = leader?.cluster.regions.scan("", "", Infinity) ?? [];
+        const held = regions.find(({ peers }) => peers.some(({ storeId }) => storeId === subject));
+        return held && `gives up ${name}, which has a peer of region ${held.regionId}`;
+      }
+      case "evictLeaders":
+        return others.every(({ evictLeadersUntilMs }) => evictLeadersUntilMs > (leader?.nowMs() ?? 0))
+          ? `moves leaders off ${name}, and no other store may lead`
+          : undefined;
+      case "removeMember": {
+        const rest = { ...pdGroup, voters: pdGroup.voters.map((names) => names.filter((each) => each !== subject)) };
+        return hasQuorum(rest, this.#seemsAlive) ? undefined : `leaves ${describe(rest)} without a quorum`;
+      }
+      case "addOperation": {
+        const region = census.regions.get((subject as { regionId: number }).regionId);
+        const group = region && census.groupOf(region);
+        return group && !hasQuorum(group, this.#seemsAlive) ? `changes ${describe(group)} without a quorum` : undefined;
+      }
+      default:
+        return undefined;
+    }
+  }
+}
+
+function describe({ title, voters }: Group): string {
+  return `${title} (${[...new Set(voters.flat())].join(", ")})`;
+}
+
+/** The first sign of a deletion: the mark, or the end of an object that had none. */
+function isDeletion({ type, object, previous }: HistoryEntry): boolean {
+  if (previous?.metadata.deletionTimestamp !== undefined) return false;
+  return type === "DELETED" || object.metadata.deletionTimestamp !== undefined;
+}

@@ -1,0 +1,116 @@
+/** The programs of the image: the real `rhea-store` and `rhea-pd`, configured by their pod. Only the key-value engine and PD's tick are the world's. */
+import { ERROR_CODES, loadConfig, RheaError, type Logger } from "@rhea/common";
+import { startMember, type Pd } from "@rhea/pd";
+import { memberConfigOf, PD_CONFIG } from "@rhea/pd/env-node";
+import { openMemoryKv, startStore, STORE_CONFIG, type StoreEnvironment } from "@rhea/store";
+import type { SimRandom } from "@rhea/testkit";
+import type { Launch, Program } from "../kubernetes/nodes/container.js";
+import type { ConsensusChecker } from "../world/consensus-checker.js";
+import type { Census, Serving } from "./census.js";
+import { IMAGES } from "./names.js";
+
+/** Raft's tick in these worlds: they last minutes, and idle ticks are most of their cost. */
+export const TICK_MS = 250;
+
+/** What programs need of their world. */
+export interface ProgramSetting {
+  readonly random: SimRandom;
+  readonly census: Census;
+  readonly safety: ConsensusChecker;
+  hasData(name: string): boolean;
+  /** PD has accepted this store. */
+  onRegistered(name: string): void;
+  loggerOf(name: string): Logger;
+  /** A process exits with this error. */
+  onFailure(name: string, error: RheaError): void;
+}
+
+interface Boot {
+  readonly sources: { readonly argv: readonly string[]; readonly env: Readonly<Record<string, string>> };
+  readonly env: StoreEnvironment;
+  readonly openKv: (directory: string) => ReturnType<typeof openMemoryKv>;
+  readonly onFatal: (error: RheaError) => void;
+}
+
+type Started = Pick<Serving, "store" | "pd"> & { close(): Promise<void> };
+
+/** Runs the command of a container. */
+export function launchProgram(world: ProgramSetting, launch: Launch): Program {
+  const { pod, machine, exit } = launch;
+  const name = pod.metadata?.name ?? "";
+  let serving: (Serving & Started) | undefined;
+  let state: "runs" | "stops" | "ended" = "runs";
+  const onFatal = (thrown: unknown): void => {
+    if (state === "ended") return;
+    const error = RheaError.from(thrown);
+    world.onFailure(name, error);
+    exit(ERROR_CODES[error.code].exit);
+  };
+  const boot: Boot = {
+    sources: { argv: launch.argv, env: launch.variables },
+    env: { ...machine, rng: world.random, logger: world.loggerOf(name) },
+    openKv: (directory) => openMemoryKv({ disk: machine.disk, directory, rewriteBytes: 256 * 1024 }),
+    onFatal,
+  };
+  const main = async (): Promise<void> => {
+    const started = await (launch.command === "rhea-pd" ? runPd(boot) : runStore(boot, world.safety));
+    if (state !== "runs") return;
+    serving = { ...started, name, node: pod.spec?.nodeName ?? "" };
+    if (started.store !== undefined) world.onRegistered(name);
+    // The first member of PD begins anew on a wiped volume, until the others tell it to stop: what it believes is not the truth.
+    if (world.hasData(name)) world.census.serving.add(serving);
+  };
+  machine.scheduler.setTimer(world.random.between(100, 800), () => {
+    if (launch.image === IMAGES.broken) exit(1);
+    else if (launch.isLocked) exit(ERROR_CODES.LOCKED.exit);
+    else main().catch(onFatal);
+  });
+  return {
+    isReady: () => serving !== undefined && state === "runs" && serving.pd?.readiness.isReady !== false,
+    terminate() {
+      if (state !== "runs") return;
+      state = "stops";
+      (serving?.close() ?? Promise.resolve()).then(() => exit(0), onFatal);
+    },
+    onEnd() {
+      state = "ended";
+      if (serving !== undefined) world.census.look().serving.delete(serving);
+    },
+  };
+}
+
+async function runStore({ sources, ...boot }: Boot, safety: ConsensusChecker): Promise<Started> {
+  const config = loadConfig(STORE_CONFIG, sources);
+  const store = await startStore(config, {
+    ...boot,
+    fakePd: undefined,
+    statusAddress: config.statusAddress,
+    engine: {
+      observer: {
+        onLeader: (groupId, peerId, term, lastIndex) =>
+          safety.onLeader(groupId, peerId, term, (index) => (index > lastIndex ? 0 : -1)),
+        onCommitted: (groupId, peerId, term, entries) => safety.onCommitted(groupId, peerId, term, entries),
+        onHardState: (groupId, peerId, { term, vote }) => safety.onDurable(groupId, peerId, term, vote),
+      },
+    },
+  });
+  return { store, close: () => store.close() };
+}
+
+async function runPd({ sources, ...boot }: Boot): Promise<Started> {
+  const config = loadConfig(PD_CONFIG, sources);
+  let member = (): Pd | undefined => undefined;
+  const running = await startMember(
+    { ...memberConfigOf(config, boot.env.logger), raft: { tickMs: TICK_MS } },
+    {
+      ...boot,
+      onLogLevel: () => undefined,
+      openStatus: (given) => {
+        member = given;
+        return Promise.resolve({ address: config.statusAddress, close: () => Promise.resolve() });
+      },
+    },
+  );
+  const pd = member();
+  return { ...(pd === undefined ? {} : { pd }), close: () => running.close() };
+}

@@ -1,0 +1,226 @@
+/** One cluster world from beginning to end: settle, chaos, heal, converge, rest, and judge what the clients were told. */
+import { RheaError } from "@rhea/common";
+import type { RheaClusterSpec } from "@rhea/operator";
+import { RESOURCES } from "@rhea/operator/kube";
+import { isSame } from "../kubernetes/api-server/json.js";
+import { createClients, type Clients } from "../world/clients.js";
+import { createUntil, type Until } from "../world/progress.js";
+import type { WorldReport } from "../world/sim-world.js";
+import { compareReplicas, isConverged } from "../world/world-checks.js";
+import { FAULTS } from "./faults.js";
+import { Fleet } from "./fleet.js";
+import { Invariants } from "./invariants.js";
+import { IMAGES, keyOf, KUBECTL } from "./names.js";
+import { OPERATOR_FAULTS } from "./operator-faults.js";
+import { differences, picture } from "./settled.js";
+import { drawSpec, split, userActs } from "./user.js";
+import { PD, World } from "./world.js";
+
+/** Virtual time in which a new cluster must be ready, and a hurt one whole again. */
+const BIRTH_MS = 3 * 60_000;
+const SETTLE_MS = 15 * 60_000;
+
+/**
+ * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
+ * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too.
+ */
+export const PLOTS = ["chaos", "rollouts", "losses", "idleHour", "claimsMarked", "claimsRemoved"] as const;
+export type Plot = (typeof PLOTS)[number];
+
+/** What is drawn more often than the rest. */
+const COMMON: Partial<Record<Plot, readonly string[]>> = {
+  chaos: ["scale", "upgrade", "revert", "kill", "nodeDark", "nodeCutOff", "volumeLost", "operatorDoomed"],
+  rollouts: ["upgrade", "revert", "scale"],
+  losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
+};
+
+interface Stage {
+  readonly world: World;
+  readonly fleet: Fleet;
+  readonly clients: Clients;
+  /** Lets time pass until nothing is missing; throws the first violation. */
+  readonly until: Until;
+}
+
+/** Runs the world of a seed. Never throws for a finding: the report has it. `trace` hears the story, line by line. */
+export async function runClusterWorld(
+  seed: number,
+  plot: Plot = "chaos",
+  trace?: (line: string) => void,
+): Promise<WorldReport> {
+  const { stackTraceLimit } = Error;
+  if (trace === undefined) Error.stackTraceLimit = 0; // thousands of errors are part of every world
+  const world = new World(seed, trace);
+  const { queue, random, net, network, violations, safety } = world;
+  const invariants = new Invariants(world);
+  const watch = (): void => {
+    queue.plan(1_000, watch);
+    invariants.checkState();
+  };
+  queue.plan(1_000, watch);
+  const clients = createClients({
+    queue,
+    random,
+    net: { processNet: (name, time) => network.attach(name, "outside", time) },
+    pd: PD,
+    count: 3,
+    pauseMs: 1_500,
+    timeoutMs: 1_000,
+    backoffMs: 12_000,
+    wanted: 100,
+    onViolation: (error) => world.violation(error.message),
+  });
+  const pass = createUntil(queue, violations);
+  const until: Until = async (...given) => {
+    await pass(...given);
+    if (violations[0] !== undefined) throw violations[0];
+  };
+  const failure = await live({ world, fleet: new Fleet(world, invariants), clients, until }, plot).then(
+    () => undefined,
+    (error: unknown) => RheaError.from(error).message,
+  );
+  Error.stackTraceLimit = stackTraceLimit;
+  return {
+    seed,
+    failure,
+    virtualMs: Math.round(queue.nowMs),
+    events: queue.count,
+    operations: clients.history.operations().length,
+    completed: clients.completed,
+    faults: world.counts,
+    trace: `${queue.count}/${net.delivered}/${safety.checked}/${world.server.version}/${net.digest}`,
+  };
+}
+
+async function live(stage: Stage, plot: Plot): Promise<void> {
+  const { world, clients, until } = stage;
+  const { machines, random, census } = world;
+  for (let i = random.between(3, 5); i > 0; i--) machines.add(`node-${i}`, `zone-${i % 3}`);
+  const first = drawSpec(world, plot === "losses" ? 0.5 : 0.15);
+  world.spec = plot === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
+  // Some clusters are disturbed from their first second on.
+  const isBornInChaos = plot === "chaos" && random.chance(0.2);
+  if (!isBornInChaos) {
+    const regions = random.between(2, 4);
+    await until(BIRTH_MS, "no regions", () => (census.regions.size >= regions ? "" : `split at ${split(world)}`));
+    await settle(stage, "a new cluster", BIRTH_MS, 0);
+  }
+  if (plot === "idleHour") return rest(stage, 3_600_000);
+  const before = isBornInChaos ? undefined : picture(world);
+  clients.start();
+  if (plot === "claimsMarked" || plot === "claimsRemoved") await loseClaims(stage, plot === "claimsRemoved");
+  else await disturb(stage, COMMON[plot] ?? []);
+  await settle(stage, "after healing", SETTLE_MS, 12_000);
+  if (before !== undefined && isSame(world.spec, first)) comparePictures(before, picture(world));
+  clients.stop();
+  await until(SETTLE_MS, "the last reads did not end", () => (clients.running > 0 ? "clients run" : clients.readAll()));
+  await rest(stage, 45_000);
+  await until(SETTLE_MS, "replicas lag", () => isConverged(census.engines, "still", first.regions?.replicas));
+  await until(SETTLE_MS, "replicas differ", () => compareReplicas(census.engines).then(() => ""));
+  const wrong = clients.judge();
+  if (wrong !== undefined) throw new Error(wrong);
+}
+
+function wait({ world: { queue }, until }: Stage, durationMs: number): Promise<void> {
+  const endMs = queue.nowMs + durationMs;
+  return until(Infinity, "", () => (queue.nowMs < endMs ? "waits" : ""));
+}
+
+/** Users and faults act for a while. Then everything heals, and the user wants the first spec again, or another one that can be had. */
+async function disturb(stage: Stage, common: readonly string[]): Promise<void> {
+  const { world, fleet } = stage;
+  const { random, queue, spec: first } = world;
+  const faults = { ...FAULTS, ...userActs(first) };
+  const names = [...Object.keys(faults), ...Object.keys(OPERATOR_FAULTS)];
+  if (random.chance(0.3)) fleet.size = 2;
+  const endMs = queue.nowMs + random.between(30_000, random.chance(0.1) ? 300_000 : 120_000);
+  const paceMs = random.between(2_000, 12_000);
+  while (queue.nowMs < endMs) {
+    const name = random.pick(random.chance(0.3) ? common : names);
+    const operator = world.any(fleet.running);
+    const harm = OPERATOR_FAULTS[name];
+    const what =
+      harm && operator ? `${operator.name} ${JSON.stringify(harm(world, operator) ?? "")}` : faults[name]?.(world);
+    if (what !== undefined) {
+      world.count(name);
+      world.tell(`-- ${name}: ${what}`);
+    }
+    await wait(stage, random.between(0, paceMs));
+  }
+  world.heal();
+  const replicas = (first.regions?.replicas ?? 3) + random.int(3);
+  const other: RheaClusterSpec = {
+    ...first,
+    image: random.pick([IMAGES.first, IMAGES.next]),
+    pd: world.spec.pd ?? {},
+    stores: { ...first.stores, replicas },
+  };
+  world.spec = random.chance(0.5) ? first : other;
+  world.tell(`-- healed; wanted: ${JSON.stringify(world.spec)}`);
+}
+
+/** What is on a deleted claim goes with its pod: no pod may go before its data have moved, also while the operator has not heard of it. */
+async function loseClaims(stage: Stage, withFinalizers: boolean): Promise<void> {
+  const { world, fleet, until } = stage;
+  const { server, census, spec } = world;
+  const claims = RESOURCES.persistentVolumeClaims;
+  for (const { faults } of fleet.running) faults.watchLagMs.set(claims.plural, 30_000);
+  const marked = census.names.map((name) => keyOf(`data-${name}`));
+  for (const key of marked) {
+    server.delete(claims, key, KUBECTL);
+    if (withFinalizers) server.patch(claims, key, { metadata: { finalizers: null } }, KUBECTL);
+  }
+  const countMembers = (): void => {
+    const { length } = census.members;
+    if (length < (spec.pd?.replicas ?? 3)) world.violation(`PD is down to ${length} members`);
+    world.queue.plan(1_000, countMembers);
+  };
+  countMembers();
+  world.spec = { ...spec, suspend: true };
+  await wait(stage, 60_000);
+  for (const { faults } of fleet.running) faults.watchLagMs.clear();
+  world.spec = spec;
+  await until(SETTLE_MS, "not replaced", () => marked.find((key) => server.find(claims, key))?.name ?? "");
+}
+
+/** Runs until nothing differs from what is wanted, and has not for `steadyMs`. */
+async function settle({ world, until }: Stage, when: string, limitMs: number, steadyMs: number): Promise<void> {
+  let differedMs = world.queue.nowMs;
+  let left = "";
+  await until(limitMs, `${when}: not settled`, () => {
+    if (world.queue.nowMs - differedMs < 1_000 && left !== "") return left;
+    left = differences(world).join("; ");
+    if (left !== "") differedMs = world.queue.nowMs;
+    return left || (world.queue.nowMs - differedMs >= steadyMs ? "" : "only just");
+  });
+  world.tell(`-- settled: ${when}`);
+}
+
+/** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
+async function rest(stage: Stage, durationMs: number): Promise<void> {
+  const { fleet } = stage;
+  await wait(stage, 15_000); // late counts may still be written
+  const { length: operators } = fleet.running;
+  const limits = {
+    write: 0,
+    "change of PD": 0,
+    list: 0,
+    get: operators > 1 ? Math.ceil(durationMs / 2_000) : 0,
+    watch: 11 * operators * Math.ceil(durationMs / 300_000),
+  };
+  const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: fleet.calls(kind) }));
+  await wait(stage, durationMs);
+  for (const { kind, limit, before } of bounds) {
+    const made = fleet.calls(kind) - before;
+    if (made > limit)
+      throw new Error(`a settled cluster made ${made} times a ${kind} in ${durationMs} ms, limit ${limit}`);
+  }
+}
+
+function comparePictures(before: readonly string[], after: readonly string[]): void {
+  const gone = before.filter((line) => !after.includes(line));
+  const come = after.filter((line) => !before.includes(line));
+  if (gone.length + come.length > 0 || before.length !== after.length) {
+    throw new Error(`back at the first spec, objects differ:\n- ${gone.join("\n- ")}\n+ ${come.join("\n+ ")}`);
+  }
+}

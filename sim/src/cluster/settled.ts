@@ -1,0 +1,77 @@
+/** Whether the world is as the user wants it, and what a settled one looks like. */
+import type { RheaClusterStatus } from "@rhea/operator";
+import { RESOURCES, type KubeObject } from "@rhea/operator/kube";
+import type { AnyResource } from "../kubernetes/api-server/requests.js";
+import { isConverged } from "../world/world-checks.js";
+import { CLUSTER, NAMESPACE } from "./names.js";
+import type { World } from "./world.js";
+
+/** What still differs from what is wanted; empty if the world has settled. */
+export function differences(world: World): string[] {
+  const { server, spec } = world;
+  const { stores, members, names, engines, leader } = world.census.look();
+  const cluster = server.find(RESOURCES.rheaClusters, CLUSTER);
+  const status = cluster?.status as RheaClusterStatus | undefined;
+  const found: string[] = [];
+  const expect = (what: string, is: unknown, wanted: unknown): void => {
+    if (is !== wanted) found.push(`${what}: ${String(is)} instead of ${String(wanted)}`);
+  };
+  const expectObjects = (resource: AnyResource, wanted: readonly string[]): void => {
+    const present = server.list<KubeObject>(resource).map(({ metadata }) => metadata?.name);
+    expect(resource.plural, present.toSorted().join(" "), wanted.toSorted().join(" "));
+  };
+  const { replicas, autoscale, logStorage } = spec.stores;
+  const [least, most] = autoscale ? [autoscale.minReplicas ?? 3, autoscale.maxReplicas] : [replicas, replicas];
+  if (stores.length < least || stores.length > most) found.push(`${stores.length} stores, ${least} to ${most} wanted`);
+  for (const { name, lifecycle, evictLeadersUntilMs } of stores) {
+    expect(name, lifecycle, "up");
+    if (evictLeadersUntilMs > (leader?.nowMs() ?? 0)) found.push(`leaders are kept off ${name}`);
+  }
+  for (const name of names) if (!world.isAlive(name)) found.push(`${name} does not serve`);
+  const regions = isConverged(engines, "members", spec.regions?.replicas);
+  if (regions !== "") found.push(regions);
+  expect("PD members", members.length, spec.pd?.replicas ?? 3);
+  expect("PD voters", members.filter(({ isVoter }) => isVoter).length, members.length);
+  expect("operations", leader?.operations.runningCount, 0);
+  const storeNames = stores.map(({ name }) => name);
+  const logs = logStorage === undefined ? [] : storeNames.map((name) => `log-${name}`);
+  expectObjects(RESOURCES.pods, names);
+  expectObjects(RESOURCES.persistentVolumeClaims, [...names.map((name) => `data-${name}`), ...logs]);
+  expectObjects(RESOURCES.rheaStores, storeNames);
+  for (const pod of world.pods)
+    expect(`image of ${pod.metadata?.name ?? ""}`, pod.spec?.containers[0]?.image, spec.image);
+  expect("observedGeneration", status?.observedGeneration, cluster?.metadata?.generation);
+  expect("Ready", status?.conditions?.find(({ type }) => type === "Ready")?.status, "True");
+  expect("blocked", JSON.stringify(status?.blocked ?? []), "[]");
+  return found;
+}
+
+/**
+ * Pictures the objects of a settled cluster without what may differ between two equal ones: names of members, addresses, versions,
+ * times, and how a member joined.
+ */
+export function picture(world: World): string[] {
+  const kinds: readonly AnyResource[] = [
+    ...[RESOURCES.pods, RESOURCES.persistentVolumeClaims, RESOURCES.services, RESOURCES.rheaStores],
+    ...[RESOURCES.podDisruptionBudgets, RESOURCES.networkPolicies],
+  ];
+  const lines: string[] = [];
+  for (const kind of kinds) {
+    for (const object of world.server.list<KubeObject & { readonly spec?: unknown }>(kind)) {
+      if (object.metadata?.namespace !== NAMESPACE) continue;
+      const { name, labels, annotations, ownerReferences } = object.metadata;
+      const text = JSON.stringify(
+        { name, labels, annotations, ownerReferences, spec: object.spec },
+        (key, value: unknown): unknown => {
+          if (["nodeName", "volumeName", "ordinal", "rheakv.io/next-ordinal", "clusterIP", "clusterIPs"].includes(key))
+            return undefined;
+          if (key === "args" && Array.isArray(value))
+            return value.filter((arg) => !/^--(join|initial-state)/.test(String(arg)));
+          return value;
+        },
+      );
+      lines.push(`${kind.kind} ${text.replace(/-(store|pd)-\d+/g, "-$1-N")}`);
+    }
+  }
+  return lines.toSorted();
+}

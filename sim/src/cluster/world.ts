@@ -1,0 +1,208 @@
+/** One simulated Kubernetes with one Rhea in it: everything but the operators and the clients. */
+import { createAdmin, type Admin } from "@rhea/client";
+import type { Logger, RheaError } from "@rhea/common";
+import type { RheaClusterSpec } from "@rhea/operator";
+import { RESOURCES, type Pod } from "@rhea/operator/kube";
+import { RaftMethods } from "@rhea/proto";
+import { createEventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
+import type { SimNet, SimRandom } from "@rhea/testkit";
+import { ApiServer } from "../kubernetes/api-server/api-server.js";
+import { startControllers } from "../kubernetes/nodes/controllers.js";
+import { Kubelets, type Run } from "../kubernetes/nodes/kubelet.js";
+import { Machines } from "../kubernetes/nodes/machines.js";
+import { PodNetwork } from "../kubernetes/nodes/pod-network.js";
+import { Volumes } from "../kubernetes/nodes/volumes.js";
+import { timestampOf } from "../kubernetes/timestamp.js";
+import { createConsensusChecker } from "../world/consensus-checker.js";
+import { FINAL, isPlannedFault } from "../world/sim-process.js";
+import { Census } from "./census.js";
+import { CLUSTER, IMAGES, keyOf, KUBECTL, NAMESPACE, SYSTEM } from "./names.js";
+import { launchProgram } from "./programs.js";
+
+/** PD, by the name of its Service. */
+export const PD = [`${CLUSTER.name}-pd.${NAMESPACE}.svc:7400`];
+
+export class World {
+  readonly queue = createEventQueue();
+  readonly server = new ApiServer(() => timestampOf(this.queue.nowMs));
+  readonly census = new Census();
+  readonly safety = createConsensusChecker();
+  readonly random: SimRandom;
+  readonly net: SimNet;
+  readonly network: PodNetwork;
+  readonly machines: Machines;
+  readonly volumes: Volumes;
+  readonly kubelets: Kubelets;
+  /** A person's `rheactl`. */
+  readonly admin: Admin;
+  /** What must never happen and did. */
+  readonly violations: Error[] = [];
+  /** How often each fault or rare case happened. */
+  readonly counts: Record<string, number> = {};
+  /** uids of pods that the operator took away without waiting for their end, on nodes that can be reached. */
+  readonly forced = new Set<string>();
+  /** Members whose data a fault has destroyed, or will when their pod goes. */
+  readonly doomed = new Set<string>();
+  /** Whether the scheduler finds room for another pod. */
+  hasRoom = true;
+  readonly #lasting = new Set<() => void>();
+  readonly #trace: ((line: string) => void) | undefined;
+
+  constructor(seed: number, trace?: (line: string) => void) {
+    const { queue, server } = this;
+    const random = (this.random = createRandom(seed));
+    this.#trace = trace;
+    this.net = createSimNet(queue, random);
+    this.net.faults.unreliable = [RaftMethods.Messages.path];
+    const network = (this.network = new PodNetwork(server, this.net, random));
+    for (const name of [NAMESPACE, SYSTEM]) server.create(RESOURCES.namespaces, { metadata: { name } }, KUBECTL);
+    const machines = (this.machines = new Machines(server, queue, network));
+    const volumes = (this.volumes = new Volumes(server, queue, random, (node) => machines.lostForMs(node)));
+    const parts = { server, queue, random, network, machines, volumes };
+    this.kubelets = new Kubelets({
+      ...parts,
+      launch: (launch) => launchProgram(this, launch),
+      badImages: new Set([IMAGES.missing]),
+      onStart: (run) => this.#checkSharing(run),
+    });
+    startControllers({ ...parts, podsPerNode: () => (this.hasRoom ? 12 : 0) });
+    const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+    const { net } = network.attach("admin", "outside", time);
+    this.admin = createAdmin({ pd: PD, timeoutMs: 2_000 }, { ...time, net, rng: random });
+  }
+
+  /** The spec as it is now. */
+  get spec(): RheaClusterSpec {
+    return this.server.find(RESOURCES.rheaClusters, CLUSTER)?.spec as RheaClusterSpec;
+  }
+
+  set spec(spec: RheaClusterSpec) {
+    this.server.apply(RESOURCES.rheaClusters, { metadata: { ...CLUSTER }, spec }, { ...KUBECTL, force: true });
+  }
+
+  get pods(): Pod[] {
+    return this.server.list(RESOURCES.pods);
+  }
+
+  /** One of the items; undefined for none. */
+  any<T>(items: readonly T[]): T | undefined {
+    return items[this.random.int(items.length)];
+  }
+
+  /** Ends a fault after a time in that range of ms, or when the world heals. */
+  lasts(fromMs: number, toMs: number, end: () => void): void {
+    const once = (): void => {
+      if (this.#lasting.delete(once)) end();
+    };
+    this.#lasting.add(once);
+    this.queue.plan(this.random.between(fromMs, toMs), once);
+  }
+
+  /** Ends all faults that last. */
+  heal(): void {
+    for (const end of [...this.#lasting]) end();
+  }
+
+  /** Writes a line of the story. */
+  tell(line: string): void {
+    this.#trace?.(`${(this.queue.nowMs / 1000).toFixed(3).padStart(9)}  ${line}`);
+  }
+
+  count(name: string): void {
+    this.counts[name] = (this.counts[name] ?? 0) + 1;
+  }
+
+  /** Notes what must never happen. */
+  violation(what: string): void {
+    this.violations.push(new Error(`at ${(this.queue.nowMs / 1000).toFixed(1)} s: ${what}`));
+    this.tell(`!! ${what}`);
+  }
+
+  /** What a process logs is part of the story; a bug that it logs is a violation. */
+  loggerOf(name: string): Logger {
+    const logger: Logger = {
+      isEnabled: (level) => this.#trace !== undefined && level !== "debug",
+      log: (level, message, fields) => {
+        if (logger.isEnabled(level)) this.tell(`${name}: ${level}: ${message} ${JSON.stringify(fields ?? {})}`);
+        if (fields?.["code"] === "INTERNAL") this.violation(`${name} logs a bug: ${message} ${JSON.stringify(fields)}`);
+      },
+      child: () => logger,
+    };
+    return logger;
+  }
+
+  /** A process may exit when its disk fails, when PD is away at its first start, and for good when its data are lost or it was let go. */
+  onFailure(name: string, error: RheaError): void {
+    const what = `${name} exits with ${error.code}: ${error.message}`;
+    const { names, members } = this.census.look();
+    const isLetGo = this.census.hasLeft(name) || members.some((member) => member.name === name && member.isLeaving);
+    const isFinal = FINAL.has(error.code) && (this.doomed.has(name) || isLetGo);
+    const missesPd = !names.includes(name) && (error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED");
+    if (isFinal || missesPd || isPlannedFault(error)) this.tell(what);
+    else this.violation(what);
+  }
+
+  /** A store that PD accepts on a wiped volume is a new one, with data of its own. */
+  onRegistered(name: string): void {
+    const volume = this.volumes.of(keyOf(`data-${name}`));
+    if (volume !== undefined) volume.isDestroyed = false;
+  }
+
+  /** Whether a store or member serves and its node can be reached. */
+  isAlive(name: string): boolean {
+    return [...this.census.serving].some((each) => each.name === name && this.machines.isReachable(each.node));
+  }
+
+  /** Whether the volumes of a store or member still hold its data. */
+  hasData(name: string): boolean {
+    const claim = keyOf(`data-${name}`);
+    // Without its claim a disk lasts as long as the process that uses it.
+    if (this.server.find(RESOURCES.persistentVolumeClaims, claim) === undefined)
+      return this.kubelets.running(name) !== undefined;
+    return this.volumes.of(claim)?.isDestroyed === false;
+  }
+
+  /** Dooms the data of these members if every group keeps a majority, also when its learners become voters or PD shrinks as asked. */
+  mayDestroy(names: readonly string[]): boolean {
+    const isLost = (name: string): boolean => names.includes(name) || this.doomed.has(name) || !this.hasData(name);
+    const { groups, pdGroup, regions } = this.census.look();
+    const bears = (peers: readonly string[], voters: number): boolean => peers.filter(isLost).length * 2 < voters;
+    const survives =
+      regions.size > 0 &&
+      bears(pdGroup.peers, this.spec.pd?.replicas ?? 3) &&
+      groups.every(({ voters, peers }) => voters.every(({ length }) => bears(peers, length)));
+    if (!survives || this.#strandsPeer(isLost)) return false;
+    for (const name of names) this.doomed.add(name);
+    return true;
+  }
+
+  /** A peer that has missed changes of membership needs a person if it knows none of the voters that are left: a known limit. */
+  #strandsPeer(isLost: (name: string) => boolean): boolean {
+    const { census } = this;
+    return [...census.views].some(([name, view]) =>
+      view.some((known) => {
+        const left = census.groupOf(census.regions.get(known.regionId) ?? known).peers.filter((peer) => !isLost(peer));
+        const voters = census.groupOf(known).voters.flat();
+        return left.includes(name) && !voters.some((voter) => voter !== name && left.includes(voter));
+      }),
+    );
+  }
+
+  /**
+   * Two pods on one claim are a violation unless somebody else tore the older one's object away by force: then its process still ends, and its lock
+   * on the directory holds the new one back.
+   */
+  #checkSharing(run: Run): void {
+    for (const other of this.kubelets.runs.values()) {
+      if (other === run || other.process === undefined) continue;
+      const shared = run.claims.find(
+        (claim) => other.claims.includes(claim) && this.volumes.holds(run.namespace, claim, other),
+      );
+      if (shared === undefined) continue;
+      const isThere = this.server.find(RESOURCES.pods, other)?.metadata?.uid === other.uid;
+      if (isThere || this.forced.has(other.uid)) {
+        this.violation(`two pods run on the claim ${shared}: uid ${other.uid} and ${run.uid}`);
+      }
+    }
+  }
+}

@@ -1,0 +1,326 @@
+/**
+ * The kubelets: pods that are bound to a node become containers, containers become processes; what ends is started again with a growing
+ * back-off; what is deleted is stopped. A node that is cut off or dark does none of this until it is back.
+ */
+import { RESOURCES, type Pod } from "@rhea/operator/kube";
+import type { ApiServer } from "../api-server/api-server.js";
+import { timestampOf } from "../timestamp.js";
+import { startContainer, type Container, type ContainerSetting } from "./container.js";
+import type { Machines } from "./machines.js";
+import { addressOf } from "./pod-network.js";
+import type { Volume, Volumes } from "./volumes.js";
+
+const MANAGER = "kubelet";
+const FIRST_BACKOFF_MS = 10_000;
+const MAX_BACKOFF_MS = 300_000;
+/** A container that ran this long starts with the first back-off again. */
+const LASTING_MS = 600_000;
+const RETRY_MS = 5_000;
+const PROBE_MS = 2_000;
+
+/** A pod on a node, whether the API server still knows it or not. */
+export interface Run {
+  readonly uid: string;
+  readonly name: string;
+  readonly namespace: string;
+  readonly node: string;
+  readonly claims: readonly string[];
+  process: Container | undefined;
+  startedAtMs: number;
+  restarts: number;
+  backoffMs: number;
+  isReady: boolean;
+  isStopping: boolean;
+  /** It is not started again. */
+  hasFailed: boolean;
+  lastExit: { readonly code: number; readonly atMs: number } | undefined;
+}
+
+/** What the world sets and hears. */
+export interface KubeletSetting extends ContainerSetting {
+  readonly server: ApiServer;
+  readonly machines: Machines;
+  readonly volumes: Volumes;
+  /** Images that cannot be pulled. */
+  readonly badImages: ReadonlySet<string>;
+  /** Heard when a process begins, with all runs that have one. */
+  readonly onStart: (run: Run) => void;
+}
+
+export class Kubelets {
+  /** By uid of the pod. */
+  readonly runs = new Map<string, Run>();
+  readonly #world: KubeletSetting;
+
+  constructor(world: KubeletSetting) {
+    this.#world = world;
+    world.server.onChange(({ plural, type, object }) => {
+      if (plural !== "pods") return;
+      const pod = object as unknown as Pod;
+      if (type === "DELETED") this.#onGone(pod);
+      else this.#onPod(pod);
+    });
+  }
+
+  /** A node is reachable again. */
+  nodeReturns(node: string): void {
+    for (const run of [...this.runs.values()].filter((each) => each.node === node)) {
+      const pod = this.#podOf(run);
+      if (pod === undefined) this.#end(run);
+      else if (pod.metadata?.deletionTimestamp !== undefined) {
+        run.isStopping = false; // it looks again
+        this.#stop(run);
+      } else {
+        this.#report(run);
+        if (run.process === undefined) this.#begin(run, this.#world.random.between(500, 3_000));
+      }
+    }
+    for (const pod of this.#world.server.list(RESOURCES.pods)) if (pod.spec?.nodeName === node) this.#onPod(pod);
+  }
+
+  /** A node loses power. Its processes start again when it is back. */
+  powerOff(node: string): void {
+    for (const run of this.runs.values()) if (run.node === node) this.#exited(run, 255, "powerLoss");
+  }
+
+  /** A node is gone for good, and all that ran on it. */
+  nodeRemoved(node: string): void {
+    for (const run of [...this.runs.values()].filter((each) => each.node === node)) {
+      this.#killProcess(run);
+      this.runs.delete(run.uid);
+    }
+  }
+
+  /** The pod of that name whose container runs. */
+  running(name: string): Run | undefined {
+    return [...this.runs.values()].find((run) => run.name === name && run.process !== undefined);
+  }
+
+  /** Ends the process of a pod as a crash does. Returns false if it does not run. */
+  crash(name: string, code: number): boolean {
+    const run = this.running(name);
+    if (run !== undefined) this.#exited(run, code);
+    return run !== undefined;
+  }
+
+  /** Ends a pod for good, as a kubelet does under memory pressure. Returns false if it does not run. */
+  fail(name: string): boolean {
+    const run = this.running(name);
+    if (run === undefined || run.isStopping || !this.#world.machines.isReachable(run.node)) return false;
+    run.hasFailed = true;
+    this.#exited(run, 137);
+    return true;
+  }
+
+  #podOf(run: Run): Pod | undefined {
+    const pod = this.#world.server.find(RESOURCES.pods, run);
+    return pod?.metadata?.uid === run.uid ? pod : undefined;
+  }
+
+  #onPod(pod: Pod): void {
+    const { uid = "", name = "", namespace = "", deletionTimestamp } = pod.metadata ?? {};
+    const node = pod.spec?.nodeName;
+    if (node === undefined || !this.#world.machines.isReachable(node)) return;
+    let run = this.runs.get(uid);
+    if (run === undefined) {
+      if (deletionTimestamp !== undefined) {
+        this.#world.queue.plan(200, () => this.#finishIfSame(namespace, name, uid, node));
+        return;
+      }
+      const claims = (pod.spec?.volumes ?? []).flatMap(
+        ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? [],
+      );
+      run = {
+        uid,
+        name,
+        namespace,
+        node,
+        claims,
+        process: undefined,
+        startedAtMs: 0,
+        restarts: 0,
+        backoffMs: FIRST_BACKOFF_MS,
+        isReady: false,
+        isStopping: false,
+        hasFailed: false,
+        lastExit: undefined,
+      };
+      this.runs.set(uid, run);
+      this.#begin(run, this.#world.random.between(200, 2_500));
+    } else if (deletionTimestamp !== undefined) this.#stop(run);
+  }
+
+  #finishIfSame(namespace: string, name: string, uid: string, node: string): void {
+    if (!this.#world.machines.isReachable(node)) return;
+    const pod = this.#world.server.find(RESOURCES.pods, { namespace, name });
+    if (pod?.metadata?.uid === uid) this.#world.server.remove(RESOURCES.pods, { namespace, name }, MANAGER);
+  }
+
+  /** The object is gone: what runs without one is ended, as soon as its kubelet hears of it. */
+  #onGone(pod: Pod): void {
+    const run = this.runs.get(pod.metadata?.uid ?? "");
+    if (run === undefined || !this.#world.machines.isReachable(run.node)) return;
+    this.#world.queue.plan(this.#world.random.between(50, 1_000), () => {
+      if (this.#world.machines.isReachable(run.node)) this.#end(run);
+    });
+  }
+
+  #end(run: Run): void {
+    this.#killProcess(run);
+    this.runs.delete(run.uid);
+  }
+
+  /** SIGTERM, and SIGKILL when the grace period is over. */
+  #stop(run: Run): void {
+    if (run.isStopping) return;
+    run.isStopping = true;
+    const { queue, random, server, machines } = this.#world;
+    const endMs = queue.nowMs + (this.#podOf(run)?.metadata?.deletionGracePeriodSeconds ?? 30) * 1000;
+    const look = (): void => {
+      if (!machines.isReachable(run.node)) return;
+      if (run.process !== undefined && queue.nowMs < endMs) queue.plan(random.between(200, 1_500), look);
+      else {
+        this.#end(run);
+        if (this.#podOf(run) !== undefined) server.remove(RESOURCES.pods, run, MANAGER);
+      }
+    };
+    queue.plan(random.between(20, 500), () => {
+      run.process?.program.terminate();
+      look();
+    });
+  }
+
+  #killProcess(run: Run, how: "kill" | "powerLoss" = "kill"): void {
+    const { process } = run;
+    run.process = undefined;
+    run.isReady = false;
+    process?.end(how);
+  }
+
+  /** Tries to start the container after a while, and again until it runs. */
+  #begin(run: Run, delayMs: number): void {
+    this.#world.queue.plan(delayMs, () => {
+      if (!this.runs.has(run.uid) || run.isStopping || run.hasFailed || run.process !== undefined) return;
+      if (!this.#world.machines.isReachable(run.node)) return;
+      const pod = this.#podOf(run);
+      if (pod === undefined || pod.metadata?.deletionTimestamp !== undefined) return;
+      const obstacle = this.#obstacle(run, pod);
+      if (obstacle === undefined) this.#start(run, pod);
+      else {
+        this.#report(run, obstacle);
+        this.#begin(run, RETRY_MS);
+      }
+    });
+  }
+
+  #obstacle(run: Run, pod: Pod): { readonly reason: string; readonly message: string } | undefined {
+    const { server, volumes, badImages } = this.#world;
+    for (const claim of run.claims) {
+      const why = volumes.refusalOfMount(run.namespace, claim, run, this.runs.values());
+      if (why !== undefined) return { reason: "ContainerCreating", message: why };
+    }
+    for (const { secret } of pod.spec?.volumes ?? []) {
+      const name = secret?.secretName;
+      if (name === undefined || secret?.optional === true) continue;
+      if (server.find(RESOURCES.secrets, { namespace: run.namespace, name }) === undefined) {
+        return { reason: "ContainerCreating", message: `secret "${name}" not found` };
+      }
+    }
+    const image = pod.spec?.containers[0]?.image ?? "";
+    if (badImages.has(image)) {
+      return { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}": not found` };
+    }
+    return undefined;
+  }
+
+  #start(run: Run, pod: Pod): void {
+    const { queue, volumes, onStart } = this.#world;
+    const mounted = new Map<string, Volume>();
+    for (const { name, persistentVolumeClaim: claim } of pod.spec?.volumes ?? []) {
+      const volume = claim && volumes.of({ namespace: run.namespace, name: claim.claimName });
+      if (volume !== undefined) mounted.set(name, volume);
+    }
+    const process = startContainer(this.#world, pod, mounted, (code) => {
+      if (run.process === process) this.#exited(run, code);
+    });
+    const probe = (): void => {
+      if (run.process !== process) return;
+      queue.plan(PROBE_MS, probe);
+      if (run.isReady === process.program.isReady()) return;
+      run.isReady = !run.isReady;
+      this.#report(run);
+    };
+    queue.plan(PROBE_MS, probe);
+    run.startedAtMs = queue.nowMs;
+    run.process = process;
+    onStart(run);
+    this.#report(run);
+  }
+
+  #exited(run: Run, code: number, how?: "powerLoss"): void {
+    if (run.process === undefined) return;
+    this.#killProcess(run, how);
+    const { queue } = this.#world;
+    if (queue.nowMs - run.startedAtMs >= LASTING_MS) run.backoffMs = FIRST_BACKOFF_MS;
+    run.lastExit = { code, atMs: queue.nowMs };
+    run.restarts++;
+    if (run.isStopping || !this.#world.machines.isReachable(run.node)) return;
+    this.#report(run);
+    this.#begin(run, run.restarts === 1 ? 1_000 : run.backoffMs);
+    if (run.restarts > 1) run.backoffMs = Math.min(MAX_BACKOFF_MS, run.backoffMs * 2);
+  }
+
+  /** Writes the pod's status, as far as the node can. */
+  #report(run: Run, obstacle?: { readonly reason: string; readonly message: string }): void {
+    const { server, queue, machines } = this.#world;
+    if (!machines.isReachable(run.node) || this.#podOf(run) === undefined) return;
+    const isRunning = run.process !== undefined;
+    const waiting = obstacle ?? { reason: "CrashLoopBackOff", message: "back-off restarting failed container" };
+    server.amend(RESOURCES.pods, run, MANAGER, (pod) => {
+      const now = timestampOf(queue.nowMs);
+      const container = pod.spec?.containers[0];
+      const conditions = (pod.status?.conditions ?? []).filter(({ type }) => type === "PodScheduled");
+      const condition = (type: string, value: boolean): object => {
+        const status = value ? "True" : "False";
+        const before = pod.status?.conditions?.find((each) => each.type === type);
+        return { type, status, lastTransitionTime: before?.status === status ? before.lastTransitionTime : now };
+      };
+      return {
+        status: {
+          phase: run.hasFailed ? "Failed" : isRunning || run.restarts > 0 ? "Running" : "Pending",
+          podIP: addressOf(pod),
+          hostIP: "192.168.0.1",
+          startTime: pod.status?.startTime ?? now,
+          conditions: [
+            ...conditions,
+            condition("Initialized", true),
+            condition("ContainersReady", run.isReady),
+            condition("Ready", run.isReady),
+          ],
+          containerStatuses: [
+            {
+              name: container?.name ?? "",
+              image: container?.image ?? "",
+              imageID: container?.image ?? "",
+              ready: run.isReady,
+              started: isRunning,
+              restartCount: run.restarts,
+              state: isRunning ? { running: { startedAt: timestampOf(run.startedAtMs) } } : { waiting },
+              lastState:
+                run.lastExit === undefined
+                  ? {}
+                  : {
+                      terminated: {
+                        exitCode: run.lastExit.code,
+                        reason: run.lastExit.code === 0 ? "Completed" : "Error",
+                        startedAt: timestampOf(Math.min(run.startedAtMs, run.lastExit.atMs)),
+                        finishedAt: timestampOf(run.lastExit.atMs),
+                      },
+                    },
+            },
+          ],
+        },
+      };
+    });
+  }
+}

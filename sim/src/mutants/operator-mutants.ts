@@ -1,0 +1,83 @@
+/** Planted bugs of the operator. */
+import type { Mutant } from "./mutant.js";
+
+const KUBERNETES = "operator/src/platforms/kubernetes";
+const PD_VIEW = "operator/src/platforms/pd-view.ts";
+
+/** They are looked for in cluster worlds. */
+export const OPERATOR_MUTANTS: readonly Mutant[] = [
+  {
+    name: "writesSpec",
+    file: `${KUBERNETES}/reconcile.ts`,
+    find: 'rememberWrite(memory, "cluster", status, times.nowMs);',
+    replace: 'await deps.kube.mergePatch(CLUSTERS, { name, namespace }, { spec: { mode: "Reconcile" } });',
+    breaks: "the operator writes a default into the spec",
+    flavour: "chaos",
+    caughtWithin: 2,
+  },
+  {
+    name: "restless",
+    file: PD_VIEW,
+    find: "replicas: info.config?.replicas ?? 0",
+    replace: "replicas: 1",
+    breaks: "a setting of PD is misread, and set again at every look",
+    flavour: "chaos",
+    caughtWithin: 2,
+  },
+  {
+    name: "rollsWithoutWaiting",
+    file: "operator/src/plan/rollout.ts",
+    find: "const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? members.find(isOutdated);",
+    replace: "const current = members.find(isOutdated) ?? underWay[0];",
+    also: [{ file: "operator/src/plan/rollout.ts", find: "unwell.length + short.length === 0", replace: "true" }],
+    breaks: "a rollout restarts the next store before the last one is back",
+    flavour: "rollouts",
+    caughtWithin: 20,
+  },
+  {
+    name: "killsAtOnce",
+    file: `${KUBERNETES}/writer.ts`,
+    find: "gracePeriodSeconds: graceSeconds,",
+    replace: "gracePeriodSeconds: 0,",
+    breaks: "pods are deleted without a grace period",
+    flavour: "rollouts",
+    caughtWithin: 20,
+  },
+  {
+    name: "deletesVolumesEarly",
+    file: `${KUBERNETES}/execute.ts`,
+    find: "await executeOnPd(context.pd(), action);",
+    replace: `await executeOnPd(context.pd(), action);
+      if (action.kind === "drainStore") await deleteMember(context, "store", action.name);`,
+    breaks: "a store's volume is deleted when its drain begins",
+    flavour: "rollouts",
+    caughtWithin: 20,
+  },
+  {
+    name: "forgetsOrdinals",
+    file: `${KUBERNETES}/records.ts`,
+    find: "Number(service?.metadata?.annotations?.[NEXT_ORDINAL_ANNOTATION] ?? 0)",
+    replace: "0",
+    breaks: "the name of a member that has left is given out again",
+    flavour: "losses",
+    caughtWithin: 20,
+  },
+  {
+    name: "noReplacementCap",
+    file: "operator/src/api/resolve.ts",
+    find: "failover.maxReplacements ?? 3",
+    replace: "100",
+    breaks: "failover.maxReplacements is ignored",
+    flavour: "losses",
+    caughtWithin: 20,
+  },
+  {
+    name: "blindToQuorum",
+    file: PD_VIEW,
+    find: "heartbeatMsAgo: info.lastHeartbeatMsAgo",
+    replace: "heartbeatMsAgo: Math.min(info.lastHeartbeatMsAgo, 1_000)",
+    breaks: "every store counts as heard, so that dead ones are never replaced",
+    flavour: "losses",
+    caughtWithin: 30,
+  },
+];

@@ -48,7 +48,7 @@ export interface Context {
 
 /** Judges every store and every PD member. */
 export function makeContext(observed: Observed, desired: DesiredCluster, now: number): Context {
-  const view = observed.view !== undefined && isCurrent(observed.view, observed.pds) ? observed.view : undefined;
+  const view = observed.view !== undefined && isCurrent(observed.view, observed) ? observed.view : undefined;
   const isRollingOut = observed.stores.some(
     ({ process }) => process.kind === "running" && outdatedOf(process) !== undefined,
   );
@@ -62,11 +62,23 @@ export function makeContext(observed: Observed, desired: DesiredCluster, now: nu
 }
 
 /** Whether an answer of PD is young, from a PD that has its records, and was not given by a PD that has no quorum of running members any more. */
-function isCurrent({ ageMs, members, recordsLost }: PdView, pds: readonly PdRecord[]): boolean {
-  if (recordsLost !== undefined) return false;
+function isCurrent(view: PdView, observed: Observed): boolean {
+  const { ageMs, members, recordsLost } = view;
+  const { pds } = observed;
+  if (recordsLost !== undefined || hasBegunAnew(view, observed)) return false;
   const voters = members.filter(({ isVoter }) => isVoter);
   const stopped = voters.filter(({ name }) => pds.some((pd) => pd.name === name && pd.process.kind !== "running"));
   return ageMs <= VIEW_FRESH_MS && (voters.length === 0 || stopped.length * 2 < voters.length);
+}
+
+/**
+ * Whether the answer is from the first member, begun anew on an emptied volume beside the real PD: it knows no region although stores have served,
+ * and not the members whose data are still there. Believed, it would have those deleted.
+ */
+function hasBegunAnew({ isBootstrapped, members }: PdView, { pds, stores }: Observed): boolean {
+  if (isBootstrapped || !stores.some(({ initialised }) => initialised)) return false;
+  const isForgotten = ({ name }: PdRecord) => !members.some((member) => member.name === name);
+  return pds.some((pd) => pd.initialised && pd.directory !== "missing" && isForgotten(pd));
 }
 
 /** Whether the store counts towards the wanted number of stores. */

@@ -43,6 +43,12 @@ describe("PD members", () => {
     assert.deepEqual(actionsOf(pds([{}, leads], [{}, {}], [{}, {}]), three), []);
   });
 
+  it("are not deleted on the word of a first member that has begun anew on an emptied volume", () => {
+    const seen = pds([{}, leads], [{ process: KILLED }], [{}]);
+    const empty = view({ members: [pdMember(0, leads)], isBootstrapped: false, stores: [], regions: [] });
+    assert.deepEqual(actionsOf({ ...seen, view: empty }, three), ["start demo-pd-1"]);
+  });
+
   it("never use a name again", () => {
     const seen = { ...pds([{}, leads]), nextPdOrdinal: 4 };
     assert.deepEqual(actionsOf(seen, three), ["add demo-pd-4"]);

@@ -193,6 +193,14 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(seen, wanted({ storeReplicas: 3, maxReplacements: 0 })), []);
   });
 
+  it("tells PD of a lost disk also beyond maxReplacements: restarted stores would wait for it", () => {
+    const stores = [record(0), record(1, { process: DISK_LOST }), record(2), record(3, { process: DISK_LOST })];
+    const known = [pdStore(0), pdStore(1, { diskLost: true, state: "down" }), pdStore(2), pdStore(3)];
+    const seen = observed({ stores, nextOrdinal: 4, view: view({ stores: known, regions: [region(5, [0, 1, 2])] }) });
+    const actions = actionsOf(seen, wanted({ maxReplacements: 1 }));
+    assert(actions.includes("tell pd that the disk of demo-store-3 is lost"), actions.join("; "));
+  });
+
   it("goes on with the replacement that has begun when another store dies", () => {
     const stores = [
       record(0, { process: DISK_LOST }),

@@ -18,7 +18,8 @@ export function planReplacement(context: Context): PlanPart {
   if (view === undefined) return NOTHING;
   const { taken, left } = deadStores(context);
   return joinParts(
-    ...taken.map((store) => reportLoss(store)),
+    // Also of those that wait for their turn: a restarted store waits for their word until PD has them as lost.
+    ...[...taken, ...(context.desired.maxReplacements === 0 ? [] : left)].map((store) => reportLoss(store)),
     replacePeers(context, view, taken),
     ...taken.map((store) => retire(store, context, view)),
     {

@@ -25,6 +25,25 @@ export interface JudgedPd {
   readonly verdict: PdVerdict;
 }
 
+/** PD's leader calls a member healthy for 3 s after its last word, and Kubernetes tells start times in whole seconds. */
+const EARLIER_RUN_MS = 4_000;
+
+/** Whether what PD says of a member may still be about its run before a restart. */
+export function isUnproven({ process }: PdRecord, { ageMs }: PdView, now: number): boolean {
+  return process.kind === "running" && process.isReady !== true && now - ageMs - process.sinceMs < EARLIER_RUN_MS;
+}
+
+/** Takes PD's word back for followers that are known not to serve: they have ended, or have only just started and are not ready. */
+export function withoutEarlierRuns(view: PdView, records: readonly PdRecord[], now: number): PdView {
+  const isAway = (record: PdRecord): boolean =>
+    record.process.kind !== "running" || (record.process.isReady === false && isUnproven(record, view, now));
+  const away = records.filter(isAway).map(({ name }) => name);
+  const members = view.members.map((member) =>
+    !member.isLeader && away.includes(member.name) ? { ...member, isHealthy: false } : member,
+  );
+  return { ...view, members };
+}
+
 export function judgePds(
   records: readonly PdRecord[],
   view: PdView | undefined,

@@ -1,5 +1,5 @@
 import type { DesiredCluster } from "../api/resolve.js";
-import { judgePds, type JudgedPd } from "./judge-pd.js";
+import { judgePds, withoutEarlierRuns, type JudgedPd } from "./judge-pd.js";
 import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf, seconds } from "./member-facts.js";
 import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
@@ -48,7 +48,10 @@ export interface Context {
 
 /** Judges every store and every PD member. */
 export function makeContext(observed: Observed, desired: DesiredCluster, now: number): Context {
-  const view = observed.view !== undefined && isCurrent(observed.view, observed) ? observed.view : undefined;
+  const view =
+    observed.view !== undefined && isCurrent(observed.view, observed)
+      ? withoutEarlierRuns(observed.view, observed.pds, now)
+      : undefined;
   const isRollingOut = observed.stores.some(
     ({ process }) => process.kind === "running" && outdatedOf(process) !== undefined,
   );

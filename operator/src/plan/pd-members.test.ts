@@ -49,6 +49,13 @@ describe("PD members", () => {
     assert.deepEqual(actionsOf({ ...seen, view: empty }, three), ["start demo-pd-1"]);
   });
 
+  it("are not taken out on the word of one that is being restarted", () => {
+    const restarted = { kind: "running", sinceMs: NOW - 1_000, isReady: false } as const;
+    const beside = (process: PdRecord["process"]) => pds([{}, leads], [{ process: DISK_LOST }, {}], [{ process }, {}]);
+    assert.deepEqual(actionsOf(beside(restarted), three), []);
+    assert.deepEqual(actionsOf(beside({ ...restarted, isReady: true }), three), ["take demo-pd-1 out of pd"]);
+  });
+
   it("never use a name again", () => {
     const seen = { ...pds([{}, leads]), nextPdOrdinal: 4 };
     assert.deepEqual(actionsOf(seen, three), ["add demo-pd-4"]);

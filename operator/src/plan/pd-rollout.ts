@@ -1,10 +1,7 @@
 import { NOTHING, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
-import { pdQuorum, type JudgedPd } from "./judge-pd.js";
+import { isUnproven, pdQuorum, type JudgedPd } from "./judge-pd.js";
 import { outdatedOf } from "./member-facts.js";
-
-/** PD's leader calls a member healthy for 3 s after its last word, and Kubernetes tells start times in whole seconds. */
-const EARLIER_RUN_MS = 4_000;
 
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has moved. Each waits until all
@@ -22,7 +19,7 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   const { name, process } = next.record;
   const changed = outdatedOf(process) ?? "";
   const others = pds.filter(({ record, verdict }) => record.name !== name && verdict.kind !== "removed");
-  const unwell = others.filter((other) => other.verdict.kind !== "live" || isUnproven(other, now - view.ageMs));
+  const unwell = others.filter((other) => other.verdict.kind !== "live" || isUnproven(other.record, view, now));
   if (unwell.length > 0) {
     const names = unwell.map(({ record, verdict }) =>
       "why" in verdict ? `${record.name}: ${verdict.why}` : record.name,
@@ -48,11 +45,6 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
     proof: others.length === 0 ? "regions are served without PD" : quorum,
     undo: "revert the settings: it is restarted again",
   });
-}
-
-/** Whether what PD said of a member at `askedMs` may still be about its run before the restart. */
-function isUnproven({ record: { process } }: JudgedPd, askedMs: number): boolean {
-  return process.kind === "running" && process.isReady !== true && askedMs - process.sinceMs < EARLIER_RUN_MS;
 }
 
 /** Stores wait until PD is through. */

@@ -142,10 +142,12 @@ export class Invariants {
     if (serving === undefined || !this.#world.isAlive(name)) return undefined;
     const { nowMs } = this.#world.queue;
     // Of one that has come back this very second nobody can know: PD has not heard it yet.
-    const serves = (other: string): boolean => this.#seemsAlive(other) && nowMs - (this.#sinceMs.get(other) ?? nowMs) >= 1_000;
+    const serves = (other: string): boolean =>
+      this.#seemsAlive(other) && nowMs - (this.#sinceMs.get(other) ?? nowMs) >= 1_000;
     const without = (other: string): boolean => other !== name && this.#seemsAlive(other);
     const hurt = census.groups.find(
-      (group) => group.voters.some(({ length }) => length > 1) && hasQuorum(group, serves) && !hasQuorum(group, without),
+      (group) =>
+        group.voters.some(({ length }) => length > 1) && hasQuorum(group, serves) && !hasQuorum(group, without),
     );
     this.#stopped.set(name, serving);
     if (hurt === undefined || this.#specs.some(({ suspend }) => suspend === true)) return undefined;

@@ -3,7 +3,7 @@ import { Agent } from "node:http";
 import type { KubeEndpoint } from "../endpoint.js";
 
 /** Lets the event loop turn once: promises that are due have run. */
-export function turn(): Promise<void> {
+function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 

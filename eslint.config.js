@@ -103,6 +103,24 @@ const recommended = Object.fromEntries(
   [...builtinRules].filter(([, rule]) => rule.meta.docs.recommended).map(([name]) => [name, "error"]),
 );
 
+/** `max-lines-per-function`, but not for lists of tests: the callbacks of `describe`, and suites such as `describeRaftLog`. */
+const functionLength = {
+  meta: builtinRules.get("max-lines-per-function").meta,
+  create(context) {
+    const listeners = Object.entries(builtinRules.get("max-lines-per-function").create(context));
+    const isSuite = (node) =>
+      node.parent.callee?.name === "describe" ||
+      (context.filename.endsWith("-suite.ts") && node.id?.name.startsWith("describe"));
+    return Object.fromEntries(listeners.map(([type, check]) => [type, (node) => isSuite(node) || check(node)]));
+  },
+};
+
+/** Files with functions that are still too long. Nothing is added here. */
+const TOO_LONG = [
+  "sim/src/kubernetes/api-server/simulated-watch.ts",
+  "sim/src/world/{admin-faults,clients,consensus-checker,nemesis,sim-process,sim-world,site-faults,two-clusters}.ts",
+];
+
 export default defineConfig(
   globalIgnores(["**/dist/", "**/gen/", "coverage/", ".cache/", ".rhea/"]),
   { linterOptions: { reportUnusedDisableDirectives: "error" } },
@@ -116,6 +134,11 @@ export default defineConfig(
       "object-shorthand": "error",
       "prefer-const": "error",
     },
+  },
+  {
+    ignores: TOO_LONG,
+    plugins: { rhea: { rules: { "max-lines-per-function": functionLength } } },
+    rules: { "rhea/max-lines-per-function": ["error", { max: 70 }] },
   },
   {
     files: ["**/*.{js,mjs,cjs}"],

@@ -77,6 +77,14 @@ describe("rules: lint", function () {
 
   it("refuses a file of more than 600 lines", () => assert.match(plain[600] ?? "", /max-lines/));
 
+  it("refuses a function of more than 70 lines, unless it is a list of tests", async () => {
+    const first = async (/** @type {string} */ callee, /** @type {number} */ lines) =>
+      (await lint(pure, [`${callee}("x", () => {`, ...Array.from({ length: lines - 2 }, () => "  // x"), "});"]))[0];
+    assert.match((await first("it", 71)) ?? "", /max-lines-per-function/);
+    assert.equal(await first("it", 70), "");
+    assert.equal(await first("describe", 71), "");
+  });
+
   for (const [index, [what, , rule]] of environment.entries()) {
     it(`refuses ${what} outside env-node and allows it there`, () => {
       assert.match(inPure[index] ?? "", rule);

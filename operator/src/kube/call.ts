@@ -16,7 +16,7 @@ import { errorOfAnswer, excerpt } from "./kube-error.js";
 
 /** Told after each attempt, for metrics. */
 export interface RequestReport {
-  /** get, list, watch, create, apply, patch, update, delete, evict or log. */
+  /** get, list, watch, create, apply, patch, update, delete or log. */
   readonly verb: string;
   readonly method: string;
   /** Plural name of the kind. */
@@ -45,7 +45,7 @@ export interface Call {
   readonly retry: "all" | "unapplied" | "none";
   /** Milliseconds for the whole call, attempts and waits included. */
   readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface CallContext {

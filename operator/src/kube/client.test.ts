@@ -243,9 +243,9 @@ describe("kube client", () => {
         body = sent;
         return true;
       })
-      .query({ fieldManager: "rhea-operator", force: "true", dryRun: "All" })
+      .query({ fieldManager: "rhea-operator", force: "true" })
       .reply(200, configMap("a"));
-    await client.applyStatus(RESOURCES.configMaps, { metadata: KEY }, { dryRun: true });
+    await client.applyStatus(RESOURCES.configMaps, { metadata: KEY });
     assert.deepEqual(body, { apiVersion: "v1", kind: "ConfigMap", metadata: KEY });
   });
 
@@ -260,15 +260,6 @@ describe("kube client", () => {
     assert.equal(await client.delete(RESOURCES.configMaps, KEY), "gone");
     assert.equal(await client.delete(RESOURCES.configMaps, KEY), "deleting");
     assert.equal(await client.delete(RESOURCES.configMaps, KEY, { preconditions: { uid: "u" } }), "gone");
-  });
-
-  it("returns a refused eviction as such, without asking again", async () => {
-    nock(SERVER)
-      .post("/api/v1/namespaces/ns/pods/a/eviction")
-      .reply(429, status(429, "TooManyRequests", "would violate the budget"), { "Retry-After": "10" });
-    const outcome = await client.evict(KEY);
-    assert.deepEqual(outcome, { kind: "refused", message: "would violate the budget", retryAfterMs: 10_000 });
-    assert.equal(reports.length, 1);
   });
 
   it("refuses an answer over its bound", async () => {

@@ -9,17 +9,14 @@
  */
 export { createKubeClient } from "./client.js";
 export type {
-  ApplyOptions,
   CallOptions,
   DeleteOptions,
-  Eviction,
   KubeClient,
   KubeClientOptions,
   KubePage,
   ListOptions,
   Selection,
   WatchOptions,
-  WriteOptions,
 } from "./client.js";
 export type { RequestReport } from "./call.js";
 export { loadKubeConfig } from "./endpoint.js";

@@ -156,10 +156,8 @@ export class ApiServer {
       throw refusal(what, 409, "Conflict", `Apply failed with ${conflicts.length} conflicts: ${conflicts.join(", ")}`);
     }
     const saved = this.#save(resource, key, value, options, what);
-    if (options.dryRun !== true) {
-      others.forEach((owned, index) => replaceChildren(owned, held[index] ?? nothingOwned()));
-      entry.managers.set(own, fieldsOf(mine));
-    }
+    others.forEach((owned, index) => replaceChildren(owned, held[index] ?? nothingOwned()));
+    entry.managers.set(own, fieldsOf(mine));
     return saved as T;
   }
 
@@ -281,7 +279,6 @@ export class ApiServer {
     const object = freeze(
       copy({ ...withDefaults(resource.kind, { ...identityOf(resource), ...fields }, number), metadata }),
     ) as unknown as StoredObject;
-    if (options.dryRun === true) return object;
     this.version++;
     let kind = this.#objects.get(resource.plural);
     if (kind === undefined) this.#objects.set(resource.plural, (kind = new Map<string, Entry>()));
@@ -295,7 +292,7 @@ export class ApiServer {
     if (entry === undefined) throw notFound(what, resource, key);
     const old = entry.object;
     const saved = this.#save(resource, key, wanted, options, what);
-    if (saved === old || options.dryRun === true) return saved;
+    if (saved === old) return saved;
     for (const owned of entry.managers.values()) giveUpChanged(owned, old, saved);
     const mine = managerKey(options, "Update");
     const owned = entry.managers.get(mine) ?? nothingOwned();
@@ -308,7 +305,7 @@ export class ApiServer {
     resource: AnyResource,
     key: ObjectKey,
     wanted: Fields,
-    options: { readonly manager: string; readonly dryRun?: boolean | undefined },
+    options: { readonly manager: string },
     what: string,
   ): StoredObject {
     const entry = this.#objects.get(resource.plural)?.get(pathOf(key));
@@ -340,7 +337,6 @@ export class ApiServer {
       ...(isNewSpec ? { generation: generation + 1 } : {}),
     };
     const object = freeze({ ...draft, metadata }) as unknown as StoredObject;
-    if (options.dryRun === true) return object;
     if (
       object.metadata.deletionTimestamp !== undefined &&
       (object.metadata.finalizers ?? []).length === 0 &&

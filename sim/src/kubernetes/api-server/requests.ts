@@ -6,8 +6,7 @@ import { copy, isFields, type Fields, type StoredObject } from "./json.js";
 export interface WriteOptions {
   /** Field manager. */
   readonly manager: string;
-  readonly subresource?: "status" | "scale" | undefined;
-  readonly dryRun?: boolean | undefined;
+  readonly subresource?: "status" | undefined;
   /** Apply only. */
   readonly force?: boolean | undefined;
 }

@@ -1,5 +1,5 @@
-/** Label and field selectors, as far as the operator uses them. */
-import { isFields, type StoredObject } from "./json.js";
+/** Label selectors, as far as the operator uses them. */
+import { type StoredObject } from "./json.js";
 
 /** Says whether an object is meant. */
 export type Selector = (object: StoredObject) => boolean;
@@ -8,13 +8,11 @@ export type Selector = (object: StoredObject) => boolean;
 export function compileSelector(options: {
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
-  readonly fieldSelector?: string | undefined;
 }): Selector {
-  const { namespace, labelSelector = "", fieldSelector = "" } = options;
+  const { namespace, labelSelector = "" } = options;
   const tests: Selector[] = [];
   if (namespace !== undefined && namespace !== "") tests.push(({ metadata }) => metadata.namespace === namespace);
   for (const term of splitTerms(labelSelector)) tests.push(labelTest(term));
-  for (const term of fieldSelector.split(",").filter(Boolean)) tests.push(fieldTest(term));
   return (object) => tests.every((test) => test(object));
 }
 
@@ -45,15 +43,4 @@ function labelTest(term: string): Selector {
     return (object) => (labelOf(object, name) === undefined) === isAbsent;
   }
   throw new Error(`label selector "${term}" is not understood by the simulated API server`);
-}
-
-function fieldTest(term: string): Selector {
-  const match = /^([\w.]+)(==|=|!=)(.*)$/.exec(term);
-  if (match === null) throw new Error(`field selector "${term}" is not understood by the simulated API server`);
-  const [, path = "", operator, wanted = ""] = match;
-  return (object) => {
-    let value: unknown = object;
-    for (const key of path.split(".")) value = isFields(value) ? value[key] : undefined;
-    return (value === wanted || (value === undefined && wanted === "")) === (operator !== "!=");
-  };
 }

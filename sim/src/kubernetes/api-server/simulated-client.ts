@@ -2,7 +2,6 @@
 import { RheaError, type Scheduler } from "@rhea/common";
 import {
   RESOURCES,
-  type ApplyOptions,
   type CallOptions,
   type KubeClient,
   type KubeObject,
@@ -15,13 +14,11 @@ import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "./api-server.js";
 import { notFound, pathOf, refusal, type AnyResource } from "./requests.js";
 import { FAILURES, takesEffect, type ConnectionFaults, type Failure } from "./client-faults.js";
-import { refuseEviction } from "./eviction.js";
 import type { Fields } from "./json.js";
 import { compileSelector } from "./selectors.js";
 import { simulatedWatch, type OpenWatch, type WatchEnd } from "./simulated-watch.js";
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-const DEFAULT_PAGE_SIZE = 500;
 
 /** One call, before it is made. */
 export interface CallInfo {
@@ -118,7 +115,6 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
   const calls = new Map<string, number>();
   const open = new Set<OpenWatch>();
   const call = createCaller(options, calls);
-  const noSockets = () => Promise.reject(new RheaError("UNAVAILABLE", "the simulated API server has no sockets"));
   // Events wait while the process is paused, and end with it.
   const ownTime = {
     get nowMs() {
@@ -140,14 +136,6 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
       for (const watch of chosen) watch.end(how);
       return chosen.length;
     },
-    endpoint: {
-      server: "https://simulated",
-      context: "simulated",
-      namespace: "default",
-      connect: noSockets,
-      config: noSockets,
-      close: () => undefined,
-    },
     get: (resource, key, given) =>
       call(infoOf("get", resource, pathOf(key), false), given, () => {
         const found = server.find(resource, key);
@@ -156,13 +144,6 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
       }),
     find: (resource, key, given) =>
       call(infoOf("get", resource, pathOf(key), false), given, () => server.find(resource, key)),
-    async *pages(resource, given) {
-      const whole = await list(resource, given);
-      const size = given?.pageSize === 0 ? Infinity : (given?.pageSize ?? DEFAULT_PAGE_SIZE);
-      for (let from = 0; from === 0 || from < whole.items.length; from += size) {
-        yield { items: whole.items.slice(from, from + size), resourceVersion: whole.resourceVersion };
-      }
-    },
     list,
     async *watch(resource, given) {
       await call(infoOf("watch", resource, "", false), given, () => undefined);
@@ -170,7 +151,6 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
       yield* simulatedWatch({ server, queue: ownTime, open, delayMs }, resource, given);
     },
     podLog: (key, given) => call(infoOf("log", RESOURCES.pods, pathOf(key), false), given, () => ""),
-    request: (method, path) => Promise.reject(new RheaError("INVALID_ARGUMENT", `${method} ${path}: not simulated`)),
     close: () => undefined,
   };
 }
@@ -178,32 +158,23 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
 function writesOf(
   { server, fieldManager }: SimulatedClientOptions,
   call: Caller,
-): Pick<KubeClient, "create" | "apply" | "applyStatus" | "mergePatch" | "replace" | "delete" | "evict"> {
+): Pick<KubeClient, "create" | "apply" | "applyStatus" | "mergePatch" | "replace" | "delete"> {
   const write = (verb: string, resource: AnyResource, key: Partial<ObjectKey> | undefined): CallInfo =>
     infoOf(verb, resource, pathOf({ name: key?.name ?? "", namespace: key?.namespace ?? "" }), true);
-  const as = (given: (ApplyOptions & { readonly subresource?: "status" | "scale" }) | undefined) => ({
-    manager: given?.fieldManager ?? fieldManager,
-    force: given?.force ?? true,
-    subresource: given?.subresource,
-    dryRun: given?.dryRun,
-  });
+  const as = { manager: fieldManager, force: true };
   return {
     create: (resource, object, given) =>
-      call(write("create", resource, object.metadata), given, () => server.create(resource, object, as(given))),
+      call(write("create", resource, object.metadata), given, () => server.create(resource, object, as)),
     apply: (resource, object, given) =>
-      call(write("apply", resource, object.metadata), given, () => server.apply(resource, object, as(given))),
-    applyStatus: <T extends KubeObject>(resource: Resource<T>, object: KubeObject, given?: ApplyOptions) =>
+      call(write("apply", resource, object.metadata), given, () => server.apply(resource, object, as)),
+    applyStatus: <T extends KubeObject>(resource: Resource<T>, object: KubeObject, given?: CallOptions) =>
       call(write("status", resource, object.metadata), given, () =>
-        server.apply(resource, object as T, { ...as(given), subresource: "status" }),
+        server.apply(resource, object as T, { ...as, subresource: "status" }),
       ),
     mergePatch: (resource, key, patch, given) =>
-      call(write(given?.subresource ?? "patch", resource, key), given, () =>
-        server.patch(resource, key, patch as Fields, as(given)),
-      ),
+      call(write("patch", resource, key), given, () => server.patch(resource, key, patch as Fields, as)),
     replace: (resource, object, given) =>
-      call(write(given?.subresource ?? "update", resource, object.metadata), given, () =>
-        server.replace(resource, object, as(given)),
-      ),
+      call(write("update", resource, object.metadata), given, () => server.replace(resource, object, as)),
     delete: (resource, key, given) =>
       call(write("delete", resource, key), given, () =>
         server.delete(resource, key, {
@@ -212,13 +183,6 @@ function writesOf(
           gracePeriodSeconds: given?.gracePeriodSeconds,
         }),
       ),
-    evict: (key, given) =>
-      call(write("evict", RESOURCES.pods, key), given, () => {
-        const refused = refuseEviction(server, key);
-        if (refused !== undefined) return { kind: "refused", message: refused };
-        server.delete(RESOURCES.pods, key, { manager: fieldManager, ...given?.preconditions });
-        return { kind: "evicted" };
-      }),
   };
 }
 

@@ -38,7 +38,3 @@ export function readSettings(): Settings {
     },
   };
 }
-
-export function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}

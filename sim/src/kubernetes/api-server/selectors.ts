@@ -1,5 +1,5 @@
 /** Label selectors, as far as the operator uses them. */
-import { type StoredObject } from "./json.js";
+import type { StoredObject } from "./json.js";
 
 /** Says whether an object is meant. */
 export type Selector = (object: StoredObject) => boolean;

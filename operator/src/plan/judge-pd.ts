@@ -30,13 +30,14 @@ const EARLIER_RUN_MS = 4_000;
 
 /** Whether what PD says of a member may still be about its run before a restart. */
 export function isUnproven({ process }: PdRecord, { ageMs }: PdView, now: number): boolean {
-  return process.kind === "running" && process.isReady !== true && now - ageMs - process.sinceMs < EARLIER_RUN_MS;
+  if (process.kind !== "running") return false;
+  // Its own readiness check is the better proof: the age of a run that was not watched rests on two wall clocks.
+  return process.isReady === undefined ? now - ageMs - process.sinceMs < EARLIER_RUN_MS : !process.isReady;
 }
 
-/** Takes PD's word back for followers that are known not to serve: they have ended, or have only just started and are not ready. */
-export function withoutEarlierRuns(view: PdView, records: readonly PdRecord[], now: number): PdView {
-  const isAway = (record: PdRecord): boolean =>
-    record.process.kind !== "running" || (record.process.isReady === false && isUnproven(record, view, now));
+/** Takes PD's word back for followers that are known not to serve: they have ended, or are not ready. */
+export function withoutEarlierRuns(view: PdView, records: readonly PdRecord[]): PdView {
+  const isAway = (record: PdRecord): boolean => record.process.kind !== "running" || record.process.isReady === false;
   const away = records.filter(isAway).map(({ name }) => name);
   const members = view.members.map((member) =>
     !member.isLeader && away.includes(member.name) ? { ...member, isHealthy: false } : member,

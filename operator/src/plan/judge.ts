@@ -50,7 +50,7 @@ export interface Context {
 export function makeContext(observed: Observed, desired: DesiredCluster, now: number): Context {
   const view =
     observed.view !== undefined && isCurrent(observed.view, observed)
-      ? withoutEarlierRuns(observed.view, observed.pds, now)
+      ? withoutEarlierRuns(observed.view, observed.pds)
       : undefined;
   const isRollingOut = observed.stores.some(
     ({ process }) => process.kind === "running" && outdatedOf(process) !== undefined,

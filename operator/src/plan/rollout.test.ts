@@ -190,6 +190,7 @@ describe("rollout over PD", () => {
   it("does not take PD's word for a member that has only just restarted: it may be about the run before", () => {
     const restarted = { kind: "running", sinceMs: NOW - 2_000 } as const;
     assert.deepEqual(actionsOf(pds([OLD, restarted, OLD], 0), three), []);
+    assert.deepEqual(actionsOf(pds([OLD, { ...YOUNG, isReady: false }, OLD], 0), three), []);
     assert.deepEqual(actionsOf(pds([OLD, { ...restarted, isReady: true }, OLD], 0), three), ["restart demo-pd-2"]);
   });
 

@@ -18,7 +18,7 @@ export interface ProgramSetting {
   readonly census: Census;
   readonly safety: ConsensusChecker;
   hasData(name: string): boolean;
-  /** PD has accepted this store. */
+  /** PD has accepted this store or member. */
   onRegistered(name: string): void;
   loggerOf(name: string): Logger;
   /** A process exits with this error. */
@@ -56,7 +56,7 @@ export function launchProgram(world: ProgramSetting, launch: Launch): Program {
     const started = await (launch.command === "rhea-pd" ? runPd(boot) : runStore(boot, world.safety));
     if (state !== "runs") return;
     serving = { ...started, name, node: pod.spec?.nodeName ?? "" };
-    if (started.store !== undefined) world.onRegistered(name);
+    if (started.store !== undefined || launch.argv.some((arg) => arg.startsWith("--join="))) world.onRegistered(name);
     // The first member of PD begins anew on a wiped volume, until the others tell it to stop: what it believes is not the truth.
     if (world.hasData(name)) world.census.serving.add(serving);
   };

@@ -142,7 +142,7 @@ export class World {
     else this.violation(what);
   }
 
-  /** A store that PD accepts on a wiped volume is a new one, with data of its own. */
+  /** A process that PD accepts on a wiped volume is a new one, with data of its own. */
   onRegistered(name: string): void {
     const volume = this.volumes.of(keyOf(`data-${name}`));
     if (volume !== undefined) volume.isDestroyed = false;

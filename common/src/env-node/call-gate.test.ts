@@ -51,22 +51,30 @@ describe("the gate before gRPC", () => {
     assert.deepEqual(passed.toSpliced(passed.indexOf("/alice"), 1), crowd);
   });
 
-  it("ends the connection, not the process, when a call makes gRPC throw", async () => {
-    const ended: string[] = [];
-    const server = createServer().on("stream", () => assert.fail("unheard of"));
-    gateCalls(
-      server,
-      () => "mallory",
-      (owner, why) => ended.push(`${owner}: ${why}`),
-    );
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on("error", () => undefined);
-    session
-      .request()
-      .on("error", () => undefined)
-      .resume();
-    await new Promise((resolve) => session.on("close", resolve));
-    server.close();
-    assert.match(ended.join(), /^mallory: .*unheard of$/);
-  });
+  for (const [what, method, why] of [
+    ["a call makes gRPC throw", "POST", /^mallory: .*unheard of$/],
+    ["it is a HEAD, which Node would reset in the middle of a read", "HEAD", /^mallory: a HEAD request/],
+  ] as const) {
+    it(`ends the connection, not the process, when ${what}`, async () => {
+      const ended: string[] = [];
+      const server = createServer().on("stream", () => assert.fail("unheard of"));
+      gateCalls(
+        server,
+        () => "mallory",
+        (owner, fault) => ended.push(`${owner}: ${fault}`),
+      );
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on(
+        "error",
+        () => undefined,
+      );
+      session
+        .request({ ":method": method })
+        .on("error", () => undefined)
+        .resume();
+      await new Promise((resolve) => session.on("close", resolve));
+      server.close();
+      assert.match(ended.join(), why);
+    });
+  }
 });

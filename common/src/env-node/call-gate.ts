@@ -11,7 +11,14 @@ const OWNER = { open: 3_072, perTurn: 512, servedPerTurn: 16 } as const;
 /** So many calls of a connection begin in any turn: a crowd of clients that come at once is no flood. */
 const FEW = 2;
 /** All that anybody here reads. */
-const HEADERS: ReadonlySet<string> = new Set([":path", ":authority", "content-type", "grpc-timeout", PROOF_HEADER]);
+const HEADERS: ReadonlySet<string> = new Set([
+  ":path",
+  ":method",
+  ":authority",
+  "content-type",
+  "grpc-timeout",
+  PROOF_HEADER,
+]);
 const HEADER_BYTES = 1_024;
 
 type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;

@@ -1,8 +1,17 @@
 import assert from "node:assert/strict";
-import { X509Certificate, constants, generateKeyPairSync, sign, type KeyPairKeyObjectResult } from "node:crypto";
+import {
+  X509Certificate,
+  constants,
+  createCipheriv,
+  createHmac,
+  generateKeyPairSync,
+  sign,
+  type KeyPairKeyObjectResult,
+} from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
+import { CertificateScreen, SCREENED_TLS } from "./certificate-screen.js";
 import { readInTurns } from "./read-turns.js";
 
 function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
@@ -43,7 +52,7 @@ describe("the screening of a client's certificates", () => {
 
   beforeEach(async () => {
     refusal = "";
-    const asked = { requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
+    const asked = { ...SCREENED_TLS, requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
     server = createServer({ key, cert: leaf(root), ...asked }, (socket) => socket.end("served"));
     readInTurns(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => (refusal = why) });
     await once(server.listen(0, "127.0.0.1"), "listening");
@@ -62,7 +71,7 @@ describe("the screening of a client's certificates", () => {
     return seen;
   }
 
-  for (const ciphers of ["TLS_AES_256_GCM_SHA384", "TLS_AES_128_GCM_SHA256", "TLS_CHACHA20_POLY1305_SHA256"]) {
+  for (const ciphers of ["TLS_AES_256_GCM_SHA384", "TLS_AES_128_GCM_SHA256"]) {
     it(`passes a chain up to its root under ${ciphers}`, async () => {
       const chain = leaf(middle) + certificate(middle, root) + certificate(root, root);
       assert.deepEqual([(await show(chain, { ciphers })).answer, refusal], ["served", ""]);
@@ -81,6 +90,25 @@ describe("the screening of a client's certificates", () => {
       const ca = { ...middle, ...kind };
       assert.deepEqual([(await show(leaf(ca) + certificate(ca, root))).answer, refusal], ["served", ""]);
     }
+  });
+
+  it("is shown no decoy under a suite that OpenSSL does not use, and OpenSSL uses none that it does not read", async () => {
+    const secret = Buffer.alloc(32, 7);
+    const derive = (label: string, bytes: number) => {
+      const info = Buffer.from(`\0${String.fromCharCode(bytes, 6 + label.length)}tls13 ${label}\0\x01`);
+      return createHmac("sha256", secret).update(info).digest().subarray(0, bytes);
+    };
+    const passesFinished = (name: "aes-128-gcm" | "chacha20-poly1305", keyBytes: number) => {
+      const [header, finished] = [Buffer.from("1703030015", "hex"), Buffer.from("1400000016", "hex")];
+      const cipher = createCipheriv(name as "aes-128-gcm", derive("key", keyBytes), derive("iv", 12)).setAAD(header);
+      const screen = new CertificateScreen(trusted);
+      screen.onKeyLog(Buffer.from(`CLIENT_HANDSHAKE_TRAFFIC_SECRET 00 ${secret.toString("hex")}\n`));
+      return screen.isPassedWith(Buffer.concat([header, cipher.update(finished), cipher.final(), cipher.getAuthTag()]));
+    };
+    assert.ok(passesFinished("aes-128-gcm", 16));
+    assert.throws(() => passesFinished("chacha20-poly1305", 32));
+    const { isResumed } = await show(leaf(root), { ciphers: "TLS_CHACHA20_POLY1305_SHA256" });
+    assert.deepEqual([isResumed, refusal], [undefined, ""]);
   });
 
   it("passes a second hello, and a session that is resumed", async () => {

@@ -4,7 +4,7 @@
  * message is decrypted here too, with the secret that Node tells for debugging (RFC 8446, sections 5.2 and 7.3). This only ever refuses: OpenSSL still
  * verifies what passes.
  */
-import { X509Certificate, constants, createDecipheriv, createHmac, verify, type CipherGCMTypes } from "node:crypto";
+import { X509Certificate, constants, createDecipheriv, createHmac, verify } from "node:crypto";
 
 const CHAIN = { certificates: 6, bytes: 16 << 10, records: 48 } as const;
 const DIGESTS = ["sha256", "sha384", "sha512"];
@@ -13,12 +13,20 @@ const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE--
 const RECORD = { headerBytes: 5, tagBytes: 16, handshake: 22, encrypted: 23 } as const;
 const MESSAGE = { headerBytes: 4, certificate: 11, finished: 20 } as const;
 const DER = { integer: 0x02, bits: 0x03, sequence: 0x30, version: 0xa0 } as const;
-/** The cipher suites of TLS 1.3. */
-const SUITES = [
-  { cipher: "aes-256-gcm", keyBytes: 32, hash: "sha384" },
-  { cipher: "aes-128-gcm", keyBytes: 16, hash: "sha256" },
-  { cipher: "chacha20-poly1305", keyBytes: 32, hash: "sha256" },
-] as const;
+/** By the length of the secret: Node does not tell the suite before the handshake is over. */
+const SUITES = {
+  32: { cipher: "aes-128-gcm", keyBytes: 16, hash: "sha256" },
+  48: { cipher: "aes-256-gcm", keyBytes: 32, hash: "sha384" },
+} as const;
+
+/** What a server must be set to, so that the screen reads what OpenSSL reads. */
+export const SCREENED_TLS = {
+  minVersion: "TLSv1.3",
+  // One suite for each hash. OpenSSL may skip a record of another suite as early data, so that one could show the screen a harmless message.
+  ciphers: "TLS_AES_256_GCM_SHA384:TLS_AES_128_GCM_SHA256",
+  // SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for which Node has no name.
+  secureOptions: 2 ** 34,
+} as const;
 
 /** Follows one connection up to the message with the certificates. */
 export class CertificateScreen {
@@ -67,26 +75,16 @@ export class CertificateScreen {
     return true;
   }
 
-  /** Node does not tell the suite before the handshake is over, but only one can fit. */
   #decrypt(record: Buffer): Buffer {
     const [secret, sequence] = [this.#secret, this.#sequence++];
     if (secret === undefined) throw new Error("an encrypted record before the key exchange");
     if (sequence === CHAIN.records) throw new Error(`certificates in over ${CHAIN.records} records`);
-    for (const { cipher, keyBytes, hash } of SUITES) {
-      const nonce = expandLabel(hash, secret, "iv", 12);
-      nonce.writeUInt8(nonce.readUInt8(11) ^ sequence, 11);
-      const decipher = createDecipheriv(cipher as CipherGCMTypes, expandLabel(hash, secret, "key", keyBytes), nonce);
-      decipher.setAAD(record.subarray(0, RECORD.headerBytes)).setAuthTag(record.subarray(-RECORD.tagBytes));
-      try {
-        return Buffer.concat([
-          decipher.update(record.subarray(RECORD.headerBytes, -RECORD.tagBytes)),
-          decipher.final(),
-        ]);
-      } catch {
-        // Another suite, then.
-      }
-    }
-    throw new Error("a record that cannot be decrypted");
+    const { cipher, keyBytes, hash } = SUITES[secret.length === 48 ? 48 : 32];
+    const nonce = expandLabel(hash, secret, "iv", 12);
+    nonce.writeUInt8(nonce.readUInt8(11) ^ sequence, 11);
+    const decipher = createDecipheriv(cipher, expandLabel(hash, secret, "key", keyBytes), nonce);
+    decipher.setAAD(record.subarray(0, RECORD.headerBytes)).setAuthTag(record.subarray(-RECORD.tagBytes));
+    return Buffer.concat([decipher.update(record.subarray(RECORD.headerBytes, -RECORD.tagBytes)), decipher.final()]);
   }
 }
 

@@ -11,14 +11,7 @@ import { callerOf, type Caller } from "../caller.js";
 import { RheaError } from "../errors.js";
 import { silentLogger, type Logger } from "../logger.js";
 import type { TlsFiles } from "../net.js";
-
-/** Anybody may begin a handshake: only key exchanges that cost little, and certificates that `certificate-screen.ts` can read. */
-const HANDSHAKES = {
-  minVersion: "TLSv1.3",
-  ecdhCurve: "X25519:P-256",
-  // SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for which Node has no name.
-  secureOptions: 2 ** 34,
-} as const;
+import { SCREENED_TLS } from "./certificate-screen.js";
 
 /** How often the files are looked at, in ms. */
 const RELOAD_MS = 1_000;
@@ -78,7 +71,8 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   if (leaf?.checkPrivateKey(privateKey) !== true) {
     throw refuse(files.keyFile, `the key does not match the certificate in ${files.certFile}`);
   }
-  const options: SecureContextOptions = { ca, cert, key, ...HANDSHAKES };
+  // Anybody may ask for a key exchange: only those that cost little.
+  const options: SecureContextOptions = { ca, cert, key, ...SCREENED_TLS, ecdhCurve: "X25519:P-256" };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
     return { options, context: createSecureContext(options), trusted, identity, owner: callerOf(leaf.subjectAltName) };

@@ -4,10 +4,13 @@ import { errorToJson } from "../error-json.js";
 import { ERROR_CODES, type RheaError } from "../errors.js";
 import { writeError } from "../write-error.js";
 
+/** One Ctrl-C arrives twice under npm: from the terminal, and passed on. */
+const SAME_SIGNAL_MS = 1_000;
+
 export interface MainContext {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Resolves with the reason at SIGTERM or SIGINT. A second signal ends the process at once. */
+  /** Resolves with the reason at SIGTERM or SIGINT. Another signal, a second later or more, ends the process at once. */
   readonly shutdown: Promise<string>;
   /** Ends the process with the error's exit code: at once, without waiting for anything (a failed disk must not be used again). */
   fail(error: RheaError): never;
@@ -36,10 +39,10 @@ export function runMain(name: string, main: (context: MainContext) => Promise<vo
     process.exit(ERROR_CODES[error.code].exit);
   };
   const shutdown = new Promise<string>((resolve) => {
-    let count = 0;
+    let firstMs: number | undefined;
     const onSignal = (signal: string): void => {
-      count++;
-      if (count > 1) process.exit(130);
+      firstMs ??= performance.now();
+      if (performance.now() - firstMs >= SAME_SIGNAL_MS) process.exit(130);
       resolve(signal);
     };
     process.on("SIGTERM", onSignal);

@@ -38,7 +38,7 @@ export class PdClient {
   /** Configured members first, then those learned from hints. */
   readonly #addresses: string[];
   readonly #channels = new Map<string, RpcChannel>();
-  /** When the channels were made that have had no answer yet. */
+  /** When each channel was made, until a `call` on it succeeds. */
   readonly #openedMs = new WeakMap<RpcChannel, number>();
   #leader = 0;
   #isClosed = false;

@@ -5,26 +5,26 @@ import { KnownCluster } from "../known-cluster.js";
 import { StoreConnection, type ConnectionOptions } from "./store-connection.js";
 
 describe("a store whose sign of life waits behind other bytes", () => {
-  for (const [what, each, owedMs] of [
-    ["a slow upload goes on", { received: 100, sent: 70_000 }, 0],
-    ["only the network's pings pass", { received: 100, sent: 100 }, 10_000],
+  for (const [what, sentPerLook, queuedBytes, isSilent] of [
+    ["a backlog leaves at 140 KB/s", 70_000, 600_000, false],
+    ["a backlog stands still", 100, 600_000, true],
   ] as const) {
-    it(`has owed it for ${owedMs} ms after ten seconds in which ${what}`, async () => {
+    it(`is ${isSilent ? "" : "not "}silent while ${what}`, async () => {
       const time = new VirtualTime();
       let traffic = { received: 0, sent: 0 };
-      const stream = { queuedBytes: 0, listen: () => undefined, send: () => true };
+      const stream = { queuedBytes, listen: () => undefined, send: () => true };
       const net = { connect: () => ({ stream: () => stream, traffic: () => traffic }) } as unknown as Net;
       const { clock, scheduler } = time;
       const options = { storeId: 1, address: "s:1", net, clock, scheduler, cluster: new KnownCluster(1) };
       const connection = new StoreConnection(options as ConnectionOptions);
       connection.silence(0); // opens a stream
-      let owed = connection.ping();
-      for (let second = 1; second <= 10; second++) {
-        await time.advance(1_000);
-        traffic = { received: second * each.received, sent: second * each.sent };
-        owed = connection.ping();
+      let mostOwedMs = connection.ping();
+      for (let look = 1; look <= 10; look++) {
+        await time.advance(500);
+        traffic = { received: look * 100, sent: look * sentPerLook };
+        mostOwedMs = Math.max(mostOwedMs, connection.ping());
       }
-      assert.equal(owed, owedMs);
+      assert.equal(mostOwedMs > 0, isSilent);
     });
   }
 });

@@ -40,6 +40,8 @@ const SLOW_BYTES_PER_MS = 1_000;
 
 /** Traffic that shows life while the sign of it waits in line: more than the network's pings, and more than HTTP/2 sends without the store's consent. */
 const PROGRESS_BYTES = { received: 4_096, sent: 128 << 10 } as const;
+/** gRPC says that a message has left while up to so many bytes still wait in it. */
+const HIDDEN_BYTES = 1 << 20;
 const NO_TRAFFIC = { received: 0, sent: 0 };
 
 /** Codes with which a store ends a stream that hold for everything on it. */
@@ -163,7 +165,7 @@ export class StoreConnection implements Carrier {
       const greets = this.#pingedMs === undefined || isArriving;
       this.#atPing = moved;
       // Behind what is still on its way there, over a slow line too.
-      this.#pingedMs = now + (this.#stream?.queuedBytes ?? 0) / SLOW_BYTES_PER_MS;
+      this.#pingedMs = now + this.#backlogBytes() / SLOW_BYTES_PER_MS;
       if (greets && this.#stream !== undefined) this.#greet(this.#stream);
     }
     return now - this.#pingedMs;
@@ -187,6 +189,13 @@ export class StoreConnection implements Carrier {
     }
     this.reset(error);
     this.#probe();
+  }
+
+  /** At most. */
+  #backlogBytes(): number {
+    let unanswered = 0;
+    for (const { bytes } of this.#inflight.values()) unanswered += bytes;
+    return (this.#stream?.queuedBytes ?? 0) + Math.min(unanswered, HIDDEN_BYTES);
   }
 
   #probe(): void {

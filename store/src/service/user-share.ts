@@ -142,6 +142,7 @@ export class UserShare {
   /** Whether even its light streams wait. A stream is light until it has done heavy work, so who takes a new one for each piece would never rest. */
   get isOverdrawn(): boolean {
     const untilMs = this.#restsUntilMs - REST_MS.all;
+    // The first comparison saves most steps a look at the clock.
     return untilMs > this.heardMs && untilMs > this.#time.clock.monotonicMs();
   }
 

@@ -1,13 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  X509Certificate,
-  constants,
-  createCipheriv,
-  createHmac,
-  generateKeyPairSync,
-  sign,
-  type KeyPairKeyObjectResult,
-} from "node:crypto";
+import { X509Certificate, constants, generateKeyPairSync, sign, type KeyPairKeyObjectResult } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
@@ -92,29 +84,28 @@ describe("the screening of a client's certificates", () => {
     }
   });
 
-  it("is shown no decoy under a suite that OpenSSL does not use, and OpenSSL uses none that it does not read", async () => {
-    const secret = Buffer.alloc(32, 7);
-    const derive = (label: string, bytes: number) => {
-      const info = Buffer.from(`\0${String.fromCharCode(bytes, 6 + label.length)}tls13 ${label}\0\x01`);
-      return createHmac("sha256", secret).update(info).digest().subarray(0, bytes);
-    };
-    const passesFinished = (name: "aes-128-gcm" | "chacha20-poly1305", keyBytes: number) => {
-      const [header, finished] = [Buffer.from("1703030015", "hex"), Buffer.from("1400000016", "hex")];
-      const cipher = createCipheriv(name as "aes-128-gcm", derive("key", keyBytes), derive("iv", 12)).setAAD(header);
-      const screen = new CertificateScreen(trusted);
-      screen.onKeyLog(Buffer.from(`CLIENT_HANDSHAKE_TRAFFIC_SECRET 00 ${secret.toString("hex")}\n`));
-      return screen.isPassedWith(Buffer.concat([header, cipher.update(finished), cipher.final(), cipher.getAuthTag()]));
-    };
-    assert.ok(passesFinished("aes-128-gcm", 16));
-    assert.throws(() => passesFinished("chacha20-poly1305", 32));
+  it("lets OpenSSL choose no suite that it does not read", async () => {
     const { isResumed } = await show(leaf(root), { ciphers: "TLS_CHACHA20_POLY1305_SHA256" });
     assert.deepEqual([isResumed, refusal], [undefined, ""]);
   });
 
-  it("passes a second hello, and a session that is resumed", async () => {
+  it("passes a second hello, and resumes no session", async () => {
     const { session } = await show(leaf(root), { ecdhCurve: "P-384:X25519" });
     const { answer, isResumed } = await show(leaf(root), { session });
-    assert.deepEqual([answer, isResumed], ["served", true]);
+    assert.deepEqual([answer, isResumed], ["served", false]);
+  });
+
+  it("refuses a hello that is long or offers early data, in whatever records it comes", () => {
+    const vector = (lengthBytes: number, hex: string) =>
+      (hex.length / 2).toString(16).padStart(2 * lengthBytes, "0") + hex;
+    const screened = (extensions: string) => () => {
+      const hello = `01${vector(3, `0303${"00".repeat(32)}00000213010100${vector(2, extensions)}`)}`;
+      const records = [hello.slice(0, 6), hello.slice(6)].map((part) => `160301${vector(2, part)}`);
+      return new CertificateScreen(trusted).isPassedWith(Buffer.from(records.join(""), "hex"));
+    };
+    assert.equal(screened("002b0003020304")(), false);
+    assert.throws(screened("002b0003020304002a0000"), /early data/);
+    assert.throws(screened(`0015${vector(2, "00".repeat(9_000))}`), /bytes of a hello/);
   });
 
   for (const [what, chain, why] of [

@@ -6,12 +6,16 @@
  */
 import { X509Certificate, constants, createDecipheriv, createHmac, verify } from "node:crypto";
 
-const CHAIN = { certificates: 6, bytes: 16 << 10, records: 48 } as const;
+/** OpenSSL's work on a hello grows with the square of its length. */
+const HELLO = { name: "a hello", type: 1, maxBytes: 8 << 10 } as const;
+const CERTIFICATE = { name: "certificates", type: 11, maxBytes: 16 << 10 } as const;
+const CHAIN = { certificates: 6, records: 48 } as const;
 const DIGESTS = ["sha256", "sha384", "sha512"];
 const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE-----" } as const;
 
-const RECORD = { headerBytes: 5, tagBytes: 16, handshake: 22, encrypted: 23 } as const;
-const MESSAGE = { headerBytes: 4, certificate: 11, finished: 20 } as const;
+const RECORD = { headerBytes: 5, tagBytes: 16, alert: 21, handshake: 22, encrypted: 23 } as const;
+const MESSAGE_HEADER_BYTES = 4;
+const EARLY_DATA = 42;
 const DER = { integer: 0x02, bits: 0x03, sequence: 0x30, version: 0xa0 } as const;
 /** By the length of the secret: Node does not tell the suite before the handshake is over. */
 const SUITES = {
@@ -22,16 +26,16 @@ const SUITES = {
 /** What a server must be set to, so that the screen reads what OpenSSL reads. */
 export const SCREENED_TLS = {
   minVersion: "TLSv1.3",
-  // One suite for each hash. OpenSSL may skip a record of another suite as early data, so that one could show the screen a harmless message.
+  // One suite for each hash.
   ciphers: "TLS_AES_256_GCM_SHA384:TLS_AES_128_GCM_SHA256",
-  // SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for which Node has no name.
-  secureOptions: 2 ** 34,
+  // Every connection shows a certificate: a ticket would outlive it. The second is SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for which Node has no name.
+  secureOptions: constants.SSL_OP_NO_TICKET + 2 ** 34,
 } as const;
 
 /** Follows one connection up to the message with the certificates. */
 export class CertificateScreen {
   #secret: Buffer | undefined;
-  /** What has come of the next record, and of the first encrypted message. */
+  /** What has come of the next record, and of the next message. */
   #record = Buffer.alloc(0);
   #message = Buffer.alloc(0);
   #sequence = 0;
@@ -55,29 +59,45 @@ export class CertificateScreen {
       if (this.#record.length < end) break;
       const record = this.#record.subarray(0, end);
       this.#record = this.#record.subarray(end);
-      if (record[0] === RECORD.encrypted && this.#take(this.#decrypt(record))) return true;
+      if (record[0] === RECORD.handshake) this.#takePlain(record.subarray(RECORD.headerBytes));
+      if (record[0] === RECORD.encrypted && this.#takeEncrypted(this.#decrypt(record))) return true;
     }
     return false;
   }
 
-  #take(padded: Buffer): boolean {
+  #takeEncrypted(padded: Buffer): boolean {
     const typeAt = padded.findLastIndex((byte) => byte !== 0);
-    if (padded[typeAt] !== RECORD.handshake) return false;
-    const message = (this.#message = Buffer.concat([this.#message, padded.subarray(0, typeAt)]));
-    if (message.length < MESSAGE.headerBytes) return false;
-    // A resumed session sends no certificate.
-    if (message[0] === MESSAGE.finished) return true;
+    if (padded[typeAt] === RECORD.alert) return false;
+    if (padded[typeAt] !== RECORD.handshake) throw new Error("a record that is no part of a handshake");
+    const body = this.#collect(padded.subarray(0, typeAt), CERTIFICATE);
+    if (body !== undefined) checkChain(body, this.#trusted);
+    return body !== undefined;
+  }
+
+  #takePlain(bytes: Buffer): void {
+    if (this.#secret !== undefined) throw new Error("a plain record after the key exchange");
+    const body = this.#collect(bytes, HELLO);
+    if (body === undefined) return;
+    if (this.#message.length > 0) throw new Error("bytes behind a hello");
+    checkHello(body);
+  }
+
+  /** Returns the message's body when it is whole. */
+  #collect(bytes: Buffer, { name, type, maxBytes }: typeof HELLO | typeof CERTIFICATE): Reader | undefined {
+    const message = (this.#message = Buffer.concat([this.#message, bytes]));
+    if (message.length < MESSAGE_HEADER_BYTES) return undefined;
     const length = message.readUIntBE(1, 3);
-    if (message[0] !== MESSAGE.certificate) throw new Error(`handshake message ${message[0]} instead of a certificate`);
-    if (length > CHAIN.bytes) throw new Error(`${length} bytes of certificates; at most ${CHAIN.bytes} are allowed`);
-    if (message.length < MESSAGE.headerBytes + length) return false;
-    checkChain(new Reader(message.subarray(MESSAGE.headerBytes)), this.#trusted);
-    return true;
+    if (message[0] !== type) throw new Error(`handshake message ${message[0]} instead of ${name}`);
+    if (length > maxBytes) throw new Error(`${length} bytes of ${name}; at most ${maxBytes} are allowed`);
+    if (message.length < MESSAGE_HEADER_BYTES + length) return undefined;
+    this.#message = message.subarray(MESSAGE_HEADER_BYTES + length);
+    return new Reader(message.subarray(MESSAGE_HEADER_BYTES));
   }
 
   #decrypt(record: Buffer): Buffer {
     const [secret, sequence] = [this.#secret, this.#sequence++];
     if (secret === undefined) throw new Error("an encrypted record before the key exchange");
+    if (sequence === 0 && this.#message.length > 0) throw new Error("an encrypted record within a hello");
     if (sequence === CHAIN.records) throw new Error(`certificates in over ${CHAIN.records} records`);
     const { cipher, keyBytes, hash } = SUITES[secret.length === 48 ? 48 : 32];
     const nonce = expandLabel(hash, secret, "iv", 12);
@@ -92,6 +112,15 @@ function expandLabel(hash: string, secret: Buffer, name: string, bytes: number):
   const label = Buffer.from(`tls13 ${name}`);
   const info = Buffer.concat([Buffer.of(0, bytes, label.length), label, Buffer.of(0, 1)]);
   return createHmac(hash, secret).update(info).digest().subarray(0, bytes);
+}
+
+/** Only where early data is offered does OpenSSL skip records. Such a one could show the screen something harmless. */
+function checkHello(hello: Reader): void {
+  // Version and random; session, suites and compression.
+  hello.take(2 + 32);
+  for (const lengthBytes of [1, 2, 1]) hello.vector(lengthBytes);
+  for (const extensions = hello.vector(2); extensions.rest.length > 0; extensions.vector(2))
+    if (extensions.take(2).readUInt16BE() === EARLY_DATA) throw new Error("a hello that offers early data");
 }
 
 /** Each certificate must be signed by a trusted CA, or by a CA among the others. */
@@ -149,17 +178,17 @@ class Reader {
 
   /** A field behind a length of so many bytes. */
   vector(lengthBytes: number): Reader {
-    return new Reader(this.#take(this.#take(lengthBytes).readUIntBE(0, lengthBytes)));
+    return new Reader(this.take(this.take(lengthBytes).readUIntBE(0, lengthBytes)));
   }
 
   der(tag: number): Reader {
-    const [found, length = 0] = this.#take(2);
+    const [found, length = 0] = this.take(2);
     if (found !== tag || length === 0x80 || length > 0x82) throw new Error("a certificate that is not DER");
-    return length < 0x80 ? new Reader(this.#take(length)) : this.vector(length - 0x80);
+    return length < 0x80 ? new Reader(this.take(length)) : this.vector(length - 0x80);
   }
 
-  #take(count: number): Buffer {
-    if (count > this.rest.length) throw new Error("a certificate that ends early");
+  take(count: number): Buffer {
+    if (count > this.rest.length) throw new Error("a field that ends early");
     const taken = this.rest.subarray(0, count);
     this.rest = this.rest.subarray(count);
     return taken;

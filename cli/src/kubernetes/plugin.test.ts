@@ -154,8 +154,7 @@ describe("kubectl rhea", () => {
             patches.push({ name, patch });
             return {} as never;
           },
-          podLog: async ({ name }, options) =>
-            `log of ${name}${options?.previous === true ? ", the run before" : ""}\n`,
+          podLog: async ({ name }, options) => `log of ${name}${options.previous ? ", the run before" : ""}\n`,
         },
         forward: () => Promise.reject(new Error("not here")),
         close: () => undefined,

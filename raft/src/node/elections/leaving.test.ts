@@ -61,7 +61,7 @@ describe("processes that stop", () => {
     leave(first);
     await world.time.advance(1_000);
     const leader = await world.elected(21);
-    await rejects(leader.node(21).transferLeadershipTo(11), /TRANSFER_FAILED|stops/);
+    await rejects(leader.node(21).transferLeadershipTo(11), /TRANSFER_FAILED|is shutting down/);
     for (const store of [second, third]) world.net.cut(first.name, store.name);
     await world.time.advance(5_000);
     equal(first.host.stats().leaders, 0);

@@ -1,9 +1,17 @@
 import assert from "node:assert/strict";
-import { X509Certificate, constants, generateKeyPairSync, sign, type KeyPairKeyObjectResult } from "node:crypto";
+import {
+  X509Certificate,
+  constants,
+  createCipheriv,
+  generateKeyPairSync,
+  sign,
+  type KeyPairKeyObjectResult,
+} from "node:crypto";
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
+import { connect as connectTcp, type AddressInfo, type Socket } from "node:net";
+import { Duplex } from "node:stream";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
-import { CertificateScreen, SCREENED_TLS } from "./certificate-screen.js";
+import { CertificateScreen, SCREENED_TLS, expandLabel } from "./certificate-screen.js";
 import { readInTurns } from "./read-turns.js";
 
 function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
@@ -121,4 +129,50 @@ describe("the screening of a client's certificates", () => {
       assert.match(refusal, why);
     });
   }
+});
+
+describe("a client behind the screen that asks for new keys and reads nothing", () => {
+  const [root, client] = [holder("root"), holder("client")];
+  const own = { key: client.keys.privateKey.export({ type: "pkcs8", format: "pem" }), cert: certificate(client, root) };
+
+  /** KeyUpdate messages, each under the key that the one before has asked for (RFC 8446, section 4.6.3). */
+  function* keyUpdates(first: Buffer, count: number): Generator<Buffer> {
+    const header = Buffer.from("1703030016", "hex");
+    for (let [secret, i] = [first, 0]; i < count; i++) {
+      const cipher = createCipheriv(
+        "aes-128-gcm",
+        expandLabel("sha256", secret, "key", 16),
+        expandLabel("sha256", secret, "iv", 12),
+      );
+      yield Buffer.concat([
+        header,
+        cipher.setAAD(header).update("180000010116", "hex"),
+        cipher.final(),
+        cipher.getAuthTag(),
+      ]);
+      secret = expandLabel("sha256", secret, "traffic upd", 32);
+    }
+  }
+
+  it("loses its connection", async function () {
+    this.timeout(20_000);
+    const server = createServer({ ...own, ...SCREENED_TLS, requestCert: true, rejectUnauthorized: false });
+    const trusted = [new X509Certificate(certificate(root, root))];
+    readInTurns(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
+    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    const accepted = once(server, "connection");
+    const wire = connectTcp((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
+    const socket = Duplex.from({ readable: wire, writable: wire }).on("error", () => undefined);
+    let secret = "";
+    connect({ ...own, socket, ciphers: "TLS_AES_128_GCM_SHA256", rejectUnauthorized: false })
+      .on("keylog", (line) => (secret = /^CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)/.exec(String(line))?.[1] ?? secret))
+      .on("error", () => undefined);
+    const [secured] = (await once(server, "secureConnection")) as [Socket];
+    const [raw] = (await accepted) as [Socket];
+    raw.cork(); // as if the kernel took no more
+    secured.resume().write("unread");
+    wire.write(Buffer.concat([...keyUpdates(Buffer.from(secret, "hex"), 4_000)]));
+    await once(raw, "close");
+    server.close();
+  });
 });

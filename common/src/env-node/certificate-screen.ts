@@ -30,6 +30,8 @@ export const SCREENED_TLS = {
   ciphers: "TLS_AES_256_GCM_SHA384:TLS_AES_128_GCM_SHA256",
   // Every connection shows a certificate: a ticket would outlive it. The second is SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for which Node has no name.
   secureOptions: constants.SSL_OP_NO_TICKET + 2 ** 34,
+  // Else Node cuts these options to 32 bits.
+  honorCipherOrder: false,
 } as const;
 
 /** Follows one connection up to the message with the certificates. */
@@ -108,7 +110,8 @@ export class CertificateScreen {
   }
 }
 
-function expandLabel(hash: string, secret: Buffer, name: string, bytes: number): Buffer {
+/** RFC 8446, section 7.1, for as many bytes as the hash has at most. */
+export function expandLabel(hash: string, secret: Buffer, name: string, bytes: number): Buffer {
   const label = Buffer.from(`tls13 ${name}`);
   const info = Buffer.concat([Buffer.of(0, bytes, label.length), label, Buffer.of(0, 1)]);
   return createHmac(hash, secret).update(info).digest().subarray(0, bytes);

@@ -7,12 +7,15 @@ import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { CertificateScreen } from "./certificate-screen.js";
+import { writesOf } from "./silence-watch.js";
 
 const SLICE_BYTES = 16 << 10;
 /** Ms of a turn for all connections of one owner, and the most that is carried into later turns. */
 const TURN_MS = 4;
 const DEBT_MS = 32;
 const HANDSHAKE_BYTES = 64 << 10;
+/** What TLS may have to answer by itself, such as requests for a new key, to a peer that is not reading. HTTP/2 knows nothing of it. */
+const UNREAD_REPLY_BYTES = 64 << 10;
 
 /** The time of one owner. */
 class Account {
@@ -50,6 +53,8 @@ class MeteredSocket extends Duplex {
   /** Undefined: it never waits. */
   #account: Account | undefined;
   #bytesLeft = HANDSHAKE_BYTES;
+  #secured: TLSSocket | undefined;
+  #unreadReplyBytes = 0;
 
   constructor(socket: Socket, strangers: Account, screen: CertificateScreen) {
     super();
@@ -63,7 +68,8 @@ class MeteredSocket extends Duplex {
   }
 
   /** The handshake has shown whose it is. */
-  chargeTo(account: Account | undefined): void {
+  chargeTo(account: Account | undefined, secured: TLSSocket): void {
+    this.#secured = secured;
     this.#account = account;
     this.#bytesLeft = Infinity;
   }
@@ -83,10 +89,20 @@ class MeteredSocket extends Duplex {
       }
       const slice = chunk.subarray(at, at + SLICE_BYTES);
       const beganMs = performance.now();
-      if (this.#admits(slice)) this.push(slice);
+      if (this.#admits(slice)) this.#pass(slice);
       else this.destroy();
       account?.spend(performance.now() - beganMs);
     }
+  }
+
+  #pass(slice: Buffer): void {
+    // While the socket is full HTTP/2 waits for its last write, so whatever is added now is TLS's own.
+    const secured = this.socket.writableLength > 0 ? this.#secured : undefined;
+    const before = secured === undefined ? 0 : writesOf(secured).unsent;
+    this.push(slice);
+    if (secured === undefined) return;
+    this.#unreadReplyBytes += Math.max(0, writesOf(secured).unsent - before);
+    if (this.#unreadReplyBytes > UNREAD_REPLY_BYTES) this.destroy();
   }
 
   #admits(slice: Buffer): boolean {
@@ -153,7 +169,7 @@ export function readInTurns(server: Server, { trusted, ownerOf, onRefused }: Rea
     const metered = meteredUnder(socket);
     const owner = ownerOf(socket);
     if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, new Account());
-    metered.chargeTo(accounts.get(owner));
+    metered.chargeTo(accounts.get(owner), socket);
     const { remoteAddress, remotePort } = metered.socket;
     Object.defineProperties(socket, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });
     // After an error TLS would keep all that still comes.

@@ -106,6 +106,8 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
     // How fast the store is decides whether they are refused one by one, or with their connection.
     let open = calls.length;
     await new Promise<void>((resolve) => {
+      // Node does not always notice that a connection was reset while it was writing.
+      setTimeout(resolve, 15_000);
       for (const call of calls)
         call
           .on("error", () => undefined)

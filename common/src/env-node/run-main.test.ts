@@ -1,22 +1,41 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 
-describe("a process that is stopping", function () {
+const MAIN = JSON.stringify(new URL("./run-main.ts", import.meta.url).href);
+
+/** Runs a main with this body in a process of its own. */
+function run(body: string): { readonly status: number | null; readonly stderr: string } {
+  const script = `import { writeFileSync } from "node:fs"; import { runMain } from ${MAIN}; runMain("it", async () => { ${body} });`;
+  const { status, stderr } = spawnSync(process.execPath, ["--import=tsx", "--input-type=module", "-e", script], {
+    env: { ...process.env, NODE_OPTIONS: "" },
+    encoding: "utf8",
+  });
+  return { status, stderr };
+}
+
+describe("the frame of a process", function () {
   this.timeout(30_000);
+
+  (existsSync("/dev/full") ? it : it.skip)("ends with DISK_FULL where its disk is (needs /dev/full)", () => {
+    const { status, stderr } = run('writeFileSync("/dev/full", "x");');
+    assert.match(stderr, /^it: DISK_FULL: .*no space left/);
+    assert.equal(status, 5);
+  });
+
+  it("ends with INTERNAL at any other error that nobody has foreseen", () => {
+    const { status, stderr } = run('throw new Error("two and two are five");');
+    assert.match(stderr, /^it: INTERNAL: two and two are five/);
+    assert.equal(status, 70);
+  });
+
   for (const [afterMs, code] of [
     [0, 0],
     [1_000, 130],
   ]) {
     it(`ends with ${code} at a second signal after ${afterMs} ms`, () => {
-      const program = `
-        import { runMain } from "${new URL("run-main.ts", import.meta.url).href}";
-        runMain("test", async () => {
-          for (const nowMs of [5, ${afterMs} + 5]) {
-            performance.now = () => nowMs;
-            process.emit("SIGINT", "SIGINT");
-          }
-        });`;
-      assert.equal(spawnSync(process.execPath, ["--import=tsx", "--input-type=module", "-e", program]).status, code);
+      const signalAt = (nowMs: string) => `performance.now = () => ${nowMs}; process.emit("SIGINT", "SIGINT");`;
+      assert.equal(run(signalAt("5") + signalAt(`5 + ${afterMs}`)).status, code);
     });
   }
 });

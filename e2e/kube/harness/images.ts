@@ -1,4 +1,5 @@
 /** The images that the runner has loaded. */
+import { note } from "./notes.js";
 
 function variable(name: string): string {
   const value = process.env[name];
@@ -13,7 +14,10 @@ export function image(): string {
 
 /** The image of the commit before; skips the test, or the story in its `before`, where there is none (a shallow clone). */
 export function previousImage(context: Mocha.Context): string {
-  if (process.env["RHEA_PREVIOUS_IMAGE"] === undefined) context.skip();
+  if (process.env["RHEA_PREVIOUS_IMAGE"] === undefined) {
+    note("skipped", "there is no image of the commit before: RHEA_PREVIOUS_IMAGE is not set");
+    context.skip();
+  }
   return variable("RHEA_PREVIOUS_IMAGE");
 }
 

@@ -6,7 +6,7 @@ export { Announcer } from "./announcer.js";
 export { joinMembers } from "./join.js";
 export type { MemberGroup } from "./member-group.js";
 export { MemberBook } from "./member-book.js";
-export { MemberKeeper } from "./member-keeper.js";
+export { hasNews, MemberKeeper } from "./member-keeper.js";
 export type { ProvenMember } from "./member-keeper.js";
 export { memberFromRecord, memberToProto, memberToRecord } from "./member.js";
 export type { MemberRecord } from "./member.js";

@@ -41,6 +41,8 @@ export interface MemberKeeperOptions {
 export class MemberKeeper {
   readonly #options: MemberKeeperOptions;
   readonly #records = new Map<number, MemberRecord>();
+  /** The last announcement of each member. */
+  readonly #announced = new Map<number, ProvenMember>();
   #tail: Promise<unknown> = Promise.resolve();
   #isStepping = false;
   #isClosed = false;
@@ -112,21 +114,22 @@ export class MemberKeeper {
     return known !== undefined && (known.uuid === "" || known.uuid === uuid);
   }
 
-  /** Takes in where a member is now. Unknown ids are not this cluster's: STALE_IDENTITY, as removed ones. */
-  async announce(told: ProvenMember): Promise<void> {
+  /**
+   * Takes in where a member is now. Unknown ids are not this cluster's: STALE_IDENTITY, as removed ones. The record is written later, since the write may
+   * need that member's vote, and the member our answer. It repeats its announcement until it sees the record.
+   */
+  announce(told: ProvenMember): void {
     this.#requireLevel(told.name, told.featureLevel);
-    await this.#inLine(async () => {
-      const known = this.#records.get(told.memberId);
-      if (known === undefined || !this.knows(told)) {
-        throw new RheaError(
-          "STALE_IDENTITY",
-          `PD member ${told.memberId} (${told.name}) is not in this cluster: its data directory belongs to another`,
-        );
-      }
-      requirePresent(known);
-      if (told.incarnation < known.incarnation || !hasNews(known, told)) return;
-      await this.#save({ ...told, state: known.state });
-    });
+    const known = this.#records.get(told.memberId);
+    if (known === undefined || !this.knows(told)) {
+      throw new RheaError(
+        "STALE_IDENTITY",
+        `PD member ${told.memberId} (${told.name}) is not in this cluster: its data directory belongs to another`,
+      );
+    }
+    requirePresent(known);
+    if (told.incarnation < (this.#announced.get(told.memberId) ?? known).incarnation) return;
+    this.#announced.set(told.memberId, told);
     this.step();
   }
 
@@ -184,7 +187,7 @@ export class MemberKeeper {
     this.#isStepping = true;
     try {
       await this.#inLine(async () => {
-        await this.#keepSelf();
+        await this.#recordNews();
         for (;;) {
           const { group, self } = this.#options;
           const step = this.#isClosed ? undefined : planStep(this.present(), group.progress(), self().memberId);
@@ -225,13 +228,14 @@ export class MemberKeeper {
     }
   }
 
-  /** The leader's own record: of a first member that nobody added, and after its address or version changed. */
-  async #keepSelf(): Promise<void> {
-    const self = this.#options.self();
-    const known = this.#records.get(self.memberId);
-    // Without an address it does not listen yet.
-    if (self.address === "" || (known !== undefined && !hasNews(known, self))) return;
-    await this.#save({ ...self, state: known?.state ?? "member" });
+  /** Writes down what members have announced, and the leader's own record: a first member was added by nobody. */
+  async #recordNews(): Promise<void> {
+    for (const member of [this.#options.self(), ...this.#announced.values()]) {
+      const known = this.#records.get(member.memberId);
+      // Without an address it does not listen yet.
+      if (member.address === "" || (known !== undefined && !hasNews(known, member))) continue;
+      await this.#save({ ...member, state: known?.state ?? "member" });
+    }
   }
 
   async #save(record: MemberRecord): Promise<void> {
@@ -269,7 +273,8 @@ function requirePresent({ state, memberId, name }: MemberRecord): void {
   );
 }
 
-function hasNews(known: MemberRecord, told: ProvenMember): boolean {
+/** Whether a record is out of date. */
+export function hasNews(known: MemberRecord, told: ProvenMember): boolean {
   return (
     known.address !== told.address ||
     (known.raftAddress ?? "") !== (told.raftAddress ?? "") ||

@@ -1,5 +1,5 @@
 /** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `store/ID`, `region/ID`, `operation/ID`, `member/ID` (ids as 16 hexadecimal digits). */
-import { InvariantError } from "@rhea/common";
+import { InvariantError, RheaError } from "@rhea/common";
 import {
   ClusterConfig,
   Operation,
@@ -56,9 +56,14 @@ export interface PersistedState {
   readonly loss: PdLoss | undefined;
 }
 
-/** Reads and writes PD's records. */
+/**
+ * Reads and writes PD's records for one leadership. A leader loads them once and from then on believes its memory. So nothing that an earlier
+ * leadership of the same member left unfinished may write: raft would accept it, and the present one would never see it.
+ */
 export class Records {
   readonly #metadata: MetadataStore;
+  #lastWrite: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
 
   constructor(metadata: MetadataStore) {
     this.#metadata = metadata;
@@ -106,35 +111,35 @@ export class Records {
 
   async saveMember(member: MemberRecord): Promise<void> {
     const value = PdMemberRecord.encode(memberToRecord(member)).finish();
-    await this.#metadata.put([{ key: idKey("member", member.memberId), value }]);
+    await this.#put([{ key: idKey("member", member.memberId), value }]);
   }
 
   /** Writes the level down; after that PD's own entries may be of it too. */
   async saveFeatureLevel(level: number): Promise<void> {
-    await this.#metadata.put([{ key: FEATURE_KEY, value: PdFeatureLevel.encode({ level }).finish() }]);
+    await this.#put([{ key: FEATURE_KEY, value: PdFeatureLevel.encode({ level }).finish() }]);
     await this.#metadata.raiseFeatureLevel(level);
   }
 
   async saveLoss(loss: PdLoss): Promise<void> {
-    await this.#metadata.put([{ key: LOSS_KEY, value: PdLoss.encode(loss).finish() }]);
+    await this.#put([{ key: LOSS_KEY, value: PdLoss.encode(loss).finish() }]);
   }
 
   /** Puts these regions in the place of all that are recorded. */
   async replaceRegions(regions: readonly RegionDescriptor[]): Promise<void> {
     const wanted = new Set(regions.map(({ regionId }) => idKey("region", regionId)));
     const old = (await this.#metadata.scan("region/")).map(({ key }) => key).filter((key) => !wanted.has(key));
-    for (let at = 0; at < old.length; at += BATCH) await this.#metadata.delete(old.slice(at, at + BATCH));
+    for (let at = 0; at < old.length; at += BATCH) await this.#delete(old.slice(at, at + BATCH));
     for (let at = 0; at < regions.length; at += BATCH) await this.saveRegions(regions.slice(at, at + BATCH), []);
   }
 
   /** Records the first region unless one is recorded: exactly one caller wins. */
   async bootstrap(record: PdBootstrapRecordInit): Promise<boolean> {
-    return this.#metadata.compareAndPut(CLUSTER_KEY, undefined, PdBootstrapRecord.encode(record).finish());
+    return this.#compareAndPut(CLUSTER_KEY, undefined, PdBootstrapRecord.encode(record).finish());
   }
 
   /** Replaces the record: what was copied belongs to another cluster, what was begun by a PD that knew nothing to none. */
   async saveBootstrap(record: PdBootstrapRecordInit): Promise<void> {
-    await this.#metadata.put([{ key: CLUSTER_KEY, value: PdBootstrapRecord.encode(record).finish() }]);
+    await this.#put([{ key: CLUSTER_KEY, value: PdBootstrapRecord.encode(record).finish() }]);
   }
 
   /** Reads the winner's record. */
@@ -144,18 +149,18 @@ export class Records {
   }
 
   async saveConfig(config: ClusterConfig): Promise<void> {
-    await this.#metadata.put([{ key: CONFIG_KEY, value: ClusterConfig.encode(config).finish() }]);
+    await this.#put([{ key: CONFIG_KEY, value: ClusterConfig.encode(config).finish() }]);
   }
 
   async saveStore(store: StoreView): Promise<void> {
     const value = PdStoreRecord.encode(storeToRecord(store)).finish();
-    await this.#metadata.put([{ key: idKey("store", store.storeId), value }]);
+    await this.#put([{ key: idKey("store", store.storeId), value }]);
   }
 
   /** Moves the end of the id window from `from` to `to`. Returns false when another leader has moved it: this one is stale. */
   async moveIdEnd(from: number, to: number): Promise<boolean> {
     const expect = from === FIRST_ID ? undefined : PdIdWindow.encode({ end: from }).finish();
-    return this.#metadata.compareAndPut(IDS_KEY, expect, PdIdWindow.encode({ end: to }).finish());
+    return this.#compareAndPut(IDS_KEY, expect, PdIdWindow.encode({ end: to }).finish());
   }
 
   /** Writes regions, then removes the evicted. A crash in between leaves an older overlapping record, which loading drops. */
@@ -164,22 +169,47 @@ export class Records {
       key: idKey("region", region.regionId),
       value: Region.encode(regionToProto(region)).finish(),
     }));
-    if (entries.length > 0) await this.#metadata.put(entries);
-    if (removedIds.length > 0) await this.#metadata.delete(removedIds.map((id) => idKey("region", id)));
+    if (entries.length > 0) await this.#put(entries);
+    if (removedIds.length > 0) await this.#delete(removedIds.map((id) => idKey("region", id)));
   }
 
   async saveOperation(operation: OperationView, nowMs: number): Promise<void> {
     const value = Operation.encode(operationToProto(operation, nowMs)).finish();
-    await this.#metadata.put([{ key: idKey("operation", operation.operationId), value }]);
+    await this.#put([{ key: idKey("operation", operation.operationId), value }]);
   }
 
   /** Removes all of them. */
   async removeOperations(): Promise<void> {
     const keys = (await this.#metadata.scan("operation/")).map(({ key }) => key);
-    if (keys.length > 0) await this.#metadata.delete(keys);
+    if (keys.length > 0) await this.#delete(keys);
   }
 
   async removeOperation(operationId: number): Promise<void> {
-    await this.#metadata.delete([idKey("operation", operationId)]);
+    await this.#delete([idKey("operation", operationId)]);
+  }
+
+  /** Refuses all further writes with NOT_LEADER. Resolves when those under way have ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#lastWrite.catch(() => undefined); // its caller has the error
+  }
+
+  #put(entries: readonly MetadataEntry[]): Promise<void> {
+    return this.#write(() => this.#metadata.put(entries));
+  }
+
+  #delete(keys: readonly string[]): Promise<void> {
+    return this.#write(() => this.#metadata.delete(keys));
+  }
+
+  #compareAndPut(key: string, expect: Uint8Array | undefined, value: Uint8Array): Promise<boolean> {
+    return this.#write(() => this.#metadata.compareAndPut(key, expect, value));
+  }
+
+  #write<T>(write: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) throw new RheaError("NOT_LEADER", "PD's leadership changed before this was written: retry");
+    const written = write();
+    this.#lastWrite = written;
+    return written;
   }
 }

@@ -36,10 +36,10 @@ export interface AnnouncementPlace {
  * Takes in where a member is: in this process's book, and, where this member leads, in the records. Throws STALE_IDENTITY for a member that
  * was removed, as far as is known here; CLUSTER_MISMATCH, which condemns nobody, where nothing is known here.
  */
-export async function announceMember(
+export function announceMember(
   { book, leading, onElder }: AnnouncementPlace,
   request: AnnounceMemberRequest,
-): Promise<AnnounceMemberResponseInit> {
+): AnnounceMemberResponseInit {
   const { memberId, name, address, raftAddress, incarnation, version, featureLevel } = request;
   const known = book.get(memberId);
   if (known?.state === "removed") {
@@ -52,7 +52,7 @@ export async function announceMember(
   if (leading !== undefined) {
     const proven = { ...told, uuid: toHex(request.uuid) };
     requireJudge(leading, proven, onElder);
-    await leading.members.announce(proven);
+    leading.members.announce(proven);
   }
   // A member that nobody here knows yet is the leader's to judge.
   if (known !== undefined || leading !== undefined) book.learn([{ ...told, state: known?.state ?? "joining" }]);

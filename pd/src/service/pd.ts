@@ -2,7 +2,7 @@
 import { RheaError, type Clock, type Logger, type RpcServer, type Scheduler, type TimerHandle } from "@rhea/common";
 import { PdMethods, type ClusterInfoResponseInit, type PdLoss } from "@rhea/proto";
 import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
-import type { MemberBook, ProvenMember } from "../members/index.js";
+import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
 import { beginAnew } from "./begin-anew.js";
@@ -85,6 +85,8 @@ class PdMember implements Pd {
   readonly #handlers: { handler: HeartbeatHandler; before: string | undefined }[] = [];
   readonly #waiting: { resolve: () => void; reject: (error: RheaError) => void }[] = [];
   #leading: Coordinator | undefined;
+  /** Those of the present reign, from its take-over on. */
+  #records: Records | undefined;
   /** Rises with every change of leadership: a take-over that it passes by is dropped. */
   #reign = 0;
   #retry: TimerHandle | undefined;
@@ -240,7 +242,22 @@ class PdMember implements Pd {
   }
 
   #onLeadership(isLeader: boolean): void {
-    const reign = ++this.#reign;
+    // No need to wait: raft puts what is under way before the first entry of a later term, or drops it.
+    void this.#endReign();
+    if (isLeader && !this.#isClosed) void this.#takeOver(this.#reign);
+  }
+
+  /** Takes over from the records anew, within one term of raft. */
+  async #reload(): Promise<void> {
+    const written = this.#endReign();
+    const reign = this.#reign;
+    await written;
+    if (reign === this.#reign && this.#options.metadata.isLeader && !this.#isClosed) await this.#takeOver(reign);
+  }
+
+  /** Resolves when the writes that it has begun have ended. */
+  async #endReign(): Promise<void> {
+    this.#reign++;
     this.#retry?.cancel();
     if (this.#leading !== undefined) {
       this.#options.logger.log("info", "lost PD leadership", {});
@@ -250,14 +267,14 @@ class PdMember implements Pd {
       });
       this.#leading = undefined;
     }
-    if (isLeader && !this.#isClosed) void this.#takeOver(reign);
+    await this.#records?.close();
   }
 
   async #takeOver(reign: number): Promise<void> {
     const { metadata, self, clusterId, copyOf = [], settings, clock, scheduler, logger } = this.#options;
+    const records = (this.#records = new Records(metadata));
     try {
       await metadata.confirmLeadership();
-      const records = new Records(metadata);
       const loaded = await records.load(clock.monotonicMs());
       const loss = this.#lossAtFirst(loaded);
       if (loss !== undefined) await records.saveLoss(loss);
@@ -286,7 +303,7 @@ class PdMember implements Pd {
         scheduler,
         logger,
         extraHandlers,
-        onRecordsReplaced: () => this.#onLeadership(metadata.isLeader),
+        onRecordsReplaced: () => void this.#reload(),
       });
       logger.log("info", "PD leads", { stores: persisted.stores.length, regions: persisted.regions.length });
       this.#leading.members.step();
@@ -335,10 +352,7 @@ class PdMember implements Pd {
     book.learn(members);
     const own = self();
     const recorded = members.find(({ memberId }) => memberId === own.memberId);
-    const isCurrent =
-      recorded?.address === own.address &&
-      recorded.raftAddress === (own.raftAddress ?? "") &&
-      recorded.version === own.version;
+    const isCurrent = recorded !== undefined && !hasNews(recorded, own);
     if (!isCurrent && this.#leading === undefined) announce?.();
     if ((logLevel ?? "") === this.#logLevel) return;
     this.#logLevel = logLevel ?? "";

@@ -1,0 +1,60 @@
+import { strict as assert } from "node:assert";
+import { silentLogger } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
+import { DEFAULT_SETTINGS } from "../cluster/index.js";
+import { MemberBook } from "../members/index.js";
+import { MemoryMetadata, Records, type MetadataEntry } from "../metadata/index.js";
+import type { Coordinator } from "./coordinator.js";
+import { createPd } from "./pd.js";
+
+const SELF = { memberId: 1, name: "a", address: "a:1", incarnation: 1, uuid: "01", version: "0", featureLevel: 1 };
+const COMMIT_MS = 10;
+
+/** A lone member whose writes take time. */
+async function startLeader() {
+  const time = new VirtualTime();
+  const metadata = new (class extends MemoryMetadata {
+    override async put(entries: readonly MetadataEntry[]): Promise<void> {
+      await new Promise<void>((resolve) => time.plan(COMMIT_MS, resolve));
+      await super.put(entries);
+    }
+  })();
+  const pd = createPd({
+    clusterId: 1,
+    self: () => SELF,
+    book: new MemberBook(silentLogger),
+    settings: DEFAULT_SETTINGS,
+    metadata,
+    clock: time.clock,
+    scheduler: time.scheduler,
+    logger: silentLogger,
+  });
+  const leading = async (): Promise<Coordinator> => {
+    await time.advance(1_000);
+    return pd.leading ?? assert.fail("PD does not lead");
+  };
+  const first = await leading();
+  await time.finish(first.ids.ensure(1));
+  const join = () => first.members.add({ ...SELF, name: "b", address: "b:1", uuid: "02" });
+  return { time, metadata, leading, first, join };
+}
+
+describe("a PD member that takes over from itself", () => {
+  it("refuses the writes that its earlier leadership had not begun", async () => {
+    const { metadata, leading, join } = await startLeader();
+    metadata.setLeader(false);
+    metadata.setLeader(true);
+    await leading();
+    const refused = assert.rejects(join(), { code: "NOT_LEADER" });
+    assert.deepEqual((await leading()).members.present(), await new Records(metadata).members());
+    await refused;
+  });
+
+  it("knows what was being written when its records were declared lost", async () => {
+    const { time, leading, first, join } = await startLeader();
+    void first.loss.declare("a test says so");
+    await time.advance(COMMIT_MS / 2);
+    void join();
+    assert.equal((await leading()).members.present().at(-1)?.name, "b");
+  });
+});

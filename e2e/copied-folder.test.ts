@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
-import { isAlive, PROGRAMS, run } from "./harness/process.js";
+import { copyAtOneMoment, isAlive, PROGRAMS, run } from "./harness/process.js";
 
 const KEYS = 30;
 
@@ -33,7 +33,8 @@ describe("a copied data directory", function () {
     await cluster.stop();
     clusters.delete(cluster);
   };
-  const pidsOf = (cluster: LocalCluster) => cluster.status().processes.map(({ pid }) => pid ?? 0);
+  const pidsOf = (cluster: LocalCluster) =>
+    cluster.status().processes.map(({ pid }) => pid ?? assert.fail("a process is down"));
   const local = (name: string, ...options: string[]) => run(PROGRAMS.start, [file, "--data-dir", at(name), ...options]);
   /** Who wrote last, and how many keys are there. */
   const contentOf = async (client: RheaClient): Promise<string> => {
@@ -60,7 +61,7 @@ describe("a copied data directory", function () {
     for (let i = 0; i < KEYS; i++) await client.put(`key/${i}`, "x");
     await client.put("owner", "original");
     const pids = pidsOf(original);
-    cpSync(at("original"), at("copy"), { recursive: true });
+    copyAtOneMoment(at("original"), at("copy"), pids);
 
     const refused = await local("copy", "--once");
     assert.notEqual(refused.code, 0);

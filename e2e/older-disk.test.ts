@@ -1,11 +1,11 @@
 /** Whole sites that restart, with an older disk among them, without PD, or without one store for good. Runs the built programs. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
+import { copyAtOneMoment, killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
 
 interface Part {
   readonly program: string;
@@ -165,9 +165,7 @@ describe("a site whose stores all restart", function () {
 
   /** Copies a store's files, of one moment. The result puts them back. */
   function copyFiles(store: Part): () => void {
-    store.process.kill("SIGSTOP");
-    cpSync(directoryOf(store), join(folder, "copy"), { recursive: true });
-    store.process.kill("SIGCONT");
+    copyAtOneMoment(directoryOf(store), join(folder, "copy"), [store.process.pid]);
     return () => {
       rmSync(directoryOf(store), { recursive: true });
       renameSync(join(folder, "copy"), directoryOf(store));

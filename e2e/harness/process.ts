@@ -1,6 +1,6 @@
 /** Built programs as a user runs them: their output, exit codes and signals. Tests only. */
 import { spawn, type ChildProcess } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
 
@@ -144,5 +144,26 @@ export function isAlive(pid: number): boolean {
     return stat.slice(stat.lastIndexOf(")") + 2, stat.lastIndexOf(")") + 3) !== "Z";
   } catch {
     return false; // it went between the two questions
+  }
+}
+
+/**
+ * Copies a folder as a snapshot would: the processes that write to it stand still meanwhile. A file operation that is under way may still end, so the
+ * copy starts again if a file vanishes.
+ */
+export function copyAtOneMoment(from: string, to: string, writers: readonly number[]): void {
+  for (const pid of writers) process.kill(pid, "SIGSTOP");
+  try {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        cpSync(from, to, { recursive: true });
+        return;
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "ENOENT" || attempt === 10) throw error;
+        rmSync(to, { recursive: true, force: true });
+      }
+    }
+  } finally {
+    for (const pid of writers) process.kill(pid, "SIGCONT");
   }
 }

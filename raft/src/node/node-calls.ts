@@ -1,6 +1,7 @@
 import type { PeerId } from "../core/types.js";
 import type { GroupLog } from "../log/api.js";
 import type { ChangeOptions, NodeMetrics, NodeStatus, PeerInfo, UserLog } from "./api.js";
+import * as goals from "./members/conf-goals.js";
 import type { GroupAdmin } from "./members/group-admin.js";
 import type { MemberList } from "./members/membership.js";
 import { describeNode, nodeMetrics, type NodeFigures } from "./reports/node-report.js";
@@ -23,19 +24,19 @@ export abstract class NodeCalls {
   }
 
   describe(): string {
-    return describeNode({ status: this.status(), metrics: this.metrics() });
+    return describeNode(this.status(), this.metrics());
   }
 
   addPeer(peer: PeerInfo, options?: ChangeOptions): Promise<void> {
-    return this.admin.change({ kind: "addPeer", peer }, options);
+    return this.admin.change((present) => goals.addPeerGoal(present, peer), options);
   }
 
   removePeer(peerId: PeerId): Promise<void> {
-    return this.admin.change({ kind: "removePeer", peerId });
+    return this.admin.change((present) => goals.removePeerGoal(present, peerId));
   }
 
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void> {
-    return this.admin.change({ kind: "changePeers", peers }, options);
+    return this.admin.change((present) => goals.changePeersGoal(present, peers), options);
   }
 
   resetPeers(peers: readonly PeerInfo[]): Promise<void> {
@@ -43,19 +44,19 @@ export abstract class NodeCalls {
   }
 
   addLearners(peers: readonly PeerInfo[]): Promise<void> {
-    return this.admin.change({ kind: "addLearners", peers });
+    return this.admin.change((present) => goals.addLearnersGoal(present, peers));
   }
 
   removeLearners(peerIds: readonly PeerId[]): Promise<void> {
-    return this.admin.change({ kind: "removeLearners", peerIds });
+    return this.admin.change((present) => goals.removeLearnersGoal(present, peerIds));
   }
 
   resetLearners(peers: readonly PeerInfo[]): Promise<void> {
-    return this.admin.change({ kind: "resetLearners", peers });
+    return this.admin.change((present) => goals.resetLearnersGoal(present, peers));
   }
 
   learnerToFollower(peerId: PeerId, options?: ChangeOptions): Promise<void> {
-    return this.admin.change({ kind: "learnerToFollower", peerId }, options);
+    return this.admin.change((present) => goals.promoteGoal(present, peerId), options);
   }
 
   transferLeadershipTo(to: PeerId | "any"): Promise<void> {

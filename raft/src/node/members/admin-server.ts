@@ -71,18 +71,11 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
     throw new RheaError("LEADER_NOT_AVAILABLE", message, { details: { regionId: node.groupId } });
   });
   // A confirmed leader's list is the present one; a follower asks it.
-  serve(CliMethods.GetPeers, (node) => node.readIndex());
-  serve(CliMethods.GetLearners, (node) => node.readIndex(), learnersOf);
-  serve(
-    CliMethods.GetAlivePeers,
-    (node) => node.readIndex(),
-    (node) => node.listAlivePeers(),
-  );
-  serve(
-    CliMethods.GetAliveLearners,
-    (node) => node.readIndex(),
-    (node) => node.listAliveLearners(),
-  );
+  const confirm: Handler = (node) => node.readIndex();
+  serve(CliMethods.GetPeers, confirm);
+  serve(CliMethods.GetLearners, confirm, learnersOf);
+  serve(CliMethods.GetAlivePeers, confirm, (node) => node.listAlivePeers());
+  serve(CliMethods.GetAliveLearners, confirm, (node) => node.listAliveLearners());
 }
 
 function addMemberChanges(change: (method: Method, run: Handler) => void): void {

@@ -7,6 +7,7 @@ import { isJoint, type RawNode } from "../../core/index.js";
 import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
 import { CatchUp } from "./catch-up.js";
+import type { Present, Wanted } from "./conf-goals.js";
 import { LEAVE_JOINT, planStep, type Goal, type Position } from "./conf-plan.js";
 import { deferred, type Deferred } from "../deferred.js";
 import type { MemberList } from "./membership.js";
@@ -18,16 +19,15 @@ export interface ChangeTarget {
   readonly peerId: PeerId;
   readonly members: MemberList;
   readonly confState: ConfState;
-  /** Present tick of the host. */
-  readonly tick: number;
-  readonly limits: HostLimits;
-  /** The core while this peer leads, else undefined; also while it has a snapshot that is still being loaded: the members here are older ones. */
-  leadingCore(): RawNode | undefined;
+  readonly isLeader: boolean;
+  /** The highest index the state machine has. */
+  readonly applied: number;
+  readonly host: { readonly limits: HostLimits; readonly tick: number };
+  /** @throws RheaError the peer's own error, or SHUTTING_DOWN, where it does not run. */
+  requireCore(): RawNode;
   /** Monotonic ms since a peer was heard of. */
   silentMs(peerId: PeerId): number;
-  /** Starts to hand leadership to the best of these; errors are no matter. */
-  handOver(to: readonly PeerId[]): void;
-  /** Asks for a turn: something was proposed. */
+  /** Asks for a turn. */
   wake(): void;
 }
 
@@ -59,10 +59,13 @@ const MAX_HAND_OVERS = 3;
 /** The membership changes of one group. */
 export class ConfChanges {
   readonly #target: ChangeTarget;
+  readonly #handOver: (to: readonly PeerId[]) => void;
   #operation: Operation | undefined;
 
-  constructor(target: ChangeTarget) {
+  /** `handOver` starts to hand leadership to the best of some peers; errors are no matter. */
+  constructor(target: ChangeTarget, handOver: (to: readonly PeerId[]) => void) {
     this.#target = target;
+    this.#handOver = handOver;
   }
 
   get isIdle(): boolean {
@@ -70,27 +73,20 @@ export class ConfChanges {
   }
 
   /**
-   * Begins to bring the configuration to `goal`; undefined if it is there already. The first step is made at once.
-   * @throws RheaError CONF_CHANGE_BUSY while another request is under way.
+   * Begins to bring the configuration to what is wanted; undefined if it is there already. The first step is made at once.
+   * @throws RheaError CONF_CHANGE_BUSY while another request is under way, or the members are not known yet.
    */
-  start(raw: RawNode, goal: Goal, options: ChangeOptions): Promise<void> | undefined {
-    const { confState, limits } = this.#target;
+  start(wanted: (present: Present) => Wanted, options: ChangeOptions): Promise<void> | undefined {
+    const { groupId, peerId: self, members, confState } = this.#target;
+    const raw = this.#leadingCore();
+    if (raw === undefined) throw changeBusy(groupId);
+    const { withoutCatchUp = false } = options;
+    const goal = { ...wanted({ groupId, self, members: members.all }), withoutCatchUp };
     const isBusy = this.#operation !== undefined || isJoint(confState);
     const position = this.#position(raw, undefined);
     if (!isJoint(confState) && planStep({ ...goal, withoutCatchUp: true }, position).kind === "done") return undefined;
-    if (isBusy) throw changeBusy(this.#target.groupId);
-    const operation: Operation = {
-      goal,
-      before: this.#present("undo"),
-      done: deferred(),
-      catchUp: new CatchUp(limits, options),
-      added: new Set(),
-      pending: undefined,
-      failure: undefined,
-      deadlineTick: 0,
-      handOvers: 0,
-    };
-    this.#operation = operation;
+    if (isBusy) throw changeBusy(groupId);
+    const operation = this.#begin(goal, this.#present("undo"), options);
     try {
       this.#advance(operation, raw);
     } catch (error) {
@@ -141,7 +137,7 @@ export class ConfChanges {
     this.#end(operation, operation.failure ?? error);
   }
 
-  tick(): void {
+  onTick(): void {
     this.#goOn();
   }
 
@@ -150,10 +146,31 @@ export class ConfChanges {
     if (this.#operation !== undefined) this.#end(this.#operation, this.#operation.failure ?? error);
   }
 
+  /** The core while this peer leads, else undefined; also while it has a snapshot that is still being loaded: the members here are older ones. */
+  #leadingCore(): RawNode | undefined {
+    const core = this.#target.isLeader ? this.#target.requireCore() : undefined;
+    return core !== undefined && core.basicStatus().applied <= this.#target.applied ? core : undefined;
+  }
+
+  #begin(goal: Goal, before: Goal, options: ChangeOptions): Operation {
+    this.#operation = {
+      goal,
+      before,
+      done: deferred(),
+      catchUp: new CatchUp(this.#target.host.limits, options),
+      added: new Set(),
+      pending: undefined,
+      failure: undefined,
+      deadlineTick: 0,
+      handOvers: 0,
+    };
+    return this.#operation;
+  }
+
   #goOn(): void {
     const operation = this.#operation;
     if (operation === undefined || operation.pending !== undefined) return;
-    const raw = this.#target.leadingCore();
+    const raw = this.#leadingCore();
     if (raw === undefined) {
       // The change may have been finished by the next leader.
       if (this.#isReached(operation)) this.#end(operation, operation.failure);
@@ -169,7 +186,7 @@ export class ConfChanges {
   }
 
   #advance(operation: Operation, raw: RawNode): void {
-    const { tick, limits } = this.#target;
+    const { tick, limits } = this.#target.host;
     if (operation.failure !== undefined && tick >= operation.deadlineTick) {
       this.#end(operation, operation.failure);
       return;
@@ -195,7 +212,7 @@ export class ConfChanges {
         // The core gives a transfer an election timeout; the next attempt comes after it.
         if (tick < operation.deadlineTick) return;
         operation.deadlineTick = tick + limits.electionTicks + 1;
-        if (operation.handOvers++ < MAX_HAND_OVERS) this.#target.handOver(step.to);
+        if (operation.handOvers++ < MAX_HAND_OVERS) this.#handOver(step.to);
         else this.#propose(operation, raw, LEAVE_JOINT);
         return;
       case "wait":
@@ -214,13 +231,13 @@ export class ConfChanges {
 
   /** Ends a request with an error; first takes out again what it brought in. */
   #fail(operation: Operation, error: RheaError): void {
-    if (operation.failure !== undefined || operation.added.size === 0 || this.#target.leadingCore() === undefined) {
+    if (operation.failure !== undefined || operation.added.size === 0 || this.#leadingCore() === undefined) {
       this.#end(operation, operation.failure ?? error);
       return;
     }
     operation.failure = error;
     operation.goal = { ...operation.before, withoutCatchUp: true };
-    operation.deadlineTick = this.#target.tick + operation.catchUp.timeoutTicks;
+    operation.deadlineTick = this.#target.host.tick + operation.catchUp.timeoutTicks;
     this.#goOn();
   }
 
@@ -232,23 +249,11 @@ export class ConfChanges {
 
   /** A leader in a joint configuration that does not end by itself, and that no request of its own accounts for, ends it. */
   #finishJoint(): void {
-    const { confState, limits } = this.#target;
+    const { confState } = this.#target;
     if (this.#operation !== undefined || !isJoint(confState) || confState.autoLeave) return;
-    if (this.#target.leadingCore() === undefined) return;
+    if (this.#leadingCore() === undefined) return;
     const goal = this.#present("finish the change of configuration");
-    const catchUp = new CatchUp(limits, {});
-    const added = new Set<PeerId>();
-    this.#operation = {
-      goal,
-      before: goal,
-      done: deferred(),
-      catchUp,
-      added,
-      pending: undefined,
-      failure: undefined,
-      deadlineTick: 0,
-      handOvers: 0,
-    };
+    this.#begin(goal, goal, {});
     this.#goOn();
   }
 

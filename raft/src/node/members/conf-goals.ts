@@ -11,18 +11,21 @@ export interface Present {
   readonly members: readonly PeerInfo[];
 }
 
+/** A goal, but for how new voters get there: the options of a request say that. */
+export type Wanted = Omit<Goal, "withoutCatchUp">;
+
 /** Adds a voter or learner, or promotes a learner. */
-export function addPeerGoal(present: Present, peer: PeerInfo, withoutCatchUp: boolean): Goal {
+export function addPeerGoal(present: Present, peer: PeerInfo): Wanted {
   const existing = requirePlace(present, peer);
   if (existing?.role === "voter" && peer.role === "learner") {
     const why = `peer ${existing.peerId} is already a voter: change the configuration to one in which it is a learner`;
     throw refused(present, why);
   }
-  return merge(present, "addPeer", [peer], { withoutCatchUp });
+  return merge(present, "addPeer", [peer]);
 }
 
 /** Removes a peer; one that is not there is no matter. */
-export function removePeerGoal(present: Present, peerId: PeerId): Goal {
+export function removePeerGoal(present: Present, peerId: PeerId): Wanted {
   const { self, members } = present;
   const existing = members.find((member) => member.peerId === peerId);
   const voters = members.filter(({ role }) => role === "voter");
@@ -34,48 +37,48 @@ export function removePeerGoal(present: Present, peerId: PeerId): Goal {
     throw refused(present, `peer ${peerId} leads it and is one of two voters: transfer leadership to the other first`);
   }
   const left = members.filter((member) => member.peerId !== peerId);
-  return goal("removePeer", left, { handsOver: false });
+  return { ...goal("removePeer", left), handsOver: false };
 }
 
 /** Sets the voters; peers named as learners become or stay learners, learners that are not named stay what they are. */
-export function changePeersGoal(present: Present, peers: readonly PeerInfo[], withoutCatchUp: boolean): Goal {
+export function changePeersGoal(present: Present, peers: readonly PeerInfo[]): Wanted {
   requireList(present, peers);
   if (!peers.some(({ role }) => role === "voter")) {
     throw refused(present, `the configuration has no voter`);
   }
   const named = new Set(peers.map((peer) => requirePlace(present, peer)?.peerId));
   const rest = present.members.filter(({ peerId, role }) => role === "learner" && !named.has(peerId));
-  return goal("changePeers", [...peers, ...rest], { withoutCatchUp });
+  return goal("changePeers", [...peers, ...rest]);
 }
 
-export function addLearnersGoal(present: Present, peers: readonly PeerInfo[]): Goal {
-  return merge(present, "addLearners", requireLearners(present, peers), {});
+export function addLearnersGoal(present: Present, peers: readonly PeerInfo[]): Wanted {
+  return merge(present, "addLearners", requireLearners(present, peers));
 }
 
 /** Removes learners; those that are not there are no matter. */
-export function removeLearnersGoal(present: Present, peerIds: readonly PeerId[]): Goal {
+export function removeLearnersGoal(present: Present, peerIds: readonly PeerId[]): Wanted {
   const { members } = present;
   const voter = members.find(({ peerId, role }) => role === "voter" && peerIds.includes(peerId));
   if (voter !== undefined) throw refused(present, `peer ${voter.peerId} is a voter, not a learner`);
   const left = members.filter(({ peerId }) => !peerIds.includes(peerId));
-  return goal("removeLearners", left, {});
+  return goal("removeLearners", left);
 }
 
 /** Makes these, and no others, the learners. */
-export function resetLearnersGoal(present: Present, peers: readonly PeerInfo[]): Goal {
+export function resetLearnersGoal(present: Present, peers: readonly PeerInfo[]): Wanted {
   const voters = present.members.filter(({ role }) => role === "voter");
-  return goal("resetLearners", [...voters, ...requireLearners(present, peers)], {});
+  return goal("resetLearners", [...voters, ...requireLearners(present, peers)]);
 }
 
 /** Makes a voter of a learner. */
-export function promoteGoal(present: Present, peerId: PeerId, withoutCatchUp: boolean): Goal {
+export function promoteGoal(present: Present, peerId: PeerId): Wanted {
   const learner = present.members.find((member) => member.peerId === peerId);
   if (learner === undefined) {
     throw new RheaError("NOT_FOUND", `group ${present.groupId}: peer ${peerId} is not a member: add it first`, {
       details: { regionId: present.groupId },
     });
   }
-  return merge(present, "learnerToFollower", [{ ...learner, role: "voter" }], { withoutCatchUp });
+  return merge(present, "learnerToFollower", [{ ...learner, role: "voter" }]);
 }
 
 /**
@@ -119,15 +122,15 @@ function requirePlace(present: Present, peer: PeerInfo): PeerInfo | undefined {
 }
 
 /** The present configuration with some peers added, or in another role. */
-function merge(present: Present, what: string, peers: readonly PeerInfo[], options: Partial<Goal>): Goal {
+function merge(present: Present, what: string, peers: readonly PeerInfo[]): Wanted {
   const replaced = new Set(peers.map((peer) => findMember(present.members, peer)?.peerId));
-  return goal(what, [...present.members.filter(({ peerId }) => !replaced.has(peerId)), ...peers], options);
+  return goal(what, [...present.members.filter(({ peerId }) => !replaced.has(peerId)), ...peers]);
 }
 
-function goal(what: string, peers: readonly PeerInfo[], options: Partial<Goal>): Goal {
+function goal(what: string, peers: readonly PeerInfo[]): Wanted {
   const voters = peers.filter(({ role }) => role === "voter");
   const learners = peers.filter(({ role }) => role === "learner");
-  return { what, voters, learners, withoutCatchUp: false, handsOver: true, ...options };
+  return { what, voters, learners, handsOver: true };
 }
 
 function refused({ groupId }: { readonly groupId: number }, why: string): RheaError {

@@ -1,118 +1,53 @@
 /** The administration of one group at one peer: changes of members, transfers of leadership, and the reset by force. */
 import { RheaError } from "@rhea/common";
 import { FIRST_RESET_TERM, type RawNode } from "../../core/index.js";
-import type { ConfState, Entry, HardState, Message, PeerId } from "../../core/types.js";
-import type { GroupLog, LogRecord } from "../../log/api.js";
+import type { Entry, Message, PeerId } from "../../core/types.js";
 import type { ChangeOptions, HostLimits, NodeStatus, PeerInfo, RaftHostOptions } from "../api.js";
-import type { PeerPlace } from "../group-host.js";
-import { GroupReset } from "./group-reset.js";
+import { ConfChanges, type ChangeTarget } from "./conf-changes.js";
+import type { Present, Wanted } from "./conf-goals.js";
+import { GroupReset, type ResetTarget } from "./group-reset.js";
 import { pickSuccessor } from "../elections/leader-hand-over.js";
-import type { MemberList } from "./membership.js";
-import { hasLeader, noSuccessor, notLeader, takesNoLeadership } from "../node-errors.js";
-import { AdminRequests, type ChangeRequest } from "./admin-requests.js";
+import { noSuccessor, notLeader, takesNoLeadership } from "../node-errors.js";
 import { cutOffError, judgeAfterReset } from "./reset-peers.js";
+import { Transfers } from "./transfers.js";
 
-export interface AdminGroup {
-  readonly groupId: number;
-  readonly peerId: PeerId;
-  readonly members: MemberList;
-  readonly confState: ConfState;
-  readonly log: GroupLog;
-  readonly isLeader: boolean;
-  /** The highest index the state machine has. */
-  readonly applied: number;
+export interface AdminGroup extends ChangeTarget, ResetTarget {
   readonly host: {
     readonly options: RaftHostOptions;
     readonly limits: HostLimits;
     readonly tick: number;
     readonly conditions: { mayGive(storeId: number): boolean };
   };
-  /**
-   * The core of a peer that runs.
-   * @throws RheaError the peer's own error, or SHUTTING_DOWN.
-   */
-  requireCore(): RawNode;
-  leaderHint(): PeerPlace;
   status(): NodeStatus;
-  /** Monotonic ms since a peer was heard of. */
-  silentMs(peerId: PeerId): number;
-  /** Whether nothing is on its way to the disk, and all that is committed is applied. */
-  isStill(): boolean;
-  /** Stops the core for good; nothing is received or sent until {@link AdminGroup.restart}. */
-  halt(): void;
-  /** Starts the core from what the log has now, unless the peer was stopped meanwhile. */
-  restart(): void;
-  /** Asks for a turn. */
-  wake(): void;
 }
 
 /** What is asked of one group's peer by administrators, and what waits for an outcome. */
 export class GroupAdmin {
   readonly #group: AdminGroup;
-  readonly #requests: AdminRequests;
+  readonly #changes: ConfChanges;
+  readonly #transfers: Transfers;
   readonly #reset: GroupReset;
 
   constructor(group: AdminGroup) {
     this.#group = group;
-    const { groupId, peerId, members, host, log } = group;
-    const { options, limits } = host;
-    const place = { groupId, peerId, limits };
-    this.#requests = new AdminRequests({
-      ...place,
-      get confState() {
-        return group.confState;
-      },
-      members,
-      get tick() {
-        return host.tick;
-      },
-      leadingCore: () => {
-        const core = group.isLeader ? group.requireCore() : undefined;
-        return core !== undefined && core.basicStatus().applied <= group.applied ? core : undefined;
-      },
-      silentMs: (id) => group.silentMs(id),
-      handOver: (to) => {
-        const successor = this.#successor((id) => to.includes(id));
-        if (successor !== undefined) group.requireCore().transferLeader(successor);
-        group.wake();
-      },
-      wake: () => group.wake(),
+    this.#changes = new ConfChanges(group, (to) => {
+      const successor = this.#successor((id) => to.includes(id));
+      if (successor !== undefined) group.requireCore().transferLeader(successor);
+      group.wake();
     });
-    this.#reset = new GroupReset({
-      ...place,
-      get confState() {
-        return group.confState;
-      },
-      get members() {
-        return members.all;
-      },
-      log,
-      scheduler: options.scheduler,
-      rng: options.rng,
-      requireNoLeader: () => {
-        const { lead, term } = group.requireCore().basicStatus();
-        if (lead !== 0) throw hasLeader(groupId, group.leaderHint());
-        return term;
-      },
-      isStill: () => group.isStill(),
-      halt: () => group.halt(),
-      append: async (records: readonly LogRecord[], hardState: HardState) => {
-        await options.log.append(records);
-        options.observer?.onHardState?.(groupId, peerId, hardState);
-      },
-      restart: () => group.restart(),
-    });
+    this.#transfers = new Transfers(group.groupId);
+    this.#reset = new GroupReset(group);
   }
 
   /** Whether nothing is under way. */
   get isIdle(): boolean {
-    return this.#requests.isEmpty && this.#reset.awaitedIndex === 0;
+    return this.#changes.isIdle && this.#transfers.isIdle && this.#reset.awaitedIndex === 0;
   }
 
-  /** Changes the members; resolves when they are as asked for. */
-  async change(request: ChangeRequest, options?: ChangeOptions): Promise<void> {
+  /** Changes the members to what `wanted` makes of the present ones; resolves when they are that. */
+  async change(wanted: (present: Present) => Wanted, options: ChangeOptions = {}): Promise<void> {
     this.#requireLeader();
-    const change = this.#requests.change(request, options);
+    const change = this.#changes.start(wanted, options);
     this.#group.wake();
     await change;
   }
@@ -127,18 +62,21 @@ export class GroupAdmin {
     const raw = this.#requireLeader();
     const target = to === "any" ? this.#successor() : to;
     if (target === this.#group.peerId) return;
-    if (target === undefined) throw noSuccessor(this.#group.groupId);
-    const { members, host } = this.#group;
-    const { storeId = 0 } = members.get(target) ?? {};
-    if (!host.conditions.mayGive(storeId)) throw takesNoLeadership(this.#group.groupId, target, storeId);
-    const transfer = this.#requests.transfer(raw, target);
+    const { groupId, members, host } = this.#group;
+    if (target === undefined) throw noSuccessor(groupId);
+    const { storeId = 0, role } = members.get(target) ?? {};
+    if (!host.conditions.mayGive(storeId)) throw takesNoLeadership(groupId, target, storeId);
+    if (role !== "voter") throw new RheaError("OPERATION_REFUSED", `group ${groupId}: peer ${target} is not a voter`);
+    raw.transferLeader(target);
+    const { electionTicks, heartbeatTicks } = host.limits;
+    const transfer = this.#transfers.waitFor(target, host.tick + electionTicks + heartbeatTicks);
     this.#group.wake();
     await transfer;
   }
 
   /** The one that leadership was being handed to takes none. */
   onTransferRefused(): void {
-    this.#requests.failTransfer("its process does not accept leadership");
+    this.#transfers.fail("its process does not accept leadership");
   }
 
   /** The members of a role that were heard of within an election timeout; the leader is one. */
@@ -170,17 +108,18 @@ export class GroupAdmin {
   }
 
   onTick(): void {
-    if (!this.#requests.isEmpty) this.#requests.tick(this.#group.host.tick);
+    this.#transfers.onTick(this.#group.host.tick);
+    this.#changes.onTick();
   }
 
   /** A change's entry was applied. */
   onChangeApplied(entry: Entry, wasAccepted: boolean): void {
-    this.#requests.onChangeApplied(entry, wasAccepted);
+    this.#changes.onChangeApplied(entry, wasAccepted);
   }
 
   /** Everything up to `applied` is applied. */
   onApplied(applied: number): void {
-    this.#requests.onApplied(applied);
+    this.#changes.onApplied(applied);
     const { awaitedIndex } = this.#reset;
     if (awaitedIndex === 0 || applied < awaitedIndex) return;
     const raw = this.#group.requireCore();
@@ -191,24 +130,25 @@ export class GroupAdmin {
   }
 
   onElected(): void {
-    this.#requests.onElected();
+    this.#changes.onElected();
   }
 
   /** The leader, as far as known, changed. Who asked this peer for a change is sent to the next leader once that is known. */
   onLeader(leader: PeerId): void {
-    this.#requests.onLeader(leader);
+    this.#transfers.onLeader(leader);
     if (leader === 0 || leader === this.#group.peerId) return;
-    this.#requests.onDeposed(notLeader(this.#group.groupId, this.#group.leaderHint()));
+    this.#changes.onDeposed(notLeader(this.#group.groupId, this.#group.leaderHint()));
   }
 
   /** Leadership is gone and the change's outcome with it. */
   dropChange(why: RheaError): void {
-    this.#requests.dropChange(why);
+    this.#changes.drop(why);
   }
 
   /** The peer stops. */
   reject(error: RheaError): void {
-    this.#requests.reject(error);
+    this.#changes.drop(error);
+    this.#transfers.reject(error);
     this.#reset.reject(error);
   }
 

@@ -1,31 +1,32 @@
 /** Carries out a reset by force at one peer: waits until the group is surely without a leader and still, writes, and starts the core anew. */
-import { RheaError, type Rng, type Scheduler } from "@rhea/common";
-import type { ConfState, HardState } from "../../core/types.js";
-import type { GroupLog, LogRecord } from "../../log/api.js";
-import type { HostLimits, PeerInfo } from "../api.js";
+import { RheaError } from "@rhea/common";
+import type { RawNode } from "../../core/index.js";
+import type { ConfState, PeerId } from "../../core/types.js";
+import type { GroupLog } from "../../log/api.js";
+import type { HostLimits, PeerInfo, RaftHostOptions } from "../api.js";
 import { deferred, type Deferred } from "../deferred.js";
-import { changeBusy } from "../node-errors.js";
-import { checkReset, isConfiguration, resetRecords, withId, type ResetPlace } from "./reset-peers.js";
+import type { PeerPlace } from "../group-host.js";
+import { changeBusy, hasLeader } from "../node-errors.js";
+import type { MemberList } from "./membership.js";
+import { checkReset, isConfiguration, resetRecords, withId } from "./reset-peers.js";
 
 /** Election timeouts after which a peer that is never still is given up. */
 const PATIENCE = 10;
 
-export interface ResetTarget extends ResetPlace {
+/** What a reset needs of its group. */
+export interface ResetTarget {
+  readonly groupId: number;
+  readonly peerId: PeerId;
+  readonly members: MemberList;
   readonly confState: ConfState;
   readonly log: GroupLog;
-  readonly limits: HostLimits;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  /**
-   * The present term, if the peer runs and knows no leader.
-   * @throws RheaError for one that does not run, or OPERATION_REFUSED where there is a leader.
-   */
-  requireNoLeader(): number;
+  readonly host: { readonly options: RaftHostOptions; readonly limits: HostLimits };
+  requireCore(): RawNode;
+  leaderHint(): PeerPlace;
   /** Whether nothing is on its way to the disk and all that is committed is applied. */
   isStill(): boolean;
   /** Stops the core for good; nothing is received or sent until {@link ResetTarget.restart}. */
   halt(): void;
-  append(records: readonly LogRecord[], hardState: HardState): Promise<void>;
   /** Starts the core from what the log has now, unless the peer was stopped meanwhile. */
   restart(): void;
 }
@@ -46,9 +47,10 @@ export class GroupReset {
 
   /** Takes a configuration by force; resolves when it is in effect here. */
   async run(named: readonly PeerInfo[]): Promise<void> {
-    const { groupId, members, confState } = this.#target;
+    const { groupId, peerId, confState } = this.#target;
+    const members = this.#target.members.all;
     const peers = named.map((peer) => withId(members, peer));
-    checkReset(this.#target, peers);
+    checkReset({ groupId, peerId, members }, peers);
     if (this.#isRunning) throw changeBusy(groupId);
     if (isConfiguration(members, confState, peers)) return;
     this.#isRunning = true;
@@ -74,10 +76,10 @@ export class GroupReset {
 
   /** A leader has an election timeout to show itself. */
   async #waitForStillness(): Promise<void> {
-    const { groupId, limits, scheduler } = this.#target;
-    const { electionTicks, tickMs } = limits;
+    const { groupId, host } = this.#target;
+    const { electionTicks, tickMs } = host.limits;
     for (let waited = 0; ; waited++) {
-      this.#target.requireNoLeader();
+      this.#requireNoLeader();
       if (waited >= electionTicks && this.#target.isStill()) return;
       if (waited >= PATIENCE * electionTicks) {
         const why = `it is still writing or applying after ${waited * tickMs} ms`;
@@ -85,20 +87,26 @@ export class GroupReset {
           details: { regionId: groupId, retryAfterMs: tickMs * electionTicks },
         });
       }
-      await new Promise<void>((resolve) => {
-        scheduler.setTimer(tickMs, resolve);
-      });
+      await new Promise<void>((resolve) => host.options.scheduler.setTimer(tickMs, resolve));
     }
   }
 
+  /** Returns the present term. Throws where the peer does not run, and OPERATION_REFUSED where there is a leader. */
+  #requireNoLeader(): number {
+    const { lead, term } = this.#target.requireCore().basicStatus();
+    if (lead !== 0) throw hasLeader(this.#target.groupId, this.#target.leaderHint());
+    return term;
+  }
+
   async #write(peers: readonly PeerInfo[]): Promise<void> {
-    const { log, members, rng } = this.#target;
-    const term = this.#target.requireNoLeader();
-    const { records, hardState, index } = resetRecords(log, { term, members }, peers, rng.int(256));
+    const { groupId, peerId, log, members, host } = this.#target;
+    const present = { term: this.#requireNoLeader(), members: members.all };
+    const { records, hardState, index } = resetRecords(log, present, peers, host.options.rng.int(256));
     const done = deferred();
     this.#applying = { index, done };
     this.#target.halt();
-    await this.#target.append(records, hardState);
+    await host.options.log.append(records);
+    host.options.observer?.onHardState?.(groupId, peerId, hardState);
     this.#target.restart();
     await done.promise;
   }

@@ -58,13 +58,7 @@ export function nodeMetrics(figures: NodeFigures): NodeMetrics {
 }
 
 /** Writes some lines about a node. */
-export function describeNode({
-  status,
-  metrics,
-}: {
-  readonly status: NodeStatus;
-  readonly metrics: NodeMetrics;
-}): string {
+export function describeNode(status: NodeStatus, metrics: NodeMetrics): string {
   const { groupId, peerId, state, term, leader, peers, error } = status;
   const { committed, applied, log, proposals, apply, snapshots, replication } = metrics;
   const members = peers.map((peer) => `${peer.peerId}@${peer.storeId}${peer.role === "voter" ? "" : " (learner)"}`);

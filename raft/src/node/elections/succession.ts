@@ -1,10 +1,14 @@
 /** Elections that wait for no timeout: after a leader's process is gone, and after a start of all processes. PreVote keeps the impatient harmless. */
-import type { Rng, Scheduler } from "@rhea/common";
+import type { Rng, Scheduler, TimerHandle } from "@rhea/common";
 import type { HostLimits } from "../api.js";
 import { FirstElection } from "./first-election.js";
 import type { Group } from "../group.js";
 import type { Links } from "../messages/links.js";
-import { TakeOver } from "./take-over.js";
+
+/** The campaigns are spread over this many steps, a fraction of a tick apart. */
+const STEPS = 8;
+/** How often a group looks again, while others try. */
+const ATTEMPTS = 6;
 
 /** What this needs of its host. */
 export interface SuccessionOptions {
@@ -17,20 +21,19 @@ export interface SuccessionOptions {
   readonly takesLeadership: () => boolean;
   /** Whether a group may campaign now: not while too many do. */
   readonly mayCampaign: (group: Group) => boolean;
-  /** Runs a step in the host's care. */
+  /** Runs a step in the host's care: its time is read before, its failures are fatal. */
   readonly run: (step: () => void) => void;
 }
 
 /** Lets groups without a leader elect one. */
 export class Succession {
   readonly #options: SuccessionOptions;
-  readonly #takeOver: TakeOver;
+  readonly #timers = new Set<TimerHandle>();
   readonly #first: FirstElection;
 
   constructor(options: SuccessionOptions) {
     this.#options = options;
-    const { rng, scheduler, limits, links, mayCampaign, run } = options;
-    this.#takeOver = new TakeOver({ rng, scheduler, mayCampaign, run, tickMs: limits.tickMs });
+    const { limits, links } = options;
     const elect = (groups: readonly Group[]): void => this.#elect(groups);
     this.#first = new FirstElection({ links, heartbeatTicks: limits.heartbeatTicks, elect });
   }
@@ -58,10 +61,45 @@ export class Succession {
   }
 
   close(): void {
-    this.#takeOver.close();
+    for (const timer of this.#timers) timer.cancel();
+    this.#timers.clear();
   }
 
   #elect(groups: readonly Group[]): void {
-    if (this.#options.takesLeadership()) this.#takeOver.begin(groups);
+    if (this.#options.takesLeadership()) this.#try(groups, ATTEMPTS);
+  }
+
+  /** Lets groups campaign, spread over about a tick; again later where another candidate was heard of meanwhile. */
+  #try(orphans: readonly Group[], attempts: number): void {
+    if (attempts === 0 || orphans.length === 0) return;
+    const { rng, limits } = this.#options;
+    const steps = new Map<number, Group[]>();
+    for (const orphan of orphans) {
+      const step = rng.int(STEPS);
+      const sharing = steps.get(step);
+      if (sharing === undefined) steps.set(step, [orphan]);
+      else sharing.push(orphan);
+    }
+    for (const [step, sharing] of steps) {
+      this.#later(((step + 1) * limits.tickMs) / STEPS, () => {
+        const waiting: Group[] = [];
+        for (const orphan of sharing) {
+          const verdict = orphan.judgeTakeOver();
+          if (verdict === "later") waiting.push(orphan);
+          else if (verdict === "no") continue;
+          else if (this.#options.mayCampaign(orphan)) orphan.campaign();
+          else orphan.core?.expireElectionTimeout(); // its turn comes at a tick
+        }
+        this.#try(waiting, attempts - 1);
+      });
+    }
+  }
+
+  #later(delayMs: number, step: () => void): void {
+    const timer = this.#options.scheduler.setTimer(delayMs, () => {
+      this.#timers.delete(timer);
+      this.#options.run(step);
+    });
+    this.#timers.add(timer);
   }
 }

@@ -12,7 +12,6 @@ import { NodeSnapshots, type SnapshotFigures } from "../saved-snapshots/node-sna
 import type { ResolvedSnapshotOptions } from "../saved-snapshots/snapshot-options.js";
 import { lendForSending, saveForSending, type SnapshotSource } from "./snapshot-source.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
-import { planStart } from "./startup.js";
 import type { AppliedState } from "../storage-adapter.js";
 
 export interface KeptGroup {
@@ -29,6 +28,13 @@ export interface KeptGroup {
   /** Cuts the log as far as it may be. */
   considerTruncation(): void;
 }
+
+/** What to do first at a start. */
+type StartPlan =
+  | { readonly kind: "ready" }
+  | { readonly kind: "load"; readonly snapshot: SnapshotToLoad }
+  /** The state at the log's beginning is nowhere yet, and the first members neither: they have to be, before anything is built on them. */
+  | { readonly kind: "saveFirst" };
 
 export class StateKeeper {
   readonly #group: KeptGroup;
@@ -73,18 +79,7 @@ export class StateKeeper {
    * @throws RheaError CORRUPTION when there is no way there, or what the state machine failed with.
    */
   async start(isNew: boolean, begin: () => void): Promise<void> {
-    const { groupId, log, host } = this.#group;
-    const plan = await planStart({
-      groupId,
-      log,
-      snapshots: this.#snapshots,
-      isNew,
-      hasMembers: this.#applier.confState.voters.length > 0,
-      readStaged: (file) => host.readStaged(file),
-      installation: (snapshot) => this.installation(snapshot),
-      finishInstall: (staging) => host.finishInstall(groupId, { staging }),
-      condemn: (reason) => host.condemn(groupId, reason),
-    });
+    const plan = await this.#planStart(isNew);
     if (plan.kind === "load") {
       const { snapshot } = plan;
       const beginAfter = (): void => {
@@ -154,6 +149,49 @@ export class StateKeeper {
   /** Removes all stored snapshots: the peer is gone for good. */
   async discard(): Promise<void> {
     await this.#snapshots?.discardAll();
+  }
+
+  /** Finds out how to start: an interrupted install is finished, or the newest snapshot loaded. Changes nothing of the state machine. */
+  async #planStart(isNew: boolean): Promise<StartPlan> {
+    const { groupId, log, host } = this.#group;
+    const snapshots = this.#snapshots;
+    // Who does not know the members learns them with a snapshot.
+    const hasMembers = this.#applier.confState.voters.length > 0;
+    const opened = await snapshots?.open(log);
+    if (opened?.lost !== undefined) throw host.condemn(groupId, opened.lost);
+    const { pendingInstall } = log;
+    const newest = opened?.newest;
+    if (snapshots !== undefined && newest !== undefined) {
+      // The log goes on from it, so it is the leader's or a later one: a crash came before the log heard that the install was over.
+      const onLoaded = (): void => {
+        if (pendingInstall !== undefined) host.finishInstall(groupId, { staging: pendingInstall.file });
+      };
+      const prepare = () => Promise.resolve(snapshots.filesOf(newest));
+      return { kind: "load", snapshot: { saved: newest.saved, prepare, onLoaded } };
+    }
+    if (pendingInstall !== undefined) return { kind: "load", snapshot: await this.#readInstall(pendingInstall.file) };
+    if (snapshots === undefined || opened === undefined) return { kind: "ready" };
+    const { unusable } = opened;
+    // A log that begins where groups begin leads to the state by itself, if the damage is not all there is.
+    const isAtBeginning = isNew || log.truncatedIndex <= 1;
+    if (isAtBeginning && unusable.length === 0) {
+      return { kind: hasMembers && log.truncatedIndex > 0 ? "saveFirst" : "ready" };
+    }
+    const what = `group ${groupId}: no snapshot in ${snapshots.place} is usable, and the log begins at ${log.truncatedIndex + 1}`;
+    const whys = unusable.length === 0 ? ["none exists"] : unusable;
+    const advice = "put the files back, or remove the peer and add a new one";
+    throw new RheaError("CORRUPTION", `${what}: ${whys.join("; ")}; ${advice}`, { details: { file: snapshots.place } });
+  }
+
+  async #readInstall(file: string): Promise<SnapshotToLoad> {
+    const { groupId, host } = this.#group;
+    try {
+      return this.installation(await host.readStaged(file));
+    } catch (error) {
+      const cause = RheaError.from(error);
+      const what = `group ${groupId}: the staged snapshot ${file} is unusable: ${cause.message}`;
+      throw new RheaError("CORRUPTION", `${what}; remove the peer and add a new one`, { cause: error });
+    }
   }
 
   #makeSnapshots({ storage, keep, ...policy }: ResolvedSnapshotOptions): NodeSnapshots {

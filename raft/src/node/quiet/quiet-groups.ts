@@ -65,7 +65,7 @@ export class QuietGroups {
     // What its leader's store sends for it shows that it is awake there.
     if (byStore === set.storeId) set.remove(groupId);
     else set.leave(entry);
-    group.core?.resume(tick - set.heardTick(entry));
+    group.core?.resume(tick - set.entries.heardTick(entry));
   }
 
   // --- the leader's side ---
@@ -202,7 +202,7 @@ export class QuietGroups {
     if (led !== undefined && led.incarnation < incarnation) for (const group of led.all()) this.wake(group);
     const followed = this.#followed.get(storeId);
     if (followed === undefined || followed.incarnation >= incarnation) return;
-    for (const { groupId } of followed.all()) this.#dismiss(followed, groupId);
+    for (const { groupId } of followed.entries.groups()) this.#dismiss(followed, groupId);
     this.#followed.delete(storeId);
   }
 
@@ -210,15 +210,16 @@ export class QuietGroups {
   onTick(): void {
     const { limits, tick } = this.#options;
     const now = tick();
-    for (const set of this.#led.values()) for (const group of set.silent(now, limits.electionTicks)) this.wake(group);
+    for (const set of this.#led.values())
+      for (const group of set.entries.silent(now, limits.electionTicks)) this.wake(group);
     for (const set of this.#followed.values()) {
-      for (const { groupId } of set.silent(now, limits.electionTicks)) this.#dismiss(set, groupId);
+      for (const { groupId } of set.entries.silent(now, limits.electionTicks)) this.#dismiss(set, groupId);
     }
   }
 
   /** Takes an entry out of a followed set, and wakes its group if it rests by it. */
   #dismiss(set: FollowedSet<Group>, groupId: number): void {
-    const entry = set.get(groupId);
+    const entry = set.entries.get(groupId);
     if (entry === undefined) return;
     if (entry.isResting) this.wake(entry.group, set.storeId);
     set.remove(groupId);
@@ -254,7 +255,7 @@ export class QuietGroups {
       }
       entries.push({ group, set, groupId, leader: peerId, follower, term, commit, sinceTick });
     }
-    for (const entry of entries) entry.set.add(entry);
+    for (const entry of entries) entry.set.entries.add(entry);
     for (const set of away) set.away.add(group);
     quiet.rest = { kind: "leads", entries, away };
     this.#awake.delete(group);

@@ -103,7 +103,49 @@ export class RestSet<E extends RestTerms> {
   }
 }
 
-export function bucketOf(groupId: number): number {
+/** An entry that knows its group, and since when that rests. `G`: the host's group, which is only kept and handed back. */
+export interface RestingEntry<G> extends RestTerms {
+  readonly group: G;
+  readonly sinceTick: number;
+}
+
+/** A set that also knows when each bucket was last found to be the same on the other side. */
+export class RenewedSet<G, E extends RestingEntry<G>> extends RestSet<E> {
+  readonly #renewed = new Float64Array(BUCKETS);
+
+  override add(entry: E): void {
+    const bucket = bucketOf(entry.groupId);
+    if (this.isEmptyBucket(bucket)) this.renew(bucket, entry.sinceTick);
+    super.add(entry);
+  }
+
+  renew(bucket: number, tick: number): void {
+    this.#renewed[bucket] = tick;
+  }
+
+  heardTick({ groupId, sinceTick }: E): number {
+    return Math.max(sinceTick, this.#renewed[bucketOf(groupId)] ?? 0);
+  }
+
+  /** Returns the groups of buckets that were not renewed for `ticks`. */
+  silent(tick: number, ticks: number): readonly G[] {
+    const silent: G[] = [];
+    if (this.size === 0) return silent;
+    for (let bucket = 0; bucket < BUCKETS; bucket++) {
+      if (this.isEmptyBucket(bucket) || tick - (this.#renewed[bucket] ?? 0) < ticks) continue;
+      for (const { group } of this.entriesOf(bucket)) silent.push(group);
+    }
+    return silent;
+  }
+
+  groups(): readonly G[] {
+    const all: G[] = [];
+    for (let bucket = 0; bucket < BUCKETS; bucket++) for (const { group } of this.entriesOf(bucket)) all.push(group);
+    return all;
+  }
+}
+
+function bucketOf(groupId: number): number {
   return groupId % BUCKETS;
 }
 

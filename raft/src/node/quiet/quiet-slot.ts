@@ -48,8 +48,8 @@ export class QuietSlot<G> {
     const { rest } = this;
     if (rest?.kind === "leads") {
       const entry = rest.entries.find(({ follower }) => follower === peerId);
-      return entry?.set.heardTick(entry) ?? -Infinity;
+      return entry?.set.entries.heardTick(entry) ?? -Infinity;
     }
-    return rest?.entry.leader === peerId ? rest.set.heardTick(rest.entry) : -Infinity;
+    return rest?.entry.leader === peerId ? rest.set.entries.heardTick(rest.entry) : -Infinity;
   }
 }

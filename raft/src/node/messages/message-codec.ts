@@ -8,8 +8,9 @@ import type {
   RaftSnapshotMeta,
   RaftSnapshotMetaInit,
 } from "@rhea/proto";
-import { decodeReadSequence, encodeReadSequence, makeMessage } from "../../core/index.js";
-import type { ConfState, Entry, Message, MessageType, PeerId } from "../../core/types.js";
+import { EMPTY_CONF_STATE, encodeReadSequence, makeMessage } from "../../core/index.js";
+import type { ConfState, Entry, Message, MessageType } from "../../core/types.js";
+import type { SnapshotPosition } from "../../snapshot/api.js";
 import type { GroupDescription, PeerInfo } from "../api.js";
 import { encodeEntries, ENTRY_KINDS } from "./entries-wire.js";
 import { peerFromWire, peerToWire } from "../members/membership.js";
@@ -100,16 +101,6 @@ export function messageFromWire(wire: RaftMessage): Message | undefined {
   });
 }
 
-/** Returns the number of a `snap` message, which travels as the header of a transfer. */
-export function snapMessageToWire(
-  groupId: number,
-  message: Message,
-  meta: RaftSnapshotMetaInit,
-  description: GroupDescription | undefined,
-): RaftMessageInit {
-  return { ...messageToWire(groupId, message, description), snapshot: meta };
-}
-
 /** Decodes a heartbeat's item. */
 export function heartbeatFromWire(item: HeartbeatItem): Message {
   return makeMessage({
@@ -133,11 +124,6 @@ export function ackFromWire(item: HeartbeatAckItem): Message {
   });
 }
 
-/** Returns the ReadIndex round that a heartbeat or its answer carries; 0: none. */
-export function readSequenceOf(message: Message): number {
-  return decodeReadSequence(message.context);
-}
-
 /** Reads epoch and range of an initial message. */
 export function descriptionFromWire(wire: RaftMessage | HeartbeatItem): GroupDescription {
   const epoch = {
@@ -158,36 +144,11 @@ export function snapshotMetaToWire(
 }
 
 /** Decodes what a snapshot holds. */
-export function snapshotMetaFromWire(meta: RaftSnapshotMeta): {
-  readonly index: number;
-  readonly term: number;
-  readonly confState: ConfState;
-  readonly peers: readonly PeerInfo[];
-} {
-  const { voters, learners, votersOutgoing, learnersNext, autoLeave } = meta.confState ?? EMPTY_CONF;
-  const confState = {
-    voters,
-    learners,
-    votersOutgoing,
-    learnersNext,
-    autoLeave,
-  };
-  return {
-    index: meta.index,
-    term: meta.term,
-    confState,
-    peers: meta.peers.map(peerFromWire),
-  };
+export function snapshotMetaFromWire(meta: RaftSnapshotMeta): SnapshotPosition {
+  const { voters, learners, votersOutgoing, learnersNext, autoLeave } = meta.confState ?? EMPTY_CONF_STATE;
+  const confState = { voters, learners, votersOutgoing, learnersNext, autoLeave };
+  return { index: meta.index, term: meta.term, confState, peers: meta.peers.map(peerFromWire) };
 }
-
-const NO_IDS: PeerId[] = [];
-const EMPTY_CONF = {
-  voters: NO_IDS,
-  learners: NO_IDS,
-  votersOutgoing: NO_IDS,
-  learnersNext: NO_IDS,
-  autoLeave: false,
-};
 
 function entryFromWire({ kind, term, index, data }: RaftEntry): Entry {
   // An unknown kind must not pass for a user's bytes: the change-of-membership decoder will refuse it loudly.

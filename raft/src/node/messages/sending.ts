@@ -1,9 +1,10 @@
 /** Puts a group's message into the outbox to its store: heartbeats and their answers as items, the rest as messages. */
 import { InvariantError } from "@rhea/common";
+import { decodeReadSequence } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";
 import type { Outbox } from "../../transport/outbox.js";
 import type { GroupDescription } from "../api.js";
-import { messageToWire, payloadBytes, readSequenceOf } from "./message-codec.js";
+import { messageToWire, payloadBytes } from "./message-codec.js";
 
 /** Of a group of which its embedder says nothing. */
 export const NO_DESCRIPTION: GroupDescription = {
@@ -38,7 +39,7 @@ export function post(
       toPeer,
       term,
       commit,
-      readSeq: readSequenceOf(message),
+      readSeq: decodeReadSequence(message.context),
       truncatedIndex,
       quiet: offersRest,
     };
@@ -46,7 +47,8 @@ export function post(
     return true;
   }
   if (type === "heartbeatResp") {
-    outbox.addAck({ groupId, fromPeer, toPeer, term, readSeq: readSequenceOf(message), quietCommit: restsAt });
+    const readSeq = decodeReadSequence(message.context);
+    outbox.addAck({ groupId, fromPeer, toPeer, term, readSeq, quietCommit: restsAt });
     return true;
   }
   const wire = messageToWire(groupId, message, description);

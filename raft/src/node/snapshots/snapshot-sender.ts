@@ -16,7 +16,7 @@ import type { Message } from "../../core/types.js";
 import type { IdentityBook } from "../../transport/identity.js";
 import type { GroupDescription } from "../api.js";
 import { SendingPace } from "./sending-pace.js";
-import { snapMessageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
+import { messageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
 import type { SnapshotSource } from "./snapshot-source.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -127,7 +127,7 @@ export class SnapshotSender {
       throw new RheaError("UNAVAILABLE", `store ${toStore} has no known address`);
     }
     const meta = snapshotMetaToWire(saved.index, saved.term, saved.confState, saved.peers);
-    const header: RaftMessageInit = snapMessageToWire(groupId, message, meta, description);
+    const header: RaftMessageInit = { ...messageToWire(groupId, message, description), snapshot: meta };
     const opened: DiskFile[] = [];
     try {
       const files: SentFile[] = [];

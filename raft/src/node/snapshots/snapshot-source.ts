@@ -45,12 +45,5 @@ export async function lendForSending(snapshots: NodeSnapshots, to: PeerId): Prom
   if (lent === undefined) throw new RheaError("NOT_FOUND", "no snapshot is stored yet");
   const { giveBack } = lent;
   const { directory, saved } = lent.stored;
-  return {
-    disk: snapshots.disk,
-    directory,
-    saved,
-    close: async () => {
-      giveBack();
-    },
-  };
+  return { disk: snapshots.disk, directory, saved, close: async () => giveBack() };
 }

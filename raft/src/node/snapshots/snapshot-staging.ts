@@ -3,10 +3,9 @@
  * manifest beside them. What a crash leaves behind goes at the next start, unless the log says that it is being installed.
  */
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
-import type { ConfState } from "../../core/types.js";
 import { decodeManifest, encodeManifest } from "../../snapshot/manifest.js";
 import { snapshotFiles } from "../../snapshot/snapshot-files.js";
-import type { PeerInfo, SavedSnapshot } from "../api.js";
+import type { SavedSnapshot } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 
 const MANIFEST_VERSION = 1;
@@ -16,13 +15,8 @@ const SPARE_BYTES = 16 * 1024 * 1024;
 const COPIES = 3;
 const MANIFEST_NAME = "manifest.json";
 
-interface Manifest {
+interface Manifest extends SavedSnapshot {
   readonly version: number;
-  readonly index: number;
-  readonly term: number;
-  readonly confState: ConfState;
-  readonly peers: readonly PeerInfo[];
-  readonly names: readonly string[];
 }
 
 /** Where the snapshots of one process are staged. */

@@ -30,7 +30,7 @@ export type NodeOptions = Omit<RaftConfig, "id" | "storage" | "onEvent" | "rando
 /** A member of the group under test, with its storage and the work queued for its storage threads. */
 interface Node {
   readonly raw: RawNode;
-  readonly storage: HistoryStorage;
+  readonly storage: AppliedStorage;
   readonly options: NodeOptions;
   readonly appendWork: Message[];
   readonly applyWork: Message[];
@@ -49,22 +49,16 @@ const STEP_ERRORS: Record<Exclude<StepResult, "ok">, string> = {
 };
 
 /** Stores in memory, and hands out the newest state of a state machine that appends all data as the snapshot. */
-class HistoryStorage extends MemoryStorage {
-  readonly #history: Snapshot[];
+class AppliedStorage extends MemoryStorage {
+  newest: Snapshot;
 
   constructor(initial: Snapshot) {
     super();
-    this.#history = [initial];
+    this.newest = initial;
   }
 
   override snapshot(): Snapshot {
-    const newest = this.#history.at(-1);
-    if (newest === undefined) throw new Error("the history starts with a snapshot");
-    return newest;
-  }
-
-  record(snapshot: Snapshot): void {
-    this.#history.push(snapshot);
+    return this.newest;
   }
 }
 
@@ -96,7 +90,7 @@ export class InteractionEnv {
     if (bootstrap && index <= 1) throw new CommandError("index must be specified as > 1 due to bootstrap");
     const initial = bootstrap ? { ...snapshot, metadata: { ...snapshot.metadata, term: 1 } } : snapshot;
     for (let i = 0; i < count; i++) {
-      const storage = new HistoryStorage(initial);
+      const storage = new AppliedStorage(initial);
       if (bootstrap) storage.applySnapshot(initial);
       const raw = new RawNode({
         ...options,
@@ -281,7 +275,7 @@ function apply(node: Node, entries: readonly Entry[]): void {
     const before = node.storage.snapshot();
     const confState = change === undefined ? before.metadata.confState : node.raw.applyConfChange(change);
     const data = Buffer.concat([before.data, change === undefined ? entry.data : change.context]);
-    node.storage.record({ metadata: { confState, index: entry.index, term: entry.term }, data });
+    node.storage.newest = { metadata: { confState, index: entry.index, term: entry.term }, data };
   }
 }
 

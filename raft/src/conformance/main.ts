@@ -5,14 +5,11 @@ const USAGE = `usage: npm run conformance -- [PATH...]
 Runs datadriven raft transcripts: files, or all *.txt below directories. Without a path: etcd's published ones, where they are, and ours.
 Exit code: 0 when all came out as written, 1 when one did not or is no transcript, 2 when a path is missing or holds none.`;
 
-/** The two output streams: one for results, one for usage errors. */
-interface Output {
-  readonly print: (line: string) => void;
-  readonly complain: (line: string) => void;
-}
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const complain = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Prints one line per transcript with the first difference of those that fail, then the totals; returns the exit code. */
-function main(args: readonly string[], { print, complain }: Output): number {
+function main(args: readonly string[]): number {
   if (args.includes("--help") || args.includes("-h")) {
     print(USAGE);
     return 0;
@@ -23,8 +20,8 @@ function main(args: readonly string[], { print, complain }: Output): number {
     return 2;
   }
   const { files, missing } = runConformance(args.length > 0 ? args : [publishedTranscripts(), OWN_TRANSCRIPTS]);
-  for (const file of files) report(file, print);
-  printTotals(files, print);
+  for (const file of files) report(file);
+  printTotals(files);
   if (args.length === 0) {
     for (const path of missing) print(`skipped ${path}: no transcripts (*.txt) there`);
   } else {
@@ -34,7 +31,7 @@ function main(args: readonly string[], { print, complain }: Output): number {
   return files.every((file) => "kind" in file && file.failure === undefined) ? 0 : 1;
 }
 
-function report(file: FileReport, print: Output["print"]): void {
+function report(file: FileReport): void {
   const name = join(basename(dirname(file.path)), basename(file.path));
   if ("refused" in file) {
     print(`FAIL ${name} is no transcript: ${file.refused}`);
@@ -53,7 +50,7 @@ function report(file: FileReport, print: Output["print"]): void {
   print(`     + ${actualRows[row] ?? "<end>"}`);
 }
 
-function printTotals(files: readonly FileReport[], print: Output["print"]): void {
+function printTotals(files: readonly FileReport[]): void {
   const run = files.filter((file) => "kind" in file);
   for (const kind of ["quorum", "confchange"] as const) {
     const own = run.filter((file) => file.kind === kind);
@@ -71,7 +68,4 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, n) => total + n, 0);
 }
 
-process.exitCode = main(process.argv.slice(2), {
-  print: (line) => process.stdout.write(`${line}\n`),
-  complain: (line) => process.stderr.write(`${line}\n`),
-});
+process.exitCode = main(process.argv.slice(2));

@@ -8,15 +8,7 @@ const LEVEL_OF: Record<RaftEventLevel, number> = { debug: 0, info: 1, warn: 2, e
 /** Collects what a directive prints; at level NONE it swallows everything. */
 export class TranscriptOutput {
   #text = "";
-  #level = 0;
-
-  get level(): number {
-    return this.#level;
-  }
-
-  set level(level: number) {
-    this.#level = level;
-  }
+  level = 0;
 
   /**
    * Sets the level by its name, in any case.
@@ -25,11 +17,11 @@ export class TranscriptOutput {
   setLevelNamed(name: string): void {
     const level = LEVELS.indexOf(name.toUpperCase());
     if (level < 0) throw new CommandError(`log levels must be either of [${LEVELS.join(" ")}]`);
-    this.#level = level;
+    this.level = level;
   }
 
   get isQuiet(): boolean {
-    return this.#level === NONE;
+    return this.level === NONE;
   }
 
   write(text: string): void {
@@ -37,7 +29,7 @@ export class TranscriptOutput {
   }
 
   log(level: RaftEventLevel, text: string): void {
-    if (LEVEL_OF[level] >= this.#level) this.write(`${LEVELS[LEVEL_OF[level]] ?? ""} ${text}\n`);
+    if (LEVEL_OF[level] >= this.level) this.write(`${LEVELS[LEVEL_OF[level]] ?? ""} ${text}\n`);
   }
 
   /** Indents by two blanks, line by line, what `body` prints. */

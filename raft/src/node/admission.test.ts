@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import { readIdentity } from "../identity/identity.js";
-import { TestWorld, type TestStore } from "./testing/test-store.js";
+import { TestWorld, voter, type TestStore } from "./testing/test-store.js";
 
 describe("raft host: a restarted store proves that its disk is no older image", () => {
   let world: TestWorld;
@@ -9,14 +9,16 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   let b: TestStore;
   let c: TestStore;
 
-  beforeEach(async () => {
+  async function start(count: number): Promise<void> {
     world = new TestWorld();
     world.admission = "pd";
-    await world.start(3);
+    await world.start(count);
     [a, b, c] = [world.store(1), world.store(2), world.store(3)];
     for (const store of world.stores) store.host.admit();
     await world.write("first");
-  });
+  }
+
+  beforeEach(() => start(3));
 
   const waitsFor = (store: TestStore): readonly number[] | undefined => store.host.waitingGroups()[0]?.stores;
 
@@ -84,7 +86,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
 
   for (const disk of ["older", "newest"]) {
     it(`is known for the ${disk} disk also after it has taken part in another group, on PD's word alone`, async () => {
-      a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
+      world.addGroup(8, [voter(1)]);
       await world.write("alone", [a], 8);
       a.kill();
       const bringBack = a.image();
@@ -132,13 +134,8 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   });
 
   it("is given leaderships also where it has stopped once while it waited", async () => {
-    world = new TestWorld();
-    world.admission = "pd";
-    await world.start(5);
-    for (const store of world.stores) store.host.admit();
-    await world.write("first");
-    const leader = await world.elected();
-    const [waiting, gone] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
+    await start(5);
+    const [leader, waiting, gone] = await world.leaderFirst();
     gone.kill();
     waiting.kill();
     await waiting.open();
@@ -181,8 +178,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   });
 
   it("knows such an image also where the leader that heard its log is gone, and PD knows nothing newer", async () => {
-    const leader = await world.elected();
-    const [older, other] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
+    const [leader, older, other] = await world.leaderFirst();
     const bringBack = older.image();
     await world.write("later");
     await world.time.advance(8_000);
@@ -258,7 +254,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   });
 
   it("asks all stores before copied files decide alone: the group may have grown since", async () => {
-    a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
+    world.addGroup(8, [voter(1)]);
     await world.write("alone", [a], 8);
     for (const store of [a, b]) store.kill();
     a.disk.bornMs++;
@@ -273,7 +269,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     a.kill();
     await a.open();
     await world.time.advance(5_000);
-    a.addGroup(8, 11, [{ peerId: 11, storeId: 1, role: "voter" }]);
+    world.addGroup(8, [voter(1)]);
     await world.time.advance(3_000);
     equal(a.lines.filter((line) => line.includes("groups are held until")).length, 1);
   });
@@ -347,18 +343,12 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   it("counts nothing of a life before it is noted durably", async () => {
     await world.time.advance(100);
     c.kill();
-    const [leader] = [await world.elected()];
-    let release: () => void = () => undefined;
-    const gate = new Promise<void>((resolve) => (release = resolve));
-    leader.disk.intercept = (call, path) => (call === "datasync" && path.includes("lives") ? gate : undefined);
+    const leader = await world.elected();
+    const release = leader.holdSyncs("log/lives");
     await c.open();
     c.host.admit();
     await world.time.advance(3_000);
-    const silentMs = () =>
-      leader
-        .node()
-        .status()
-        .progress.find(({ storeId }) => storeId === 3)?.lastActiveMs ?? 0;
+    const silentMs = () => leader.progressOf(c)?.lastActiveMs ?? 0;
     ok(silentMs() >= 3_000, String(silentMs()));
     release();
     await world.time.advance(1_000);

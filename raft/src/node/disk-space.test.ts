@@ -30,11 +30,9 @@ describe("processes that are short of disk space", () => {
         leaders().reduce((sum, count) => sum + count, 0),
         GROUPS.length,
       );
-      const [other] = world.stores.filter((store) => store !== low) as [TestStore];
-      await rejects(
-        Promise.all([other.node(31).isLeader ? other.node(31).transferLeadershipTo(10 + low.storeId) : refusedAt(low)]),
-        /short of disk space/,
-      );
+      const [other] = world.others(low) as [TestStore];
+      const leader = await world.elected(31);
+      await rejects(leader.node(31).transferLeadershipTo(10 + low.storeId), /short of disk space/);
       // One of the others falls silent: of the two that are left the one with room leads in the end.
       world.net.isolate(other.name, world.names);
       await world.time.advance(3_000);
@@ -45,12 +43,6 @@ describe("processes that are short of disk space", () => {
       await world.time.advance(500);
     }
   });
-
-  /** Asks whoever leads for a hand-over to a store. */
-  async function refusedAt(low: TestStore): Promise<void> {
-    const leader = await world.elected(31);
-    await leader.node(31).transferLeadershipTo(10 + low.storeId);
-  }
 
   it("keep their leaderships where nobody has more room, and none moves", async () => {
     for (const { host } of world.stores) host.setDiskSpace("low");
@@ -99,11 +91,7 @@ describe("processes that are short of disk space", () => {
     await world.time.advance(500);
     const leader = await world.elected(31);
     const hanging = leader === second ? third : second;
-    let release: () => void = () => undefined;
-    const released = new Promise<void>((resolve) => {
-      release = resolve;
-    });
-    hanging.disk.intercept = (call) => (call === "datasync" ? released : undefined);
+    const release = hanging.holdSyncs();
     for (const text of ["one", "two"]) {
       const sinceMs = world.time.nowMs;
       await world.write(text, [leader], 31);
@@ -132,8 +120,7 @@ describe("processes that are short of disk space", () => {
     };
 
     beforeEach(async () => {
-      leader = await world.elected(31);
-      [full, other] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
+      [leader, full, other] = await world.leaderFirst(31);
       isWriting = true;
       const write = (): void => {
         if (!isWriting) return;

@@ -1,36 +1,29 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import type { PeerInfo, UnknownPeerMessage } from "./api.js";
-import { TestWorld, type TestStore } from "./testing/test-store.js";
+import { follow, learner, TestWorld, type TestStore } from "./testing/test-store.js";
 
 const BATCHES = RaftMethods.Messages.path;
 
 describe("raft host: reads by lease", () => {
   let world: TestWorld;
 
-  beforeEach(async () => {
-    world = new TestWorld();
+  async function start(seed?: number): Promise<void> {
+    world = new TestWorld(seed);
     world.hostOptions = { readOnly: "leaseBased" };
     await world.start(3);
     await world.write("one");
-  });
+  }
+
+  beforeEach(() => start());
 
   afterEach(() => world.assertNoFatal());
 
   /** Reads and returns whether that took a message to anybody. */
   async function read(store: TestStore): Promise<boolean> {
     world.net.counts.clear();
-    let done = false;
-    store
-      .node()
-      .readIndex()
-      .then(
-        () => {
-          done = true;
-        },
-        () => undefined,
-      );
-    await world.time.until("read", () => done, 200);
+    const asked = follow(store.node().readIndex());
+    await world.time.until("read", () => asked.done, 200);
     return [...world.net.counts].some(([where, count]) => where.startsWith(`${BATCHES} ${store.name}>`) && count > 0);
   }
 
@@ -54,12 +47,8 @@ describe("raft host: reads by lease", () => {
   it("are never older than what another leader wrote, though a voter was restarted meanwhile and is asked by one that lacks entries", async () => {
     for (let seed = 1; seed <= 12; seed++) {
       for (const store of world.stores) await store.host.close();
-      world = new TestWorld(seed);
-      world.hostOptions = { readOnly: "leaseBased" };
-      await world.start(3);
-      await world.write("one");
-      const old = world.leader() as TestStore;
-      const [restarted, behind] = world.others(old) as [TestStore, TestStore];
+      await start(seed);
+      const [old, restarted, behind] = await world.leaderFirst();
       world.net.cut(old.name, behind.name);
       await world.write("two", [old, restarted]);
       await world.time.advance(1_000 + 40 * seed);
@@ -67,16 +56,9 @@ describe("raft host: reads by lease", () => {
       world.net.cut(old.name, restarted.name);
       await restarted.open();
       await world.elected(7, old);
-      let answered = false;
-      void old
-        .node()
-        .readIndex()
-        .then(
-          () => (answered = true),
-          () => undefined,
-        );
+      const asked = follow(old.node().readIndex());
       await world.time.advance(10);
-      equal(answered, false, `seed ${seed}: the old leader still answers by its lease`);
+      equal(asked.done, false, `seed ${seed}: the old leader still answers by its lease`);
     }
   });
 
@@ -84,18 +66,9 @@ describe("raft host: reads by lease", () => {
     const old = world.leader() as TestStore;
     world.net.isolate(old.name, world.names);
     await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
-    let done = false;
-    old
-      .node()
-      .readIndex()
-      .then(
-        () => {
-          done = true;
-        },
-        () => undefined,
-      );
+    const asked = follow(old.node().readIndex());
     await world.time.advance(5_000);
-    equal(done, false);
+    equal(asked.done, false);
   });
 });
 
@@ -118,10 +91,7 @@ describe("raft host: who leads, who is told", () => {
   it("the peer of the highest priority is elected, and the next one when it is gone", async () => {
     await world.start(3, []);
     const groups = [21, 22, 23, 24, 25];
-    for (const groupId of groups) {
-      const peers = peersWith(groupId, [80, 100, 0]);
-      for (const store of world.stores) store.addGroup(groupId, groupId * 10 + store.storeId, peers);
-    }
+    for (const groupId of groups) world.addGroup(groupId, peersWith(groupId, [80, 100, 0]));
     for (const groupId of groups) equal((await world.elected(groupId)).storeId, 2);
     world.store(2).kill();
     for (const groupId of groups) equal((await world.elected(groupId, world.store(2))).storeId, 1);
@@ -131,17 +101,9 @@ describe("raft host: who leads, who is told", () => {
     await world.start(3, [7, 8]);
     for (const groupId of [7, 8]) await world.write("one", world.stores, groupId);
     const stalled = world.leader(7) as TestStore;
-    if (world.leader(8) !== stalled) {
-      (world.leader(8) as TestStore)
-        .node(8)
-        .transferLeadershipTo(10 + stalled.storeId)
-        .catch(() => undefined);
-    }
-    await world.time.until("it leads both", () => stalled.host.stats().leaders === 2);
+    await world.moveLeaders([7, 8], stalled);
     await world.time.until("they rest", () => stalled.host.stats().quietGroups === 2);
-    const waiting: (() => void)[] = [];
-    stalled.disk.intercept = (call, path) =>
-      call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
+    const release = stalled.holdSyncs("log");
     stalled.node(8).apply({ data: Buffer.from("two") });
     const since = world.time.nowMs;
     await world.time.until("others lead both", () =>
@@ -150,8 +112,7 @@ describe("raft host: who leads, who is told", () => {
     // An election timeout until the stall counts as one, and no other after it.
     ok(world.time.nowMs - since < 1_500, `took ${world.time.nowMs - since} ms`);
     ok(stalled.host.stats().isDiskStalled);
-    stalled.disk.intercept = undefined;
-    for (const release of waiting) release();
+    release();
     for (const groupId of [7, 8]) await world.write("three", world.stores, groupId);
   });
 
@@ -160,21 +121,10 @@ describe("raft host: who leads, who is told", () => {
     await world.start(3);
     await world.write("one");
     world.hostOptions = { onNewerPeer: (message) => newer.push(message) };
-    const leader = world.leader() as TestStore;
-    const [moved] = world.others(leader) as [TestStore];
+    const [leader, moved] = await world.leaderFirst();
     moved.kill();
-    const done = async (what: Promise<unknown>): Promise<void> => {
-      let isDone = false;
-      what.then(
-        () => {
-          isDone = true;
-        },
-        () => undefined,
-      );
-      await world.time.until("done", () => isDone);
-    };
-    await done(leader.node().removePeer(10 + moved.storeId));
-    await done(leader.node().addPeer({ peerId: 99, storeId: moved.storeId, role: "learner" }));
+    await world.succeed(leader.node().removePeer(10 + moved.storeId));
+    await world.succeed(leader.node().addPeer(learner(moved.storeId, 99)));
     await moved.open();
     await world.time.until("told", () => newer.length > 0);
     const [first] = newer;
@@ -183,10 +133,7 @@ describe("raft host: who leads, who is told", () => {
     moved.data.delete(7);
     moved.machines.delete(7);
     await moved.host.destroyGroup(7, { confVer: 3, version: 1 });
-    await world.time.until(
-      "the newer one has it all",
-      () => moved.machines.get(7)?.data.texts.includes("one") ?? false,
-    );
+    await world.time.until("the newer one has it all", () => moved.hasApplied("one"));
     equal(moved.node().peerId, 99);
   });
 
@@ -214,8 +161,7 @@ describe("raft host: who leads, who is told", () => {
   it("a dump names links, log and groups, those with a problem among them", async () => {
     await world.start(3);
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [gone, left] = world.others(leader) as [TestStore, TestStore];
+    const [leader, gone, left] = await world.leaderFirst();
     gone.kill();
     await world.time.advance(1_000);
     const text = leader.host.describe();

@@ -56,19 +56,8 @@ describe("raft host: a thousand groups in one process", () => {
       for (const groupId of groups) deepEqual(store.texts(groupId), ["one", "two", "three"]);
       deepEqual(store.fatal, []);
     }
-    equal(
-      world
-        .store(1)
-        .host.describe()
-        .split("\n")
-        .filter((line) => line.startsWith("group ")).length,
-      500,
-    );
-    ok(
-      world
-        .store(1)
-        .host.describe()
-        .includes(`and ${COUNT - 500} more groups`),
-    );
+    const dump = world.store(1).host.describe();
+    equal(dump.split("\n").filter((line) => line.startsWith("group ")).length, 500);
+    ok(dump.includes(`and ${COUNT - 500} more groups`));
   }).timeout(120_000);
 });

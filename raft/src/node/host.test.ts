@@ -1,12 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { TestWorld, type TestStore } from "./testing/test-store.js";
-
-/** Whether an error has this code. */
-const code =
-  (expected: string) =>
-  (error: RheaError): boolean =>
-    error.code === expected;
+import { TestWorld, voter, type TestStore } from "./testing/test-store.js";
 
 describe("raft host: proposals, failures and restarts", () => {
   let world: TestWorld;
@@ -18,6 +12,15 @@ describe("raft host: proposals, failures and restarts", () => {
 
   afterEach(() => world.assertNoFatal());
 
+  /** Cuts the leader off after one write, has it propose "lost", and returns it. */
+  async function proposeCutOff(): Promise<TestStore> {
+    await world.write("one");
+    const old = await world.elected();
+    world.net.isolate(old.name, world.names);
+    old.propose("lost");
+    return old;
+  }
+
   it("elects a leader and applies what it proposes everywhere, with the context at the proposer only", async () => {
     await world.write("one");
     const leader = world.leader() as TestStore;
@@ -25,7 +28,7 @@ describe("raft host: proposals, failures and restarts", () => {
       deepEqual(store.texts(), ["one"]);
       deepEqual(store.machine().contexts, store === leader ? ["one"] : []);
     }
-    ok(leader.machine().happened.some((what) => what.startsWith("leads ")));
+    ok(leader.machine().eventsOf("leads").length > 0);
   });
 
   it("puts all proposals of a turn into one append and applies them in one batch", async () => {
@@ -45,8 +48,7 @@ describe("raft host: proposals, failures and restarts", () => {
 
   it("refuses proposals on followers, naming the leader", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [follower] = world.others(leader) as [TestStore];
+    const [leader, follower] = await world.leaderFirst();
     throws(
       () => follower.node().apply({ data: Buffer.from("x") }),
       (error: RheaError) => error.code === "NOT_LEADER" && error.details.leader?.storeId === leader.storeId,
@@ -56,13 +58,13 @@ describe("raft host: proposals, failures and restarts", () => {
   it("refuses a proposal that expects another term", async () => {
     const leader = await world.elected();
     const expectedTerm = leader.node().term - 1;
-    throws(() => leader.node().apply({ data: Buffer.from("x"), expectedTerm }), code("PROPOSAL_DROPPED"));
+    throws(() => leader.node().apply({ data: Buffer.from("x"), expectedTerm }), { code: "PROPOSAL_DROPPED" });
   });
 
   it("refuses proposals beyond the limit at once", async () => {
     const leader = await world.elected();
     for (let i = 0; i < 16_384; i++) leader.node().apply({ data: Buffer.from("x") });
-    throws(() => leader.node().apply({ data: Buffer.from("x") }), code("SERVER_BUSY"));
+    throws(() => leader.node().apply({ data: Buffer.from("x") }), { code: "SERVER_BUSY" });
     await world.time.until("room again", () => leader.texts().length === 16_384);
     leader.node().apply({ data: Buffer.from("y") });
   });
@@ -89,10 +91,7 @@ describe("raft host: proposals, failures and restarts", () => {
   });
 
   it("keeps a leader that was cut off from telling its proposals applied, and overwrites them", async () => {
-    await world.write("one");
-    const old = world.leader() as TestStore;
-    world.net.isolate(old.name, world.names);
-    old.node().apply({ data: Buffer.from("lost"), context: "lost" });
+    const old = await proposeCutOff();
     await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
     await world.write("two", world.others(old));
     world.net.heal();
@@ -104,10 +103,7 @@ describe("raft host: proposals, failures and restarts", () => {
   });
 
   it("reports a proposal as overwritten for certain when another leader's entry took its index", async () => {
-    await world.write("one");
-    const old = world.leader() as TestStore;
-    world.net.isolate(old.name, world.names);
-    old.node().apply({ data: Buffer.from("lost"), context: "lost" });
+    const old = await proposeCutOff();
     await world.time.until("a new leader", () => world.others(old).some((store) => store.node().isLeader));
     world.net.heal();
     await world.time.until("dropped", () => old.machine().dropped.length > 0);
@@ -115,10 +111,7 @@ describe("raft host: proposals, failures and restarts", () => {
   });
 
   it("reports a proposal as perhaps applied when its leader stays cut off", async () => {
-    await world.write("one");
-    const old = world.leader() as TestStore;
-    world.net.isolate(old.name, world.names);
-    old.node().apply({ data: Buffer.from("lost"), context: "lost" });
+    const old = await proposeCutOff();
     await world.time.until("given up", () => old.machine().dropped.length > 0);
     deepEqual(old.machine().dropped, [{ context: "lost", code: "NOT_LEADER", maybeApplied: true }]);
     ok(old.machine().happened.includes("stops leading"));
@@ -126,19 +119,13 @@ describe("raft host: proposals, failures and restarts", () => {
 
   it("holds back a group whose state machine waits, and no other", async () => {
     const [first] = world.stores as [TestStore];
-    const peers = world.stores.map(({ storeId }) => ({ peerId: 20 + storeId, storeId, role: "voter" as const }));
-    for (const store of world.stores) store.addGroup(8, 20 + store.storeId, peers);
+    world.addGroup(8, [voter(1, 21), voter(2, 22), voter(3, 23)]);
     await world.write("warm", world.stores, 8);
     await world.write("one");
-    let release: () => void = () => undefined;
-    first.machine().beforeApply = () =>
-      new Promise((resolve) => {
-        release = resolve;
-      });
+    const release = first.machine().holdApplying();
     await world.write("two", world.others(first));
     await world.write("free", world.stores, 8);
     deepEqual(first.texts(), ["one"]);
-    first.machine().beforeApply = undefined;
     release();
     await world.time.until("applied after the wait", () => first.texts().includes("two"));
   });
@@ -149,7 +136,7 @@ describe("raft host: proposals, failures and restarts", () => {
     old.machine().beforeApply = () => {
       throw new Error("disk on fire");
     };
-    old.node().apply({ data: Buffer.from("two"), context: "two" });
+    old.propose("two");
     await world.time.until("error", () => old.node().status().state === "error");
     ok(/entries \d+ to \d+ failed: disk on fire/.test(old.node().status().error?.message ?? ""));
     ok(old.machine().happened.some((what) => what.startsWith("error ")));
@@ -166,11 +153,11 @@ describe("raft host: proposals, failures and restarts", () => {
       new Promise((_resolve, reject) => {
         fail = reject;
       });
-    old.node().apply({ data: Buffer.from("two"), context: "two" });
+    old.propose("two");
     await world.time.advance(50);
-    old.node().apply({ data: Buffer.from("three"), context: "three" });
+    old.propose("three");
     await world.time.advance(50);
-    old.node().apply({ data: Buffer.from("four"), context: "four" });
+    old.propose("four");
     fail(new Error("disk on fire"));
     await world.time.until("error", () => old.node().status().state === "error");
     const fates = old.machine().dropped.map(({ context, maybeApplied }) => [context, maybeApplied]);
@@ -187,63 +174,28 @@ describe("raft host: proposals, failures and restarts", () => {
 
   it("moves leadership where it is told to", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [target] = world.others(leader) as [TestStore];
-    let done = false;
-    void leader
-      .node()
-      .transferLeadershipTo(10 + target.storeId)
-      .then(() => {
-        done = true;
-      });
-    await world.time.until("transferred", () => done);
+    const [leader, target] = await world.leaderFirst();
+    await world.succeed(leader.node().transferLeadershipTo(10 + target.storeId));
     equal(world.leader(), target);
     await world.write("two");
   });
 
   it("fails a transfer to a voter that does not answer, and leads on", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [target] = world.others(leader) as [TestStore];
+    const [leader, target] = await world.leaderFirst();
     target.kill();
-    let failure: RheaError | undefined;
-    leader
-      .node()
-      .transferLeadershipTo(10 + target.storeId)
-      .catch((error: unknown) => {
-        failure = error as RheaError;
-      });
-    await world.time.until("failed", () => failure !== undefined);
+    const failure = await world.errorOf(leader.node().transferLeadershipTo(10 + target.storeId));
     equal(failure?.code, "TRANSFER_FAILED");
     await world.write("two");
   });
 
   it("hands all leaderships over before a store stops", async () => {
     const groups = [21, 22, 23, 24];
-    for (const groupId of groups) {
-      const peers = world.stores.map(({ storeId }) => ({
-        peerId: groupId * 10 + storeId,
-        storeId,
-        role: "voter" as const,
-      }));
-      for (const store of world.stores) store.addGroup(groupId, groupId * 10 + store.storeId, peers);
-    }
+    for (const groupId of groups) world.addGroup(groupId);
     const first = world.store(1);
     for (const groupId of groups) await world.write("x", world.stores, groupId);
-    for (const groupId of groups) {
-      const leader = world.leader(groupId) as TestStore;
-      if (leader !== first)
-        leader
-          .node(groupId)
-          .transferLeadershipTo(groupId * 10 + 1)
-          .catch(() => undefined);
-    }
-    await world.time.until("the first store leads", () => first.host.stats().leaders >= groups.length);
-    let done = false;
-    void first.host.transferAllLeaders(5_000).then(() => {
-      done = true;
-    });
-    await world.time.until("handed over", () => done);
+    await world.moveLeaders(groups, first);
+    await world.succeed(first.host.transferAllLeaders(5_000));
     equal(first.host.stats().leaders, 0);
   });
 
@@ -257,23 +209,22 @@ describe("raft host: proposals, failures and restarts", () => {
     store.data = new Map();
     await store.open();
     const options = { ...data, stateMachine: { onApply: () => undefined } };
-    throws(() => store.host.createGroup(options), code("CORRUPTION"));
-    throws(() => store.host.createGroup({ ...options, applied: 1 }), code("CORRUPTION"));
+    throws(() => store.host.createGroup(options), { code: "CORRUPTION" });
+    throws(() => store.host.createGroup({ ...options, applied: 1 }), { code: "CORRUPTION" });
   });
 
   it("refuses a peer id that was destroyed, and takes no messages for it", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [gone] = world.others(leader) as [TestStore];
+    const [, gone] = await world.leaderFirst();
     await gone.host.destroyGroup(7, { confVer: 2, version: 1 });
     await world.time.advance(2_000);
     equal(gone.host.group(7), undefined);
     deepEqual(gone.unknown, []);
-    throws(() => gone.addGroup(7, 10 + gone.storeId, []), code("OPERATION_REFUSED"));
+    throws(() => gone.addGroup(7, 10 + gone.storeId, []), { code: "OPERATION_REFUSED" });
   });
 
   it("starts a group after an index, with that index's term", async () => {
-    const peers = world.stores.map(({ storeId }) => ({ peerId: 30 + storeId, storeId, role: "voter" as const }));
+    const peers = world.stores.map(({ storeId }) => voter(storeId, 30 + storeId));
     const confState = { voters: [31, 32, 33], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
     const applied: number[] = [];
     for (const store of world.stores) {
@@ -288,10 +239,7 @@ describe("raft host: proposals, failures and restarts", () => {
     }
     await world.time.until("a leader", () => world.store(1).node(9).isLeader);
     ok(world.store(1).node(9).term > 5);
-    world
-      .store(1)
-      .node(9)
-      .apply({ data: Buffer.from("x") });
+    world.store(1).propose("x", 9);
     await world.time.until("applied", () => applied.length > 0);
     deepEqual(applied, [7]);
   });

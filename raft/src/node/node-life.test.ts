@@ -1,23 +1,24 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
 import type { ReplicatorChange } from "./api.js";
-import { TestWorld, type TestStore } from "./testing/test-store.js";
+import { deferred } from "./deferred.js";
+import { follow, TestWorld, type TestStore } from "./testing/test-store.js";
+
+const SHORT_LOG = { maxLogEntries: 20 };
 
 describe("raft node: what its user sees", () => {
   let world: TestWorld;
   const events = (changes: readonly ReplicatorChange[]): string[] =>
     changes.map(({ peer, state }) => `${peer.peerId} ${state}`);
 
-  /** Starts a group, and restarts a follower after the leader's log was cut: it needs a snapshot. */
-  async function restartBehind(): Promise<TestStore> {
-    await world.start(3, [7], { maxLogEntries: 20 });
-    const leader = await world.elected();
-    const [behind] = world.others(leader) as [TestStore];
+  /** Starts a group, kills a follower, and writes 30 texts until the leader's log is cut: the follower needs a snapshot. */
+  async function leaveBehind(limits = SHORT_LOG, padding = ""): Promise<{ leader: TestStore; behind: TestStore }> {
+    await world.start(3, [7], limits);
+    const [leader, behind] = await world.leaderFirst();
     behind.kill();
-    for (let i = 0; i < 30; i++) await world.write(`w${i}`, [leader]);
+    for (let i = 0; i < 30; i++) await world.write(`w${i}${padding}`, [leader]);
     await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
-    await behind.open({ maxLogEntries: 20 });
-    return behind;
+    return { leader, behind };
   }
 
   beforeEach(() => {
@@ -84,9 +85,8 @@ describe("raft node: what its user sees", () => {
 
   it("pairs following and leading, over an election and a shutdown", async () => {
     await world.start(3);
-    const leader = await world.elected();
     await world.write("one");
-    const [follower, other] = world.others(leader) as [TestStore, TestStore];
+    const [leader, follower, other] = await world.leaderFirst();
     const told: string[] = [];
     for (const store of [follower, other]) {
       const machine = store.machine();
@@ -118,7 +118,7 @@ describe("raft node: what its user sees", () => {
 
   it("tells how replication goes: peers that come, fall silent, come back and are removed", async () => {
     const changes: ReplicatorChange[] = [];
-    world.onReplicator = (change) => changes.push(change);
+    world.hostOptions = { onReplicatorStateChange: (change) => changes.push(change) };
     await world.start(3);
     const leader = await world.elected();
     await world.write("one");
@@ -134,14 +134,7 @@ describe("raft node: what its user sees", () => {
     await world.time.until("back", () => events(changes).includes(`${a} online`));
     await world.time.advance(3_000);
     changes.length = 0;
-    let isRemoved = false;
-    void leader
-      .node()
-      .removePeer(b)
-      .then(() => {
-        isRemoved = true;
-      });
-    await world.time.until("removed", () => isRemoved);
+    await world.succeed(leader.node().removePeer(b));
     await world.time.advance(2_000);
     deepEqual(events(changes), [`${b} destroyed`]);
     changes.length = 0;
@@ -173,10 +166,9 @@ describe("raft node: what its user sees", () => {
 
   it("has figures, and says them in words", async () => {
     await world.start(3);
-    const leader = await world.elected();
     await world.write("a");
     await world.write("bb");
-    const [slow] = world.others(leader) as [TestStore];
+    const [leader, slow] = await world.leaderFirst();
     world.net.isolate(slow.name, world.names);
     await world.write("ccc", world.others(slow));
     const { proposals, apply, replication, applied, committed, snapshots } = leader.node().metrics();
@@ -196,13 +188,8 @@ describe("raft node: what its user sees", () => {
   it("acknowledges nothing that its earlier life in this process has on its way to the disk", async () => {
     await world.start(3);
     await world.write("one");
-    const leader = await world.elected();
-    const [follower] = world.others(leader) as [TestStore];
-    let release: () => void = () => undefined;
-    const gate = new Promise<void>((resolve) => {
-      release = resolve;
-    });
-    follower.disk.intercept = (call) => (call === "datasync" ? gate : undefined);
+    const [leader, follower] = await world.leaderFirst();
+    const release = follower.holdSyncs();
     await world.write("two", [leader]);
     await world.time.advance(100);
     const { lastIndex } = leader.log.group(7) ?? { lastIndex: 0 };
@@ -212,11 +199,7 @@ describe("raft node: what its user sees", () => {
     await node.join();
     const { groupId, peerId, confState, peers, applied } = follower.machine().data;
     follower.host.createGroup({ groupId, peerId, stateMachine: follower.machine(), applied, confState, peers });
-    const match = (): number =>
-      leader
-        .node()
-        .status()
-        .progress.find((peer) => peer.peerId === peerId)?.match ?? 0;
+    const match = (): number => leader.progressOf(follower)?.match ?? 0;
     await world.time.advance(500);
     ok(match() < lastIndex, `${match()} of ${lastIndex} is acknowledged`);
     release();
@@ -228,11 +211,7 @@ describe("raft node: what its user sees", () => {
     await world.start(1);
     const store = world.store(1);
     await world.write("one");
-    let release: () => void = () => undefined;
-    store.machine().beforeApply = () =>
-      new Promise((resolve) => {
-        release = resolve;
-      });
+    const release = store.machine().holdApplying();
     const node = store.node();
     node.apply({ data: Buffer.from("two"), context: "two" });
     await world.time.advance(100);
@@ -254,7 +233,6 @@ describe("raft node: what its user sees", () => {
     ok(data !== undefined);
     const { groupId, peerId, confState, peers, applied } = data;
     const stateMachine = store.machine();
-    stateMachine.beforeApply = undefined;
     store.host.createGroup({ groupId, peerId, stateMachine, applied, confState, peers });
     await world.write("three");
     deepEqual(store.texts(), ["one", "two", "three"]);
@@ -264,9 +242,8 @@ describe("raft node: what its user sees", () => {
     for (const kind of ["thrown", "rejected"] as const) {
       it(`${kind} by onApply: with the entry's index, and the others go on`, async () => {
         await world.start(3);
-        const leader = await world.elected();
         await world.write("one");
-        const [broken] = world.others(leader) as [TestStore];
+        const [leader, broken] = await world.leaderFirst();
         broken.machine().beforeApply = () => {
           if (kind === "thrown") throw new Error("cannot");
           return Promise.reject(new Error("cannot"));
@@ -286,19 +263,15 @@ describe("raft node: what its user sees", () => {
 
     it("thrown by onConfigurationCommitted", async () => {
       await world.start(3);
-      const leader = await world.elected();
       await world.write("one");
-      const [broken, healthy] = world.others(leader) as [TestStore, TestStore];
+      const [leader, broken, healthy] = await world.leaderFirst();
       const { applied } = leader.node();
       Object.assign(broken.machine(), {
         onConfigurationCommitted: () => {
           throw new Error("no such peer");
         },
       });
-      void leader
-        .node()
-        .removePeer(10 + healthy.storeId)
-        .catch(() => undefined);
+      follow(leader.node().removePeer(10 + healthy.storeId));
       await world.time.until("in error", () => broken.node().status().state === "error");
       match(
         broken.node().status().error?.message ?? "",
@@ -307,7 +280,8 @@ describe("raft node: what its user sees", () => {
     });
 
     it("rejected by onSnapshotLoad", async () => {
-      const behind = await restartBehind();
+      const { behind } = await leaveBehind();
+      await behind.open(SHORT_LOG);
       behind.machine().beforeLoad = () => Promise.reject(new Error("cannot read it"));
       await world.time.until("in error", () => behind.node().status().state === "error");
       match(behind.node().status().error?.message ?? "", /loading the snapshot at \d+ failed: cannot read it/);
@@ -315,38 +289,31 @@ describe("raft node: what its user sees", () => {
   });
 
   it("removes the staged snapshot of a peer that is destroyed before it was loaded", async () => {
-    const behind = await restartBehind();
-    let release: () => void = () => undefined;
-    behind.machine().beforeLoad = () =>
-      new Promise((resolve) => {
-        release = resolve;
-      });
+    const { behind } = await leaveBehind();
+    await behind.open(SHORT_LOG);
+    const gate = deferred();
+    behind.machine().beforeLoad = () => gate.promise;
     await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
     await world.time.advance(50);
     equal((await behind.disk.list("snapshots")).length, 1);
     behind.createsPeers = false;
     void behind.host.destroyGroup(7, { confVer: 9, version: 1 });
     await world.time.advance(100);
-    release();
+    gate.resolve();
     await world.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
     deepEqual(behind.fatal, []);
   });
 
   it("refuses a snapshot for which there is no space, cleans up, and takes it when there is", async () => {
-    await world.start(3, [7], { maxLogEntries: 20 });
-    const leader = await world.elected();
-    const [behind] = world.others(leader) as [TestStore];
-    behind.kill();
-    for (let i = 0; i < 30; i++) await world.write(`w${i}`, [leader]);
-    await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
+    const { leader, behind } = await leaveBehind();
     let isFull = true;
     behind.disk.intercept = (call, path) => {
       if (isFull && call === "write" && path.startsWith("snapshots/")) {
         throw Object.assign(new Error("write"), { code: "ENOSPC" });
       }
     };
-    await behind.open({ maxLogEntries: 20 });
+    await behind.open(SHORT_LOG);
     await world.time.until("refused", () => behind.lines.some((line) => line.includes("DISK_FULL")));
     await world.time.until("told", () => leader.lines.some((line) => line.includes("DISK_FULL")));
     let saved = 0;
@@ -362,13 +329,8 @@ describe("raft node: what its user sees", () => {
   });
 
   it("sends snapshots no faster than the limit of the host", async () => {
-    const limits = { maxLogEntries: 20, maxSnapshotBytesPerSecond: 100_000 };
-    await world.start(3, [7], limits);
-    const leader = await world.elected();
-    const [behind] = world.others(leader) as [TestStore];
-    behind.kill();
-    for (let i = 0; i < 30; i++) await world.write(`${i} ${"x".repeat(10_000)}`, [leader]);
-    await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 15, 60_000);
+    const limits = { ...SHORT_LOG, maxSnapshotBytesPerSecond: 100_000 };
+    const { behind } = await leaveBehind(limits, "x".repeat(10_000));
     await behind.open(limits);
     let startMs = 0;
     world.net.sim.intercept = (path, _from, to, bytes) => {

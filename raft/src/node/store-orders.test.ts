@@ -11,16 +11,7 @@ const entry = (index: number, type: EntryType = "normal"): Entry => ({ term: 2, 
 describe("a group's orders to store", () => {
   const order = (orders: StoreOrders, entries: readonly Entry[], hardState?: HardState): readonly LogRecord[] => {
     const records: LogRecord[] = [];
-    const { term, vote, commit } = hardState ?? { term: 0, vote: 0, commit: 0 };
-    const message = makeMessage({
-      type: "storageAppend",
-      to: LOCAL_APPEND_THREAD,
-      from: 1,
-      entries,
-      term,
-      vote,
-      commit,
-    });
+    const message = makeMessage({ type: "storageAppend", to: LOCAL_APPEND_THREAD, from: 1, entries, ...hardState });
     orders.take("group", message, { records, awaited: [] });
     return records;
   };

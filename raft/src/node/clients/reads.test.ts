@@ -1,5 +1,5 @@
 import { equal, ok } from "node:assert/strict";
-import { follow, TestWorld, type TestStore } from "../testing/test-store.js";
+import { follow, TestWorld, voter, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: linearizable reads", () => {
   let world: TestWorld;
@@ -45,8 +45,7 @@ describe("raft host: linearizable reads", () => {
 
   it("does not serve a read on a follower that is cut off", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [follower] = world.others(leader) as [TestStore];
+    const [, follower] = await world.leaderFirst();
     world.net.isolate(follower.name, world.names);
     const read = follow(follower.node().readIndex());
     await world.time.until("given up", () => read.error !== undefined);
@@ -55,8 +54,7 @@ describe("raft host: linearizable reads", () => {
 
   it("repeats a follower's question that was lost", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [follower] = world.others(leader) as [TestStore];
+    const [leader, follower] = await world.leaderFirst();
     world.net.cut(follower.name, leader.name);
     const read = follow(follower.node().readIndex());
     await world.time.advance(10);
@@ -80,8 +78,7 @@ describe("raft host: linearizable reads", () => {
 
   it("knows where a peer is also when another one passes its question on", async () => {
     await world.write("one");
-    const old = world.leader() as TestStore;
-    const [next, asking] = world.others(old) as [TestStore, TestStore];
+    const [old, next, asking] = await world.leaderFirst();
     world.net.isolate(asking.name, [next.name]);
     const transfer = follow(old.node().transferLeadershipTo(next.node().peerId));
     await world.time.until("transferred", () => transfer.done && next.node().isLeader);
@@ -99,18 +96,12 @@ describe("raft host: linearizable reads", () => {
 
   it("waits on the reader until the index is applied there", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [follower] = world.others(leader) as [TestStore];
-    let release: () => void = () => undefined;
-    follower.machine().beforeApply = () =>
-      new Promise((resolve) => {
-        release = resolve;
-      });
+    const [leader, follower] = await world.leaderFirst();
+    const release = follower.machine().holdApplying();
     await world.write("two", [leader]);
     const read = follow(follower.node().readIndex());
     await world.time.advance(1_000);
     equal(read.done, false);
-    follower.machine().beforeApply = undefined;
     release();
     await world.time.until("read", () => read.done);
     ok(follower.texts().includes("two"));
@@ -118,13 +109,8 @@ describe("raft host: linearizable reads", () => {
 
   it("gives up where the index is known but not applied in the end", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [follower] = world.others(leader) as [TestStore];
-    let release: () => void = () => undefined;
-    const released = new Promise<void>((resolve) => {
-      release = resolve;
-    });
-    follower.machine().beforeApply = () => released;
+    const [leader, follower] = await world.leaderFirst();
+    const release = follower.machine().holdApplying();
     await world.write("two", [leader]);
     const read = follow(follower.node().readIndex());
     await world.time.until("given up", () => read.error !== undefined);
@@ -134,7 +120,7 @@ describe("raft host: linearizable reads", () => {
 
   it("completes within the turn where one voter decides alone", async () => {
     const store = world.store(1);
-    store.addGroup(9, 91, [{ peerId: 91, storeId: 1, role: "voter" }]);
+    world.addGroup(9, [voter(1, 91)]);
     await world.write("x", [store], 9);
     const before = world.time.nowMs;
     const read = follow(store.node(9).readIndex());
@@ -144,7 +130,7 @@ describe("raft host: linearizable reads", () => {
 
   it("shows every acknowledged write after a single voter was killed and restarted", async () => {
     const store = world.store(1);
-    store.addGroup(9, 91, [{ peerId: 91, storeId: 1, role: "voter" }]);
+    world.addGroup(9, [voter(1, 91)]);
     for (let i = 0; i < 10; i++) await world.write(`x${i}`, [store], 9);
     const data = store.data.get(9);
     ok(data);

@@ -1,6 +1,5 @@
 import { deepEqual } from "node:assert/strict";
-import type { PeerInfo } from "../api.js";
-import { TestWorld } from "../testing/test-store.js";
+import { TestWorld, voter } from "../testing/test-store.js";
 
 const HOPELESS = 1_000;
 const WINNABLE = 20;
@@ -11,9 +10,9 @@ describe("groups that can elect a leader", () => {
     await world.start(4, []);
     /** Adds groups with a voter on each of these stores. */
     const add = (first: number, count: number, ...on: readonly number[]): number[] => {
-      const peers = on.map((storeId): PeerInfo => ({ peerId: 10 + storeId, storeId, role: "voter" }));
+      const peers = on.map((storeId) => voter(storeId));
       const ids = Array.from({ length: count }, (_, i) => first + i);
-      for (const id of ids) for (const storeId of on) world.store(storeId).addGroup(id, 10 + storeId, peers);
+      for (const id of ids) world.addGroup(id, peers);
       return ids;
     };
     for (const lost of [3, 4]) world.net.isolate(`store-${lost}`, world.names);

@@ -65,9 +65,9 @@ describe("raft host: elections", () => {
     for (const groupId of groups) await world.write("after", [first, second], groupId);
     await world.time.advance(2_000);
     await last.open();
-    const isThere = () => groups.every((groupId) => last.machines.get(groupId)?.data.texts.includes("after") === true);
+    const isThere = () => groups.every((groupId) => last.hasApplied("after", groupId));
     await world.time.until("the last one has all", isThere);
-    const snapshots = groups.flatMap((id) => last.machine(id).happened.filter((what) => what.startsWith("snapshot")));
+    const snapshots = groups.flatMap((id) => last.machine(id).eventsOf("snapshot"));
     deepEqual(snapshots, []);
   });
 
@@ -75,13 +75,7 @@ describe("raft host: elections", () => {
     const world = new TestWorld();
     await world.start(5);
     await world.write("one");
-    const dead = await world.elected();
-    const [low, middle, high, alsoDead] = world.stores.filter((store) => store !== dead) as [
-      TestStore,
-      TestStore,
-      TestStore,
-      TestStore,
-    ];
+    const [dead, low, middle, high, alsoDead] = await world.leaderFirst();
     world.net.cut(low.name, high.name);
     await world.write("two", [low, middle, high]);
     alsoDead.kill();

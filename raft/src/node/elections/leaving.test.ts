@@ -1,5 +1,4 @@
 import { equal, ok, rejects } from "node:assert/strict";
-import type { PeerInfo } from "../api.js";
 import { TestWorld, type TestStore } from "../testing/test-store.js";
 
 const GROUPS = [21, 22, 23, 24, 25, 26, 27, 28];
@@ -16,7 +15,7 @@ function leave(store: TestStore): { doneMs: number } {
 
 function leaderStarts(world: TestWorld): number {
   const starts = world.stores.flatMap((store) =>
-    GROUPS.map((groupId) => store.machine(groupId).happened.filter((line) => line.startsWith("leads")).length),
+    GROUPS.map((groupId) => store.machine(groupId).eventsOf("leads").length),
   );
   return starts.reduce((sum, count) => sum + count, 0);
 }
@@ -32,9 +31,9 @@ describe("processes that stop", () => {
   });
 
   afterEach(async () => {
-    for (const { fatal, isOpen, host } of world.stores.filter((store) => store.isOpen)) {
+    for (const { fatal, host } of world.stores.filter((store) => store.isOpen)) {
       equal(fatal[0], undefined);
-      if (isOpen) await host.close();
+      await host.close();
     }
   });
 
@@ -77,19 +76,14 @@ describe("processes that stop", () => {
     await first.open();
     await world.time.advance(2_000);
     const leader = await world.elected(21);
-    const peer = leader
-      .node(21)
-      .listPeers()
-      .find(({ storeId }) => storeId === 1) as PeerInfo;
-    await Promise.all([leader.node(21).transferLeadershipTo(peer.peerId), world.time.advance(1_000)]);
+    await Promise.all([leader.node(21).transferLeadershipTo(first.node(21).peerId), world.time.advance(1_000)]);
     ok(first.node(21).isLeader);
   });
 
   it("do not stand in the way of others that are to be elected", async () => {
     const [first, second, third] = world.stores as [TestStore, TestStore, TestStore];
     const more = Array.from({ length: 56 }, (_, i) => 100 + i);
-    const peers = world.stores.map(({ storeId }): PeerInfo => ({ peerId: 10 + storeId, storeId, role: "voter" }));
-    for (const groupId of more) for (const store of world.stores) store.addGroup(groupId, 10 + store.storeId, peers);
+    for (const groupId of more) world.addGroup(groupId);
     for (const groupId of more) await world.elected(groupId);
     const outcome = leave(first);
     await world.time.until("it has left", () => outcome.doneMs < Infinity);

@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
-import { createRandom } from "@rhea/testkit";
+import { createRandom, type SimRandom } from "@rhea/testkit";
 import type { PeerInfo } from "../api.js";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { follow, TestWorld, type TestStore } from "../testing/test-store.js";
 
 const STORES = 6;
 const COUNT = 12;
@@ -27,13 +27,12 @@ class Story {
   readonly written = new Set<string>();
   readonly outcomes = new Map<string, number>();
   readonly surprises: string[] = [];
-  readonly #int: (bound: number) => number;
+  readonly #random: SimRandom;
   #texts = 0;
 
   constructor(seed: number) {
     this.world = new TestWorld(seed);
-    const rng = createRandom(seed * 7_919);
-    this.#int = (bound) => rng.int(bound);
+    this.#random = createRandom(seed * 7_919);
   }
 
   async run(steps: number): Promise<void> {
@@ -44,7 +43,7 @@ class Story {
     for (let i = 0; i < steps; i++) {
       this.#collect();
       await this.#step();
-      await world.time.advance(this.#int(400));
+      await world.time.advance(this.#random.int(400));
     }
     world.net.heal();
     this.#collect();
@@ -58,27 +57,23 @@ class Story {
     }
   }
 
-  #pick<T>(of: readonly T[]): T {
-    return of[this.#int(of.length)] as T;
-  }
-
   async #step(): Promise<void> {
     const { world } = this;
     const leader = world.leader();
-    switch (this.#int(12)) {
+    switch (this.#random.int(12)) {
       case 0: {
         const open = world.stores.filter(({ isOpen }) => isOpen);
-        if (open.length > STORES - 2) this.#pick(open).kill();
+        if (open.length > STORES - 2) this.#random.pick(open).kill();
         return;
       }
       case 1:
       case 2: {
         const closed = world.stores.filter(({ isOpen }) => !isOpen);
-        if (closed.length > 0) await this.#pick(closed).open();
+        if (closed.length > 0) await this.#random.pick(closed).open();
         return;
       }
       case 3:
-        world.net.isolate(this.#pick(world.names), world.names);
+        world.net.isolate(this.#random.pick(world.names), world.names);
         return;
       case 4:
       case 5:
@@ -92,22 +87,19 @@ class Story {
   #ask(leader: TestStore): void {
     const node = leader.node();
     const text = `text ${++this.#texts}`;
-    node.readIndex().then(
-      () => undefined,
-      () => undefined,
-    );
+    follow(node.readIndex());
     try {
-      node.apply({ data: Buffer.from(text), context: text });
+      leader.propose(text);
     } catch {
       // Not taken in: nothing is promised.
     }
     const peer = (role: PeerInfo["role"]): PeerInfo => {
-      const storeId = 1 + this.#int(STORES);
+      const storeId = 1 + this.#random.int(STORES);
       return { peerId: 10 + storeId, storeId, role };
     };
     const some = (role: PeerInfo["role"]): PeerInfo[] => {
       const chosen = new Map<number, PeerInfo>();
-      for (let i = 1 + this.#int(4); i > 0; i--) {
+      for (let i = 1 + this.#random.int(4); i > 0; i--) {
         const one = peer(role);
         chosen.set(one.peerId, one);
       }
@@ -122,14 +114,16 @@ class Story {
       () => node.resetLearners(some("learner")),
       () => node.transferLeadershipTo("any"),
     ];
-    this.#pick(requests)().then(
-      () => this.#note("success"),
-      (thrown: unknown) => {
-        const { code, message } = thrown as RheaError;
-        this.#note(code);
-        if (!EXPECTED.has(code)) this.surprises.push(`${code}: ${message}`);
-      },
-    );
+    this.#random
+      .pick(requests)()
+      .then(
+        () => this.#note("success"),
+        (thrown: unknown) => {
+          const { code, message } = thrown as RheaError;
+          this.#note(code);
+          if (!EXPECTED.has(code)) this.surprises.push(`${code}: ${message}`);
+        },
+      );
   }
 
   #note(outcome: string): void {
@@ -156,16 +150,10 @@ describe("raft host: random changes of the configuration among failures", () => 
       // Requests that were under way end, and what they brought in and gave up is out again.
       await world.time.advance(5_000);
       const leader = await world.elected();
-      leader.node().apply({ data: Buffer.from("end"), context: "end" });
-      const stores = leader
-        .node()
-        .listPeers()
-        .map(({ storeId }) => world.store(storeId));
-      await world.time.until(
-        "all members have all",
-        () => stores.every((store) => store.machines.get(7)?.data.texts.includes("end") === true),
-        60_000,
-      );
+      leader.propose("end");
+      const { peers } = leader.node().status();
+      const stores = peers.map(({ storeId }) => world.store(storeId));
+      await world.time.until("all members have all", () => stores.every((store) => store.hasApplied("end")), 60_000);
       for (const store of stores) {
         deepEqual(store.texts(), leader.texts(), `${store.name} applied something else`);
         deepEqual(store.node().status().confState, leader.node().status().confState, store.name);

@@ -1,9 +1,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { EMPTY_CONF_STATE } from "../../core/index.js";
 import type { PeerInfo } from "../api.js";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
-
-const voter = (storeId: number, peerId = 10 + storeId): PeerInfo => ({ peerId, storeId, role: "voter" });
-const learner = (storeId: number, peerId = 10 + storeId): PeerInfo => ({ peerId, storeId, role: "learner" });
+import { learner, rolesOf, TestWorld, voter, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: changes of the configuration", () => {
   let world: TestWorld;
@@ -14,12 +12,12 @@ describe("raft host: changes of the configuration", () => {
     return request;
   }
 
-  const roles = (store: TestStore): string =>
-    store
-      .node()
-      .listPeers()
-      .map(({ peerId, role }) => `${peerId}${role === "voter" ? "" : "l"}`)
-      .join(" ");
+  const roles = (store: TestStore): string => rolesOf(store.node().listPeers());
+  /** The member on a store, as `at` knows it. */
+  const memberOn = (storeId: number, at: TestStore): PeerInfo | undefined => {
+    const peers = at.node().listPeers();
+    return peers.find((peer) => peer.storeId === storeId);
+  };
 
   beforeEach(async () => {
     world = new TestWorld();
@@ -35,16 +33,16 @@ describe("raft host: changes of the configuration", () => {
     await world.succeed(leader.node().addPeer(voter(4)));
     deepEqual(leader.node().status().confState.voters, [11, 12, 13, 14]);
     ok(fourth.texts().includes("one"), "it had the log before it voted");
-    const configurations = leader.machine().happened.filter((line) => line.startsWith("configuration"));
-    deepEqual(configurations, ["configuration 11,12,13,14l", "configuration 11,12,13,14"]);
+    const configurations = leader.machine().eventsOf("configuration");
+    deepEqual(configurations, ["configuration 11 12 13 14l", "configuration 11 12 13 14"]);
   });
 
   it("adds a voter at once where the caller vouches for it", async () => {
     await world.addStore();
     const leader = await world.elected();
     await world.succeed(leader.node().addPeer(voter(4), { withoutCatchUp: true }));
-    const configurations = leader.machine().happened.filter((line) => line.startsWith("configuration"));
-    deepEqual(configurations, ["configuration 11,12,13,14"]);
+    const configurations = leader.machine().eventsOf("configuration");
+    deepEqual(configurations, ["configuration 11 12 13 14"]);
   });
 
   it("gives up a learner that gets nowhere, says how far it came, and takes it out again", async () => {
@@ -55,13 +53,7 @@ describe("raft host: changes of the configuration", () => {
     equal(error?.code, "OPERATION_REFUSED");
     match(error.message, /addPeer: peer 19 is not catching up: it has no log entries, and made no progress for \d+ ms/);
     ok(tookMs >= 5_900 && tookMs < 9_000, `${tookMs} ms`);
-    deepEqual(leader.node().status().confState, {
-      voters: [11, 12, 13],
-      learners: [],
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    });
+    deepEqual(leader.node().status().confState, { ...EMPTY_CONF_STATE, voters: [11, 12, 13] });
     await world.succeed(leader.node().addPeer(learner(9)));
   });
 
@@ -105,18 +97,11 @@ describe("raft host: changes of the configuration", () => {
 
   it("changes several voters in one joint change, with the new ones caught up first", async () => {
     const [fourth, fifth] = [await world.addStore(), await world.addStore()];
-    const leader = await world.elected();
-    const leaving = world.others(leader).find(({ storeId }) => storeId <= 3) as TestStore;
+    const [leader, leaving] = await world.leaderFirst();
     const staying = [1, 2, 3].filter((id) => id !== leaving.storeId).map((id) => voter(id));
     await world.succeed(leader.node().changePeers([...staying, voter(4), voter(5)]));
     const voters = [...staying.map(({ peerId }) => peerId), 14, 15].sort((a, b) => a - b);
-    deepEqual(leader.node().status().confState, {
-      voters,
-      learners: [],
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    });
+    deepEqual(leader.node().status().confState, { ...EMPTY_CONF_STATE, voters });
     ok(fourth.texts().includes("one") && fifth.texts().includes("one"));
     await world.write("two", [leader, fourth, fifth]);
     await world.succeed(leader.node().changePeers([...staying, voter(4), voter(5)]));
@@ -149,8 +134,7 @@ describe("raft host: changes of the configuration", () => {
   });
 
   it("goes down to one voter that is not the leader, which is then alone", async () => {
-    const leader = await world.elected();
-    const [last] = world.others(leader) as [TestStore];
+    const [leader, last] = await world.leaderFirst();
     await world.succeed(leader.node().changePeers([voter(last.storeId)]));
     for (const store of world.others(last)) store.kill();
     await world.write("two", [last]);
@@ -230,8 +214,7 @@ describe("raft host: changes of the configuration", () => {
 
   it("does not say that a change failed which the next leader commits", async () => {
     await world.addStore();
-    const leader = await world.elected();
-    const [a, b] = world.others(leader) as [TestStore, TestStore];
+    const [leader, a, b] = await world.leaderFirst();
     // The leader's entry reaches one follower, but no answer comes back.
     world.net.sim.intercept = (path, from, to, bytes) =>
       path.includes("Messages") && to === leader.name && from !== leader.name ? undefined : bytes;
@@ -299,20 +282,14 @@ describe("raft host: changes of the configuration", () => {
     const leader = await world.elected();
     const nameless: PeerInfo = { peerId: 0, storeId: 4, role: "voter", address: "d.example:4" };
     await world.succeed(leader.node().addPeer(nameless));
-    const first = leader
-      .node()
-      .listPeers()
-      .find(({ storeId }) => storeId === 4);
+    const first = memberOn(4, leader);
     ok((first?.peerId ?? 0) > 1_000);
     equal(first?.role, "voter");
     equal(first.address, "d.example:4");
     await world.succeed(leader.node().addPeer(nameless));
     await world.succeed(leader.node().removePeer(first.peerId));
     await world.succeed(leader.node().addPeer({ ...nameless, role: "learner" }));
-    const second = leader
-      .node()
-      .listPeers()
-      .find(({ storeId }) => storeId === 4);
+    const second = memberOn(4, leader);
     ok((second?.peerId ?? 0) > first.peerId);
   });
 
@@ -320,13 +297,7 @@ describe("raft host: changes of the configuration", () => {
     const leader = await world.elected();
     await world.succeed(leader.node().addPeer({ ...voter(2), address: "b:2", priority: 7 }));
     await world.write("two");
-    for (const store of world.stores) {
-      const told = store
-        .node()
-        .listPeers()
-        .find(({ peerId }) => peerId === 12);
-      deepEqual(told, { ...voter(2), address: "b:2", priority: 7 });
-    }
+    for (const store of world.stores) deepEqual(memberOn(2, store), { ...voter(2), address: "b:2", priority: 7 });
     await world.succeed(leader.node().addPeer(voter(2)));
     const index = leader.node().status().lastIndex;
     await world.succeed(leader.node().addPeer({ ...voter(2), address: "b:2" }));
@@ -334,8 +305,7 @@ describe("raft host: changes of the configuration", () => {
   });
 
   it("hands leadership to the voter that follows closest where any will do", async () => {
-    const leader = await world.elected();
-    const [cut, near] = world.others(leader) as [TestStore, TestStore];
+    const [leader, cut, near] = await world.leaderFirst();
     world.net.isolate(cut.name, world.names);
     await world.write("two", [leader, near]);
     await world.time.advance(1_000);
@@ -348,8 +318,7 @@ describe("raft host: changes of the configuration", () => {
   });
 
   it("hands no leadership to a voter that is never to be elected, and of equals to the one of higher priority", async () => {
-    const leader = await world.elected();
-    const [never, low] = world.others(leader) as [TestStore, TestStore];
+    const [leader, never, low] = await world.leaderFirst();
     const fourth = await world.addStore();
     await world.succeed(leader.node().addPeer({ ...voter(4), priority: 9 }));
     await world.succeed(leader.node().addPeer({ ...voter(never.storeId), priority: 0 }));
@@ -365,27 +334,11 @@ describe("raft host: changes of the configuration", () => {
     await world.succeed(leader.node().addLearners([learner(4), learner(9)]));
     await world.time.advance(1_000);
     const [cut] = world.others(leader) as [TestStore];
-    deepEqual(
-      leader
-        .node()
-        .listAlivePeers()
-        .map(({ peerId }) => peerId),
-      [11, 12, 13],
-    );
-    deepEqual(
-      leader
-        .node()
-        .listAliveLearners()
-        .map(({ peerId }) => peerId),
-      [14],
-    );
+    equal(rolesOf(leader.node().listAlivePeers()), "11 12 13");
+    equal(rolesOf(leader.node().listAliveLearners()), "14l");
     cut.kill();
     await world.time.advance(2_000);
-    ok(
-      !leader
-        .node()
-        .listAlivePeers()
-        .some(({ storeId }) => storeId === cut.storeId),
-    );
+    const alive = leader.node().listAlivePeers();
+    ok(!alive.some(({ storeId }) => storeId === cut.storeId));
   });
 });

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { CliMethods, PeerRole } from "@rhea/proto";
+import { learner, TestWorld, voter, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: membership changes", () => {
   let world: TestWorld;
@@ -7,107 +8,86 @@ describe("raft host: membership changes", () => {
   beforeEach(async () => {
     world = new TestWorld();
     await world.start(3);
+    await world.write("one");
   });
 
   afterEach(() => world.assertNoFatal());
 
   it("adds a learner on a new store, promotes it, and removes another member", async () => {
-    await world.write("one");
     const fourth = await world.addStore();
     const leader = world.leader() as TestStore;
-    equal(await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" })), undefined);
-    await world.time.until("the learner has it all", () => fourth.machines.get(7)?.data.texts.includes("one") ?? false);
+    await world.succeed(leader.node().addPeer(learner(4)));
+    await world.time.until("the learner has it all", () => fourth.hasApplied("one"));
     deepEqual(fourth.unknown[0]?.startKey, Buffer.from("a"));
-    const progress = leader
-      .node()
-      .status()
-      .progress.find(({ peerId }) => peerId === 14);
-    equal(progress?.role, "learner");
-    await world.time.until("caught up", () =>
-      leader
-        .node()
-        .status()
-        .progress.every(({ isCaughtUp }) => isCaughtUp),
-    );
-    equal(await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "voter" })), undefined);
+    equal(leader.progressOf(fourth)?.role, "learner");
+    const progress = () => leader.node().status().progress;
+    await world.time.until("caught up", () => progress().every(({ isCaughtUp }) => isCaughtUp));
+    await world.succeed(leader.node().addPeer(voter(4)));
     deepEqual(leader.node().status().confState.voters, [11, 12, 13, 14]);
     const removed = world.stores.find((store) => store !== leader && store !== fourth) as TestStore;
-    equal(await world.errorOf(leader.node().removePeer(10 + removed.storeId)), undefined);
+    await world.succeed(leader.node().removePeer(10 + removed.storeId));
     await world.write("two", [leader, fourth]);
-    equal(fourth.node().listPeers().length, 3);
-    ok(
-      fourth
-        .node()
-        .listPeers()
-        .every(({ storeId }) => storeId !== 0),
-    );
+    const peers = fourth.node().listPeers();
+    equal(peers.length, 3);
+    ok(peers.every(({ storeId }) => storeId !== 0));
   });
 
   it("takes a repeated request as done", async () => {
     const leader = await world.elected();
-    await world.write("one");
-    equal(await world.errorOf(leader.node().addPeer({ peerId: 12, storeId: 2, role: "voter" })), undefined);
-    equal(await world.errorOf(leader.node().removePeer(99)), undefined);
+    await world.succeed(leader.node().addPeer(voter(2)));
+    await world.succeed(leader.node().removePeer(99));
   });
 
   it("refuses a second change while one runs", async () => {
-    await world.write("one");
     const leader = world.leader() as TestStore;
     await world.addStore();
-    const first = leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" });
-    const second = await world.errorOf(leader.node().addPeer({ peerId: 15, storeId: 4, role: "learner" }));
+    const first = leader.node().addPeer(learner(4));
+    const second = await world.errorOf(leader.node().addPeer(learner(4, 15)));
     equal(second?.code, "CONF_CHANGE_BUSY");
-    equal(await world.errorOf(first), undefined);
+    await world.succeed(first);
   });
 
   it("refuses changes that make no sense, with a reason", async () => {
-    await world.write("one");
     const node = (world.leader() as TestStore).node();
-    equal((await world.errorOf(node.addPeer({ peerId: 12, storeId: 9, role: "voter" })))?.code, "OPERATION_REFUSED");
-    equal((await world.errorOf(node.addPeer({ peerId: 12, storeId: 2, role: "learner" })))?.code, "OPERATION_REFUSED");
+    equal((await world.errorOf(node.addPeer(voter(9, 12))))?.code, "OPERATION_REFUSED");
+    equal((await world.errorOf(node.addPeer(learner(2))))?.code, "OPERATION_REFUSED");
     const follower = world.stores.find((store) => !store.node().isLeader) as TestStore;
     equal((await world.errorOf(follower.node().removePeer(11)))?.code, "NOT_LEADER");
   });
 
   it("gives a change that the state machine refuses no effect on any replica", async () => {
-    await world.write("one");
     for (const store of world.stores) store.machine().accept = ({ changes }) => changes[0]?.action !== "remove";
-    const leader = world.leader() as TestStore;
-    const victim = world.stores.find((store) => store !== leader) as TestStore;
+    const [leader, victim] = await world.leaderFirst();
     const error = await world.errorOf(leader.node().removePeer(10 + victim.storeId));
     equal(error?.code, "OPERATION_REFUSED");
     await world.write("two");
     for (const store of world.stores) deepEqual(store.node().status().confState.voters, [11, 12, 13]);
-    equal(await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" })), undefined);
+    await world.succeed(leader.node().addPeer(learner(4)));
   });
 
   it("lets a leader remove itself: it steps down and the others elect", async () => {
-    await world.write("one");
     const leader = world.leader() as TestStore;
-    equal(await world.errorOf(leader.node().removePeer(10 + leader.storeId)), undefined);
+    await world.succeed(leader.node().removePeer(10 + leader.storeId));
     equal(leader.node().isLeader, false);
-    const rest = world.stores.filter((store) => store !== leader);
+    const rest = world.others(leader);
     await world.time.until("a new leader", () => rest.some((store) => store.node().isLeader));
     await world.write("two", rest);
   });
 
   it("keeps a leader of two voters from removing itself: the other might never hear that it is alone", async () => {
-    await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [other, third] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
-    equal(await world.errorOf(leader.node().removePeer(10 + third.storeId)), undefined);
+    const [leader, other, third] = await world.leaderFirst();
+    await world.succeed(leader.node().removePeer(10 + third.storeId));
     equal((await world.errorOf(leader.node().removePeer(10 + leader.storeId)))?.code, "OPERATION_REFUSED");
     await world.time.until("the other knows", () => other.node().listPeers().length === 2);
-    equal(await world.errorOf(leader.node().transferLeadershipTo(10 + other.storeId)), undefined);
-    equal(await world.errorOf(other.node().removePeer(10 + leader.storeId)), undefined);
+    await world.succeed(leader.node().transferLeadershipTo(10 + other.storeId));
+    await world.succeed(other.node().removePeer(10 + leader.storeId));
     await world.write("two", [other]);
   });
 
   it("keeps the membership over a restart", async () => {
-    await world.write("one");
     await world.addStore();
     const leader = world.leader() as TestStore;
-    await world.errorOf(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
+    await world.errorOf(leader.node().addPeer(learner(4)));
     await world.write("two");
     for (const store of world.stores) store.kill();
     for (const store of world.stores) await store.open();
@@ -116,9 +96,7 @@ describe("raft host: membership changes", () => {
   });
 
   it("serves CliService from any process", async () => {
-    await world.write("one");
     const leader = world.leader() as TestStore;
-    const { CliMethods, PeerRole } = await import("@rhea/proto");
     const channel = world.net.of("tool").connect(leader.name);
     let peers: number[] = [];
     const ask = async (): Promise<void> => {
@@ -128,7 +106,7 @@ describe("raft host: membership changes", () => {
       peers = answer.peers.map(({ peerId }) => peerId);
       equal(answer.leader?.storeId, leader.storeId);
     };
-    equal(await world.errorOf(ask()), undefined);
+    await world.succeed(ask());
     deepEqual(peers, [11, 12, 13, 14]);
     const unknown = channel.unary(CliMethods.GetLeader, { groupId: 99 }, { timeoutMs: 1_000 }).then(() => undefined);
     equal((await world.errorOf(unknown))?.code, "REGION_NOT_FOUND");

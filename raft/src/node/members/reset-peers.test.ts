@@ -4,20 +4,17 @@ import type { Entry, Message } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { PeerInfo } from "../api.js";
 import { judgeAfterReset } from "./reset-peers.js";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
-
-const voter = (storeId: number): PeerInfo => ({ peerId: 10 + storeId, storeId, role: "voter" });
+import { TestWorld, voter, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: a configuration set by force", () => {
   let world: TestWorld;
 
   /** Cuts two of three off, and lets the third, which is returned, notice that it has no quorum. */
   async function loseQuorum(): Promise<{ left: TestStore; lost: [TestStore, TestStore] }> {
-    const left = await world.elected();
-    const lost = world.stores.filter((store) => store !== left) as [TestStore, TestStore];
+    const [left, first, second] = await world.leaderFirst();
     world.net.isolate(left.name, world.names);
     await world.time.until("no leader", () => left.node().leaderId === 0);
-    return { left, lost };
+    return { left, lost: [first, second] };
   }
 
   const writeAlone = async (store: TestStore, text: string): Promise<void> => {
@@ -108,8 +105,7 @@ describe("raft host: a configuration set by force", () => {
   });
 
   it("is refused where there is a leader, or the list makes no sense", async () => {
-    const leader = await world.elected();
-    const follower = world.stores.find((store) => store !== leader) as TestStore;
+    const [leader, follower] = await world.leaderFirst();
     for (const store of [leader, follower]) {
       const error = await world.errorOf(store.node().resetPeers([voter(store.storeId)]));
       equal(error?.code, "OPERATION_REFUSED");
@@ -158,8 +154,7 @@ describe("raft host: a configuration set by force", () => {
   });
 
   it("takes back a listed member that lacks nothing, and its uncommitted tail goes", async () => {
-    const leader = await world.elected();
-    const [a, b] = world.stores.filter((store) => store !== leader) as [TestStore, TestStore];
+    const [leader, a, b] = await world.leaderFirst();
     // `leader` has a tail of its own when it is lost, and so is `b`.
     world.net.isolate(leader.name, world.names);
     leader.node().apply({ data: Buffer.from("lost tail") });

@@ -28,15 +28,7 @@ describe("raft host: flow control", () => {
   /** Starts three stores of which the first leads all groups. */
   async function start(groups: readonly number[]): Promise<void> {
     await world.start(3, groups, LIMITS);
-    const { host } = world.store(1);
-    for (const groupId of groups) {
-      const leader = await world.elected(groupId);
-      leader
-        .node(groupId)
-        .transferLeadershipTo(11)
-        .catch(() => undefined);
-    }
-    await world.time.until("the first store leads", () => host.stats().leaders === groups.length);
+    await world.moveLeaders(groups, world.store(1));
   }
 
   const hasAll = (store: TestStore, groups: readonly number[], count: number): boolean =>
@@ -71,28 +63,17 @@ describe("raft host: flow control", () => {
       const lacked = groups.length * count * VALUE_BYTES;
       ok(lacked >= 3 * OUTBOX);
       ok(sentBytes >= lacked && sentBytes < 1.1 * lacked, `${sentBytes} bytes were sent for ${lacked}`);
-      for (const groupId of groups)
-        deepEqual(
-          world
-            .store(3)
-            .machine(groupId)
-            .happened.filter((event) => event.startsWith("snapshot")),
-          [],
-        );
+      for (const groupId of groups) deepEqual(world.store(3).machine(groupId).eventsOf("snapshot"), []);
     });
 
     it(`bounds what it has of ${what} on its way to a store whose disk does not answer`, async () => {
       await start(groups);
-      const { disk } = world.store(3);
-      const waiting: (() => void)[] = [];
-      disk.intercept = (call, path) =>
-        call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
+      const release = world.store(3).holdSyncs("log");
       sentBytes = 0;
       const count = await write(groups, bytes);
       await world.time.advance(3_000);
       ok(sentBytes < 6 * WINDOW, `${sentBytes} bytes were sent`);
-      disk.intercept = undefined;
-      for (const release of waiting) release();
+      release();
       await world.time.until("it has caught up", () => hasAll(world.store(3), groups, count));
       const written = groups.length * count * VALUE_BYTES;
       ok(sentBytes < 1.2 * written, `${sentBytes} bytes were sent for ${written}`);

@@ -1,25 +1,22 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { RheaError } from "@rhea/common";
+import { RheaError, type StreamListener } from "@rhea/common";
 import { RaftMethods, type HandshakeInit, type RaftBatchReply } from "@rhea/proto";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { follow, TestWorld, type TestStore } from "../testing/test-store.js";
 
 describe("raft host: transport", () => {
   let world: TestWorld;
 
-  /** Dials a store with a handshake and returns what it answers. */
-  async function greet(store: TestStore, handshake: HandshakeInit): Promise<RaftBatchReply> {
-    const stream = world.net.of("stranger").connect(store.name).stream(RaftMethods.Messages);
-    let answer: RaftBatchReply | undefined;
-    stream.listen({
-      onMessage: (reply) => {
-        answer = reply;
-      },
-      onClose: () => undefined,
-    });
+  /** Opens a stream to the first store with a handshake, as store 9. */
+  function dial(handshake = good, listener: Partial<StreamListener<RaftBatchReply>> = {}) {
+    const stream = world.net.of("stranger").connect("store-1").stream(RaftMethods.Messages);
+    stream.listen({ onMessage: () => undefined, onClose: () => undefined, ...listener });
     stream.send({ handshake });
-    await world.time.until("an answer", () => answer !== undefined);
-    if (answer === undefined) throw new Error("no answer");
-    return answer;
+    return stream;
+  }
+
+  /** What the first store answers to a handshake. */
+  function greet(handshake: HandshakeInit): Promise<RaftBatchReply> {
+    return world.time.finish(new Promise((onMessage) => dial(handshake, { onMessage })));
   }
 
   /** Starts a group and holds back the syncs of its leader's log; `recover` lets them go and sees a write through. */
@@ -27,12 +24,9 @@ describe("raft host: transport", () => {
     await world.start(3);
     await world.write("one");
     const stalled = world.leader() as TestStore;
-    const waiting: (() => void)[] = [];
-    stalled.disk.intercept = (call, path) =>
-      call === "datasync" && path.startsWith("log") ? new Promise((resolve) => waiting.push(resolve)) : undefined;
+    const release = stalled.holdSyncs("log");
     const recover = async () => {
-      stalled.disk.intercept = undefined;
-      for (const release of waiting) release();
+      release();
       await world.write("three");
     };
     return { stalled, recover };
@@ -56,43 +50,38 @@ describe("raft host: transport", () => {
   it("refuses handshakes of other clusters, versions, addressees and older lives, with typed errors", async () => {
     await world.start(1);
     const store = world.store(1);
-    equal((await greet(store, good)).handshake?.storeId, 1);
-    equal((await greet(store, { ...good, clusterId: 2 })).error?.code, "CLUSTER_MISMATCH");
-    equal((await greet(store, { ...good, protocolVersion: 9 })).error?.code, "VERSION_UNSUPPORTED");
-    equal((await greet(store, { ...good, toStoreId: 4 })).error?.code, "NOT_FOUND");
-    equal((await greet(store, { ...good, incarnation: 4 })).error?.code, "STALE_IDENTITY");
-    equal((await greet(store, { ...good, bootNonce: Buffer.from("other") })).error?.code, "STALE_IDENTITY");
-    equal((await greet(store, { ...good, incarnation: 6 })).handshake?.storeId, 1);
+    equal((await greet(good)).handshake?.storeId, 1);
+    equal((await greet({ ...good, clusterId: 2 })).error?.code, "CLUSTER_MISMATCH");
+    equal((await greet({ ...good, protocolVersion: 9 })).error?.code, "VERSION_UNSUPPORTED");
+    equal((await greet({ ...good, toStoreId: 4 })).error?.code, "NOT_FOUND");
+    equal((await greet({ ...good, incarnation: 4 })).error?.code, "STALE_IDENTITY");
+    equal((await greet({ ...good, bootNonce: Buffer.from("other") })).error?.code, "STALE_IDENTITY");
+    equal((await greet({ ...good, incarnation: 6 })).handshake?.storeId, 1);
     ok(store.lines.some((line) => line.includes("STALE_IDENTITY")));
   });
 
   it("remembers no life and no log that a store cannot have: the store of that id would be refused for ever", async () => {
     await world.start(1);
-    const store = world.store(1);
     for (const absurd of [{ incarnation: 2 ** 53 - 1 }, { bootNonce: Buffer.alloc(40_000) }, { storeId: 0 }])
-      equal((await greet(store, { ...good, ...absurd })).error?.code, "INVALID_ARGUMENT");
-    const stream = world.net.of("stranger").connect(store.name).stream(RaftMethods.Messages);
-    stream.listen({ onMessage: () => undefined, onClose: () => undefined });
-    stream.send({ handshake: good });
+      equal((await greet({ ...good, ...absurd })).error?.code, "INVALID_ARGUMENT");
+    const stream = dial();
     stream.send({ logFrame: 2 ** 53 - 1 });
     await world.time.advance(50);
-    equal((await greet(store, { ...good, incarnation: 6, logEnd: 20 })).handshake?.storeId, 1);
+    equal((await greet({ ...good, incarnation: 6, logEnd: 20 })).handshake?.storeId, 1);
   });
 
   it("hears nothing more of a life once a newer one is known, though its stream still stands", async () => {
     world.admission = "members";
     await world.start(1);
     const { host } = world.store(1);
-    const stream = world.net.of("stranger").connect("store-1").stream(RaftMethods.Messages);
     let isClosed = false;
-    stream.listen({ onMessage: () => undefined, onClose: () => (isClosed = true) });
+    const stream = dial(good, { onClose: () => (isClosed = true) });
     const say = async (): Promise<number> => {
       const before = host.stats().messagesReceived;
       stream.send({ messages: [{ groupId: 7, fromPeer: 19, toPeer: 11 }] });
       await world.time.advance(10);
       return host.stats().messagesReceived - before;
     };
-    stream.send({ handshake: good });
     equal(await say(), 1);
     // As a store does that asks for its admission.
     const other = { ...good, incarnation: 6, address: "" };
@@ -109,9 +98,7 @@ describe("raft host: transport", () => {
   it("says once a minute, not for each message, what a store does wrong", async () => {
     await world.start(3);
     const { lines } = world.store(1);
-    const stream = world.net.of("stranger").connect("store-1").stream(RaftMethods.Messages);
-    stream.listen({ onMessage: () => undefined, onClose: () => undefined });
-    stream.send({ handshake: good });
+    const stream = dial();
     const say = async (): Promise<void> => {
       stream.send({ messages: [{ groupId: 7, fromPeer: 12, toPeer: 11 }] });
       stream.send({ messages: [{ groupId: 0 }] });
@@ -128,8 +115,7 @@ describe("raft host: transport", () => {
 
   it("says once a minute that it cannot reach a store, and at once when that begins anew", async () => {
     await world.start(3);
-    const leader = await world.elected(7);
-    const [away] = world.others(leader) as [TestStore];
+    const [leader, away] = await world.leaderFirst(7);
     const said = (): number => leader.lines.filter((line) => line.includes("cannot reach store")).length;
     await world.time.advance(5_000);
     const before = said();
@@ -178,27 +164,11 @@ describe("raft host: transport", () => {
     await world.start(3, groups);
     const first = world.store(1);
     for (const groupId of groups) await world.write("x", world.stores, groupId);
-    for (const groupId of groups) {
-      if (!first.node(groupId).isLeader) {
-        const leader = world.leader(groupId) as TestStore;
-        leader
-          .node(groupId)
-          .transferLeadershipTo(11)
-          .catch(() => undefined);
-      }
-    }
-    await world.time.until("the first store leads", () => groups.every((groupId) => first.node(groupId).isLeader));
+    await world.moveLeaders(groups, first);
     await world.time.advance(1_030);
     world.net.counts.clear();
-    let done = 0;
-    for (const groupId of groups) {
-      first
-        .node(groupId)
-        .readIndex()
-        .then(() => done++)
-        .catch(() => undefined);
-    }
-    await world.time.until("read", () => done === groups.length, 50);
+    const reads = groups.map((groupId) => follow(first.node(groupId).readIndex()));
+    await world.time.until("read", () => reads.every(({ done }) => done), 50);
     equal(world.net.counts.get(`${RaftMethods.Messages.path} store-1>store-2`), 1);
     equal(world.net.counts.get(`${RaftMethods.Messages.path} store-2>store-1`), 1);
   });
@@ -227,7 +197,7 @@ describe("raft host: transport", () => {
     leader.disk.intercept = (call) => {
       if (call === "datasync") throw new RheaError("DISK_FAILED", "EIO");
     };
-    leader.node().apply({ data: Buffer.from("two"), context: "two" });
+    leader.propose("two");
     await world.time.until("fatal", () => leader.fatal.length > 0);
     deepEqual(leader.machine().contexts, ["one"]);
     ok(leader.fatal.every(({ code }) => code === "DISK_FAILED"));
@@ -240,9 +210,7 @@ describe("raft host: transport", () => {
     await world.write("one");
     const store = world.store(1);
     const { term } = store.node();
-    const stream = world.net.of("stranger").connect(store.name).stream(RaftMethods.Messages);
-    stream.listen({ onMessage: () => undefined, onClose: () => undefined });
-    stream.send({ handshake: good });
+    const stream = dial();
     stream.send({ messages: [{ type: 5, groupId: 7, fromPeer: 12, toPeer: 99, term: term + 5, initial: true }] });
     stream.send({ messages: [{ type: 77, groupId: 7, fromPeer: 12, toPeer: 11, term: term + 5 }] });
     stream.send({ messages: [{ type: 3, groupId: 7, fromPeer: 12, toPeer: 11, term: 2 ** 60 }] });
@@ -256,9 +224,7 @@ describe("raft host: transport", () => {
     await world.write("one");
     const store = world.store(1);
     const { term } = store.node();
-    const stream = world.net.of("stranger").connect(store.name).stream(RaftMethods.Messages);
-    stream.listen({ onMessage: () => undefined, onClose: () => undefined });
-    stream.send({ handshake: good });
+    const stream = dial();
     const [unknown, known] = [
       { groupId: 2 ** 53 - 9, fromPeer: 12, toPeer: 11, term: 2, initial: true },
       { groupId: 7, fromPeer: 99, toPeer: 11 },
@@ -279,9 +245,7 @@ describe("raft host: transport", () => {
     await world.write("one");
     const store = world.store(1);
     const { term } = store.node();
-    const stream = world.net.of("stranger").connect(store.name).stream(RaftMethods.Messages);
-    stream.listen({ onMessage: () => undefined, onClose: () => undefined });
-    stream.send({ handshake: good });
+    const stream = dial();
     const member = { groupId: 7, fromPeer: 12, toPeer: 11, term: term + 5 };
     stream.send({ messages: [{ ...member, type: 3 }], heartbeat: { items: [member] }, acks: [member] });
     await world.time.advance(50);
@@ -293,17 +257,12 @@ describe("raft host: transport", () => {
     await world.start(1, []);
     const store = world.store(1);
     store.createsPeers = false;
-    const stream = world.net.of("stranger").connect(store.name).stream(RaftMethods.Messages);
-    stream.listen({ onMessage: () => undefined, onClose: () => undefined });
-    stream.send({ handshake: good });
+    const stream = dial();
     const message = { type: 3, groupId: 8, fromPeer: 12, toPeer: 11, term: 2 };
     stream.send({ messages: [message, { ...message, initial: true, startKey: Buffer.from("k") }] });
     await world.time.advance(50);
-    equal(store.unknown.length, 1);
-    const [
-      { groupId, toPeer, fromStore, startKey } = { groupId: 0, toPeer: 0, fromStore: 0, startKey: Buffer.alloc(0) },
-    ] = store.unknown;
-    deepEqual([groupId, toPeer, fromStore, Buffer.from(startKey).toString()], [8, 11, 9, "k"]);
+    const asked = store.unknown.map((m) => [m.groupId, m.toPeer, m.fromStore, Buffer.from(m.startKey).toString()]);
+    deepEqual(asked, [[8, 11, 9, "k"]]);
   });
 
   it("survives random kills, cuts and restarts: what was applied is the same everywhere", async () => {

@@ -18,6 +18,8 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   }
 
+  const termsOf = (groups: readonly number[]) => groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
+
   /** Items and messages that pass from now on, by group. */
   function listen(): Map<number, number> {
     const counts = new Map<number, number>();
@@ -53,14 +55,11 @@ describe("raft host: groups in which nothing happens", () => {
   it("rest after a while: nothing is said of them, and their leaders stay", async () => {
     const groups = Array.from({ length: 50 }, (_, i) => 100 + i);
     await startResting(groups);
-    const terms = groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
+    const terms = termsOf(groups);
     const counts = listen();
     await world.time.advance(60_000);
     deepEqual([...counts], []);
-    deepEqual(
-      groups.map((groupId) => world.leader(groupId)?.node(groupId).term),
-      terms,
-    );
+    deepEqual(termsOf(groups), terms);
     ok(isQuiet());
   });
 
@@ -130,8 +129,7 @@ describe("raft host: groups in which nothing happens", () => {
   it("do not rest while a reachable follower lacks entries or does not answer", async () => {
     await world.start(3);
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [slow] = world.others(leader) as [TestStore];
+    const [leader, slow] = await world.leaderFirst();
     meddle(leader, slow, () => undefined);
     await world.write("two", [leader]);
     await world.time.advance(20_000);
@@ -143,8 +141,7 @@ describe("raft host: groups in which nothing happens", () => {
 
   it("do not renew a leadership on one side that the other side has given up", async () => {
     await startResting([7], "one");
-    const leader = world.leader() as TestStore;
-    const [first, second] = world.others(leader) as [TestStore, TestStore];
+    const [leader, first, second] = await world.leaderFirst();
     const { term } = leader.node();
     // The second follower campaigns and wins a term that the first follower and the leader never hear of.
     world.net.cut(second.name, leader.name);
@@ -182,13 +179,9 @@ describe("raft host: groups in which nothing happens", () => {
     }
     world.net.sim.intercept = undefined;
     await untilQuiet();
-    const before = groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
+    const before = termsOf(groups);
     await world.time.advance(10_000);
-    deepEqual(
-      groups.map((groupId) => world.leader(groupId)?.node(groupId).term),
-      before,
-      `seed ${seed}`,
-    );
+    deepEqual(termsOf(groups), before, `seed ${seed}`);
     for (const groupId of groups) {
       const [a, b, c] = world.stores.map((store) => store.texts(groupId));
       deepEqual(a, b, `seed ${seed}`);
@@ -199,8 +192,7 @@ describe("raft host: groups in which nothing happens", () => {
   it("wake where the two sides do not agree any more, and only there", async () => {
     const groups = Array.from({ length: 64 }, (_, i) => 128 + i);
     await startResting(groups);
-    const leader = world.leader(groups[0]) as TestStore;
-    const [follower] = world.others(leader) as [TestStore];
+    const [leader, follower] = await world.leaderFirst(groups[0]);
     let meddled = false;
     meddle(leader, follower, (batch) => {
       const { heartbeat } = batch;
@@ -217,11 +209,8 @@ describe("raft host: groups in which nothing happens", () => {
   });
 
   it("leave a store's set when they are destroyed there", async () => {
-    await world.start(3, [7, 8]);
-    for (const groupId of [7, 8]) await world.write("x", world.stores, groupId);
-    await untilQuiet();
-    const leader = world.leader(7) as TestStore;
-    const [gone] = world.others(leader) as [TestStore];
+    await startResting([7, 8]);
+    const [leader, gone] = await world.leaderFirst(7);
     await gone.host.destroyGroup(7, { confVer: 1, version: 1 });
     await world.time.until("its leader asks for it", () => resting(leader) < 2, 1_000);
     equal(gone.host.stats().groups, 1);
@@ -243,7 +232,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
     const leader = world.leader() as TestStore;
     await world.time.finish(leader.node().addPeer({ peerId: 14, storeId: 4, role: "learner" }));
-    await world.time.until("caught up", () => fourth.machines.has(7) && fourth.texts().includes("one"));
+    await world.time.until("caught up", () => fourth.hasApplied("one"));
     await untilQuiet();
     equal(resting(fourth), 1);
     const [next] = world.others(leader) as [TestStore];

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import type { SnapshotOptions } from "../api.js";
 import { deferred } from "../deferred.js";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { rolesOf, TestWorld, type TestStore } from "../testing/test-store.js";
 
 type Options = Omit<SnapshotOptions, "storage">;
 
@@ -58,10 +58,7 @@ describe("raft host: state machines in memory", () => {
     await writeMany(3, "later");
     const before = [...store.texts()];
     await restart(store);
-    equal(
-      store.machine().happened.find((what) => what.startsWith("snapshot")),
-      `snapshot ${index}`,
-    );
+    equal(store.machine().eventsOf("snapshot")[0], `snapshot ${index}`);
     await world.write("last");
     deepEqual(store.texts(), [...before, "last"]);
   });
@@ -107,15 +104,12 @@ describe("raft host: state machines in memory", () => {
     await start(BY_HAND, 1);
     await writeMany(3);
     const store = world.store(1);
-    let release: () => void = () => undefined;
-    store.machine().duringSave = () =>
-      new Promise((resolve) => {
-        release = resolve;
-      });
+    const gate = deferred();
+    store.machine().duringSave = () => gate.promise;
     const saving = store.node().snapshot();
     await world.time.advance(10);
     await world.write("meanwhile");
-    release();
+    gate.resolve();
     const { index } = await driven(saving);
     ok(index < store.node().applied);
     equal(store.disk.content(`state/7/snapshot-2/texts`).toString(), JSON.stringify(["w0", "w1", "w2"]));
@@ -126,10 +120,7 @@ describe("raft host: state machines in memory", () => {
     await writeMany(2);
     const node = world.store(1).node();
     const release: (() => void)[] = [];
-    world.store(1).machine().duringSave = () =>
-      new Promise((resolve) => {
-        release.push(resolve);
-      });
+    world.store(1).machine().duringSave = () => new Promise((resolve) => release.push(resolve));
     const first = [node.snapshot(), node.snapshot()];
     await world.time.advance(10);
     equal(release.length, 1);
@@ -294,7 +285,6 @@ describe("raft host: state machines in memory", () => {
 
   /** Lets a follower install the leader's snapshot, and holds its state machine before it loads that. */
   async function holdAtLoad() {
-    await start(BY_HAND);
     const { leader, behind } = await leaveBehind();
     await behind.open(LIMITS);
     await driven(behind.node().started());
@@ -304,11 +294,11 @@ describe("raft host: state machines in memory", () => {
     return { leader, behind, gate };
   }
 
-  /** Kills a follower, and saves and cuts at the leader what it lacks. */
+  /** Starts a group, kills a follower, and saves and cuts at the leader what it lacks. */
   async function leaveBehind(): Promise<{ leader: TestStore; behind: TestStore }> {
+    await start(BY_HAND);
     await writeMany(3);
-    const leader = await world.elected();
-    const behind = world.stores.find((store) => store !== leader) as TestStore;
+    const [leader, behind] = await world.leaderFirst();
     behind.kill();
     for (let i = 0; i < 60; i++) await world.write(`m${i}`, [leader]);
     await save(leader);
@@ -317,7 +307,6 @@ describe("raft host: state machines in memory", () => {
   }
 
   it("sends a member that is behind what is stored, without saving anew", async () => {
-    await start(BY_HAND);
     const { leader, behind } = await leaveBehind();
     leader.machine().duringSave = () => Promise.reject(new Error("it must not be saved anew"));
     await behind.open(LIMITS);
@@ -330,20 +319,17 @@ describe("raft host: state machines in memory", () => {
   });
 
   it("keeps a snapshot that is being sent, though a newer one is there", async () => {
-    await start(BY_HAND);
     const { leader, behind } = await leaveBehind();
     const [name] = (await leader.disk.list("state/7")) as [string];
-    let release: () => void = () => undefined;
-    const gate = new Promise<void>((resolve) => {
-      release = resolve;
-    });
-    leader.disk.intercept = (call, path) => (call === "read" && path === `state/7/${name}/texts` ? gate : undefined);
+    const gate = deferred();
+    leader.disk.intercept = (call, path) =>
+      call === "read" && path === `state/7/${name}/texts` ? gate.promise : undefined;
     await behind.open(LIMITS);
     await world.time.until("sending", () => leader.host.stats().sendingSnapshots === 1);
     await world.write("more", [leader]);
     await save(leader);
     equal((await leader.disk.list("state/7")).length, 2);
-    release();
+    gate.resolve();
     await world.write("last", [leader, behind]);
     await world.time.advance(1_000);
     equal((await leader.disk.list("state/7")).length, 1);
@@ -351,13 +337,7 @@ describe("raft host: state machines in memory", () => {
   });
 
   it("loads the leader's snapshot again after a kill in the middle, and it is its own from then on", async () => {
-    await start(BY_HAND);
-    const { leader, behind } = await leaveBehind();
-    await behind.open(LIMITS);
-    await world.time.until("resumed", () => behind.machines.has(7));
-    await driven(behind.node().started());
-    behind.machine().beforeLoad = () => new Promise(() => undefined);
-    await world.time.until("installed", () => behind.log.group(7)?.pendingInstall !== undefined);
+    const { leader, behind } = await holdAtLoad();
     await world.time.advance(50);
     await restart(behind);
     await world.write("last");
@@ -401,11 +381,9 @@ describe("raft host: state machines in memory", () => {
   it("saves what it has while the leader's snapshot waits to be loaded", async () => {
     await start(BY_HAND);
     await writeMany(3);
-    const leader = await world.elected();
-    const slow = world.stores.find((store) => store !== leader) as TestStore;
+    const [leader, slow] = await world.leaderFirst();
     const { applied } = slow.node();
-    const gate = deferred();
-    slow.machine().beforeApply = () => gate.promise;
+    const release = slow.machine().holdApplying();
     await world.write("takes long", [leader]);
     await world.time.until("the entry is there", () => slow.node().status().committed > applied);
     world.net.isolate(slow.name, world.names);
@@ -419,7 +397,7 @@ describe("raft host: state machines in memory", () => {
     world.net.heal();
     await world.time.until("installed", () => slow.log.group(7)?.pendingInstall !== undefined);
     await world.time.advance(50);
-    gate.resolve();
+    release();
     ok((await driven(saving)).index > applied);
     await world.write("after", [slow]);
     deepEqual(slow.texts(), leader.texts());
@@ -439,13 +417,7 @@ describe("raft host: state machines in memory", () => {
     });
     await restart(store);
     await world.write("two");
-    deepEqual(
-      store
-        .node()
-        .listPeers()
-        .map(({ peerId }) => peerId),
-      [11],
-    );
+    equal(rolesOf(store.node().listPeers()), "11");
   });
 
   it("is not for state machines that have a storage of their own", async () => {

@@ -8,12 +8,9 @@ describe("the staging place of snapshots", () => {
     disk.space = async () => ({ freeBytes: 16 * 2 ** 20 + 1_000, totalBytes: 2 ** 30 });
     const staging = new SnapshotStaging(disk, "snapshots", 1);
     await rejects(staging.receive(400), { code: "DISK_FULL" });
-    const [first, second] = await Promise.allSettled([staging.receive(200), staging.receive(200)]);
-    if (first.status === "rejected") throw first.reason;
-    await rejects(second.status === "rejected" ? Promise.reject(second.reason as Error) : Promise.resolve(), {
-      code: "DISK_FULL",
-    });
-    await staging.remove(first.value);
+    const [first, second] = [staging.receive(200), staging.receive(200)];
+    await rejects(second, { code: "DISK_FULL" });
+    await staging.remove(await first);
     await staging.receive(200);
   });
 });

@@ -1,10 +1,9 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import type { DiskFile } from "@rhea/common";
 import { RaftMethods } from "@rhea/proto";
-import type { PeerInfo } from "../api.js";
 import { deferred } from "../deferred.js";
 import type { Group } from "../group.js";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { learner, TestWorld, voter, type TestStore } from "../testing/test-store.js";
 
 const LIMITS = { maxLogEntries: 50 };
 
@@ -14,23 +13,14 @@ describe("raft host: snapshots and truncation", () => {
   /** Kills a follower, writes until the leader has cut its log, and returns both. */
   async function leaveBehind(): Promise<{ leader: TestStore; behind: TestStore }> {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [behind] = world.others(leader) as [TestStore];
+    const [leader, behind] = await world.leaderFirst();
     behind.kill();
     for (let i = 0; i < 60; i++) await world.write(`w${i}`, [leader]);
     await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 40, 60_000);
     return { leader, behind };
   }
 
-  async function driven(request: Promise<void>): Promise<void> {
-    let isOver = false;
-    const end = (): void => {
-      isOver = true;
-    };
-    request.then(end, end);
-    await world.time.until("the request ended", () => isOver);
-    await request;
-  }
+  const hasLoaded = (store: TestStore): boolean => store.machine().eventsOf("snapshot").length > 0;
 
   beforeEach(async () => {
     world = new TestWorld();
@@ -50,8 +40,7 @@ describe("raft host: snapshots and truncation", () => {
 
   it("keeps what a live follower lacks, up to the limit", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [slow] = world.others(leader) as [TestStore];
+    const [leader, slow] = await world.leaderFirst();
     const { applied } = leader.node();
     world.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== RaftMethods.Messages.path || to !== slow.name) return bytes;
@@ -68,14 +57,13 @@ describe("raft host: snapshots and truncation", () => {
 
   it("keeps a membership change that was applied before an entry that takes long: an election looks for it", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [slow] = world.others(leader) as [TestStore];
+    const [leader, slow] = await world.leaderFirst();
     const gate = deferred();
     slow.machine().beforeApply = (entries) =>
       entries.some(({ data }) => Buffer.from(data).toString() === "takes long") ? gate.promise : undefined;
     world.net.isolate(slow.name, world.names);
     for (let i = 0; i < 5; i++) await world.write(`w${i}`, [leader]);
-    await driven(leader.node().addLearners([{ peerId: 19, storeId: 9, role: "learner" }]));
+    await world.succeed(leader.node().addLearners([learner(9)]));
     const { applied } = leader.node();
     await world.write("takes long", [leader]);
     world.net.heal();
@@ -96,7 +84,7 @@ describe("raft host: snapshots and truncation", () => {
     const { leader, behind } = await leaveBehind();
     await behind.open(LIMITS);
     await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
-    ok(behind.machine().happened.some((what) => what.startsWith("snapshot ")));
+    ok(hasLoaded(behind));
     await world.write("after");
     deepEqual(behind.texts(), leader.texts());
     await world.time.advance(100);
@@ -116,7 +104,7 @@ describe("raft host: snapshots and truncation", () => {
     const before = behind.data.get(7)?.applied ?? 0;
     world.net.isolate(behind.name, world.names);
     await behind.open(LIMITS);
-    await world.time.until("loaded", () => behind.machine().happened.some((what) => what.startsWith("snapshot ")));
+    await world.time.until("loaded", () => hasLoaded(behind));
     ok((behind.data.get(7)?.applied ?? 0) > before);
     world.net.heal();
     await world.write("after");
@@ -133,13 +121,12 @@ describe("raft host: snapshots and truncation", () => {
       behind.disk.intercept = (call, path) =>
         call === "write" && path.startsWith("log") ? new Promise(() => undefined) : undefined;
     };
-    const hasLoaded = (): boolean => behind.machine().happened.some((what) => what.startsWith("snapshot "));
-    await world.time.until("loaded", hasLoaded);
+    await world.time.until("loaded", () => hasLoaded(behind));
     behind.kill();
     world.net.isolate(behind.name, world.names);
     await behind.open(LIMITS);
     await world.time.until("the install has ended", () => behind.log.group(7)?.pendingInstall === undefined);
-    equal(hasLoaded(), false);
+    equal(hasLoaded(behind), false);
     world.net.heal();
     await world.write("after");
     deepEqual(behind.texts(), leader.texts());
@@ -149,58 +136,47 @@ describe("raft host: snapshots and truncation", () => {
 
   it("keeps the snapshot's members when older changes are still being applied, and changes none before it has them", async () => {
     await world.write("one");
-    const leader = world.leader() as TestStore;
-    const [slow] = world.others(leader) as [TestStore];
-    const member = (storeId: number, role: PeerInfo["role"]): PeerInfo => ({ peerId: 10 + storeId, storeId, role });
+    const [leader, slow] = await world.leaderFirst();
     for (let i = 0; i < 2; i++) await world.addStore(LIMITS);
-    const gate = deferred();
-    slow.machine().beforeApply = () => gate.promise;
+    const release = slow.machine().holdApplying();
     await world.write("blocks", [leader]);
-    for (const storeId of [4, 5]) await driven(leader.node().addLearners([member(storeId, "learner")]));
+    for (const storeId of [4, 5]) await world.succeed(leader.node().addLearners([learner(storeId)]));
     const { committed } = leader.node().status();
     await world.time.until("the changes are committed there", () => slow.node().status().committed >= committed);
     world.net.isolate(slow.name, world.names);
-    await driven(leader.node().changePeers([1, 2, 3, 4, 5].map((storeId) => member(storeId, "voter"))));
+    await world.succeed(leader.node().changePeers([1, 2, 3, 4, 5].map((storeId) => voter(storeId))));
     for (let i = 0; i < 300; i++) leader.node().apply({ data: Buffer.from(`w${i}`) });
     await world.time.until("cut", () => leader.node().status().truncatedIndex > committed + 10, 60_000);
     world.net.heal();
     await world.time.until("the install is recorded", () => slow.log.group(7)?.pendingInstall !== undefined);
     await world.time.advance(50);
-    await driven(leader.node().transferLeadershipTo(10 + slow.storeId));
-    await rejects(driven(slow.node().removePeer(14)), { code: "CONF_CHANGE_BUSY" });
-    gate.resolve();
+    await world.succeed(leader.node().transferLeadershipTo(10 + slow.storeId));
+    equal((await world.errorOf(slow.node().removePeer(14)))?.code, "CONF_CHANGE_BUSY");
+    release();
     await world.write("after", [slow, leader]);
     deepEqual(slow.texts(), leader.texts());
     const inCore = ({ host }: TestStore) => (host.group(7) as Group).core?.status().confState;
     deepEqual(inCore(leader)?.voters, [11, 12, 13, 14, 15]);
     deepEqual(inCore(slow), inCore(leader));
     deepEqual(slow.node().status().confState, inCore(leader));
-    await driven(slow.node().removePeer(14));
+    await world.succeed(slow.node().removePeer(14));
     deepEqual(inCore(slow)?.voters, [11, 12, 13, 15]);
   });
 
   it("acknowledges a snapshot only once its install record is durable", async () => {
     const { leader, behind } = await leaveBehind();
     await behind.open(LIMITS);
-    let release: () => void = () => undefined;
-    behind.disk.intercept = (call, path) => {
-      if (call !== "datasync" || !path.startsWith("log") || behind.log.group(7)?.pendingInstall === undefined) return;
-      return new Promise((resolve) => {
-        release = resolve;
-      });
-    };
-    await world.time.until("the install is written", () => behind.log.group(7)?.pendingInstall !== undefined);
+    const gate = deferred();
+    const isWritten = (): boolean => behind.log.group(7)?.pendingInstall !== undefined;
+    behind.disk.intercept = (call, path) =>
+      call === "datasync" && path.startsWith("log") && isWritten() ? gate.promise : undefined;
+    await world.time.until("the install is written", isWritten);
     await world.time.advance(1_000);
-    const progress = () =>
-      leader
-        .node()
-        .status()
-        .progress.find(({ storeId }) => storeId === behind.storeId);
+    const progress = () => leader.progressOf(behind);
     equal(progress()?.state, "snapshot");
     ok((progress()?.match ?? 0) < 40);
-    ok(!behind.machine().happened.some((what) => what.startsWith("snapshot ")));
-    behind.disk.intercept = undefined;
-    release();
+    ok(!hasLoaded(behind));
+    gate.resolve();
     await world.time.until("caught up", () => progress()?.state === "replicate");
   });
 

@@ -15,10 +15,10 @@ import type {
   CommittedEntry,
   HostLimits,
   PeerInfo,
+  PeerStatus,
   RaftHost,
   RaftHostOptions,
   RaftNode,
-  ReplicatorChange,
   SavedSnapshot,
   SnapshotFiles,
   SnapshotOptions,
@@ -26,7 +26,17 @@ import type {
   StateMachine,
   UnknownPeerMessage,
 } from "../api.js";
+import { deferred } from "../deferred.js";
 import { createRaftHost } from "../host.js";
+import { confStateOf } from "../members/reset-peers.js";
+
+export const voter = (storeId: number, peerId = 10 + storeId): PeerInfo => ({ peerId, storeId, role: "voter" });
+export const learner = (storeId: number, peerId = 10 + storeId): PeerInfo => ({ peerId, storeId, role: "learner" });
+
+/** Peers as `11 12 13l`, with an `l` for a learner. */
+export function rolesOf(peers: readonly PeerInfo[]): string {
+  return peers.map(({ peerId, role }) => `${peerId}${role === "voter" ? "" : "l"}`).join(" ");
+}
 
 /** What a group's state machine has stored: it survives a kill. */
 export interface GroupData {
@@ -63,6 +73,21 @@ export class TextMachine implements StateMachine {
     if (!isInMemory) this.durableIndex = () => this.data.applied;
   }
 
+  /** Makes every apply wait until what this returns is called. */
+  holdApplying(): () => void {
+    const gate = deferred();
+    this.beforeApply = () => gate.promise;
+    return () => {
+      this.beforeApply = undefined;
+      gate.resolve();
+    };
+  }
+
+  /** What has happened of one kind, such as `snapshot`. */
+  eventsOf(kind: string): string[] {
+    return this.happened.filter((what) => what.startsWith(`${kind} `));
+  }
+
   onApply(entries: readonly CommittedEntry[]): void | Promise<void> {
     const waiting = this.beforeApply?.(entries);
     if (waiting === undefined) {
@@ -80,9 +105,7 @@ export class TextMachine implements StateMachine {
     this.data.confState = confState;
     this.data.peers = peers;
     this.data.applied = Math.max(this.data.applied, index);
-    this.happened.push(
-      `configuration ${peers.map(({ peerId, role }) => `${peerId}${role === "voter" ? "" : "l"}`).join(",")}`,
-    );
+    this.happened.push(`configuration ${rolesOf(peers)}`);
   }
 
   onDropped(context: unknown, error: RheaError): void {
@@ -141,12 +164,9 @@ export class TestStore {
   data = new Map<number, GroupData>();
   machines = new Map<number, TextMachine>();
   incarnation = 0;
-  clusterId = 1;
   readonly lines: string[] = [];
   readonly fatal: RheaError[] = [];
   readonly unknown: UnknownPeerMessage[] = [];
-  /** Set: state machines keep their state in memory, with this option. */
-  snapshots: Omit<SnapshotOptions, "storage"> | undefined;
   /** Create a peer when an initial message for one comes. */
   createsPeers = true;
   #host: RaftHost | undefined;
@@ -155,7 +175,6 @@ export class TestStore {
   constructor(world: TestWorld, storeId: number) {
     this.world = world;
     this.storeId = storeId;
-    this.snapshots = world.snapshots;
   }
 
   get name(): string {
@@ -192,23 +211,42 @@ export class TestStore {
     return this.machine(groupId).data.texts;
   }
 
+  /** Whether it has a peer of the group, which has applied this text. */
+  hasApplied(text: string, groupId = 7): boolean {
+    return this.machines.get(groupId)?.data.texts.includes(text) ?? false;
+  }
+
+  /** Proposes a text, which is its own context. */
+  propose(text: string, groupId = 7): void {
+    this.node(groupId).apply({ data: Buffer.from(text), context: text });
+  }
+
+  /** How far the peer on another store is, as this one sees it while it leads. */
+  progressOf(other: TestStore): PeerStatus | undefined {
+    const { progress } = this.node().status();
+    return progress.find(({ storeId }) => storeId === other.storeId);
+  }
+
+  /** Makes fsyncs of paths that begin with `prefix` wait until what this returns is called. */
+  holdSyncs(prefix = ""): () => void {
+    const { disk } = this;
+    const gate = deferred();
+    disk.intercept = (call, path) => (call === "datasync" && path.startsWith(prefix) ? gate.promise : undefined);
+    return () => {
+      disk.intercept = undefined;
+      gate.resolve();
+    };
+  }
+
   /** Starts the process; groups it knew are started again. */
   async open(limits: Partial<HostLimits> = {}): Promise<void> {
     const { time, net, rng } = this.world;
     const disk = this.disk;
     const { bootNonce, ...noting } = await this.#beginLife(rng.bytes(16));
     const logger = keepingLogger(this.lines);
-    const log = await openLog({
-      disk,
-      directory: "log",
-      clock: time.clock,
-      logger,
-      onFailed: (error) => this.fatal.push(error),
-    });
+    const onFailed = (error: RheaError): void => void this.fatal.push(error);
+    const log = await openLog({ disk, directory: "log", clock: time.clock, logger, onFailed });
     const { admission: authority } = this.world;
-    const onFailed = (error: RheaError): void => {
-      this.fatal.push(error);
-    };
     const admission =
       authority === undefined
         ? undefined
@@ -219,8 +257,8 @@ export class TestStore {
             ...noting,
           };
     const host = createRaftHost({
-      ...(admission === undefined ? {} : { admission }),
-      clusterId: this.clusterId,
+      admission,
+      clusterId: 1,
       storeId: this.storeId,
       incarnation: this.incarnation,
       bootNonce,
@@ -244,8 +282,7 @@ export class TestStore {
         startKey: Buffer.from("a"),
         endKey: Buffer.from("z"),
       }),
-      ...(this.world.onReplicator === undefined ? {} : { onReplicatorStateChange: this.world.onReplicator }),
-      onFatal: (error) => this.fatal.push(error),
+      onFatal: onFailed,
       ...this.world.hostOptions,
     });
     this.#host = host;
@@ -259,15 +296,7 @@ export class TestStore {
 
   /** Creates a peer of a group with the given members (none: it learns them from its leader). */
   addGroup(groupId: number, peerId: number, peers: readonly PeerInfo[]): RaftNode {
-    const ids = (role: PeerInfo["role"]): number[] =>
-      peers.filter((peer) => peer.role === role).map((peer) => peer.peerId);
-    const confState = {
-      voters: ids("voter"),
-      learners: ids("learner"),
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    };
+    const confState = confStateOf(peers);
     const data: GroupData = { groupId, peerId, applied: 0, appliedTerm: 0, confState, peers, texts: [] };
     this.data.set(groupId, data);
     return this.#startGroup(data, this.host);
@@ -302,9 +331,10 @@ export class TestStore {
       this.incarnation++;
       return { bootNonce: random };
     }
-    const { disk, storeId, clusterId } = this;
+    const { disk, storeId } = this;
     const places = { disk, logDirectory: "log", dataDirectory: "data" };
-    if (this.incarnation === 0) await createIdentity(places, { clusterId, storeId, name: this.name, uuid: this.name });
+    if (this.incarnation === 0)
+      await createIdentity(places, { clusterId: 1, storeId, name: this.name, uuid: this.name });
     const identity = await claimIdentity(places, random);
     this.incarnation = identity.incarnation;
     const bootNonce = bootNonceAfter(identity.earlierBoots, random);
@@ -313,11 +343,11 @@ export class TestStore {
 
   #startGroup(data: GroupData, host: RaftHost): RaftNode {
     const { groupId, peerId, applied, appliedTerm, confState, peers } = data;
-    if (this.snapshots !== undefined) {
+    if (this.world.snapshots !== undefined) {
       const machine = new TextMachine({ ...data, texts: [] }, this.disk, true);
       this.machines.set(groupId, machine);
       const storage = fileSnapshotStorage({ disk: this.disk, directory: `state/${groupId}` });
-      const snapshots: SnapshotOptions = { ...this.snapshots, storage };
+      const snapshots: SnapshotOptions = { ...this.world.snapshots, storage };
       return host.createGroup({ groupId, peerId, stateMachine: machine, confState, peers, snapshots });
     }
     const machine = new TextMachine(data, this.disk, false);
@@ -326,6 +356,9 @@ export class TestStore {
   }
 }
 
+/** As many stores as the world has: a test takes no more. */
+type LeaderFirst = [TestStore, TestStore, TestStore, TestStore, TestStore];
+
 /** Some stores, a net and a clock. */
 export class TestWorld {
   readonly seed: number;
@@ -333,10 +366,8 @@ export class TestWorld {
   readonly net = new TestNet(this.time, 1);
   readonly rng;
   readonly stores: TestStore[] = [];
-  /** Hears how replication goes; set before a store is opened. */
-  onReplicator: ((change: ReplicatorChange) => void) | undefined;
-  /** What stores made from now on have as {@link TestStore.snapshots}. */
-  snapshots: TestStore["snapshots"];
+  /** Set: state machines keep their state in memory, with this option. */
+  snapshots: Omit<SnapshotOptions, "storage"> | undefined;
   readonly addresses = new Map<number, string>();
   /** Set: restarted stores opened from now on have to prove that their disk is no older image. */
   admission: AdmissionSettings["authority"] | undefined;
@@ -353,8 +384,12 @@ export class TestWorld {
   async start(count: number, groups: readonly number[] = [7], limits: Partial<HostLimits> = {}): Promise<void> {
     for (let id = 1; id <= count; id++) this.stores.push(new TestStore(this, id));
     for (const store of this.stores) await store.open(limits);
-    const peers = this.stores.map(({ storeId }): PeerInfo => ({ peerId: 10 + storeId, storeId, role: "voter" }));
-    for (const groupId of groups) for (const store of this.stores) store.addGroup(groupId, 10 + store.storeId, peers);
+    for (const groupId of groups) this.addGroup(groupId);
+  }
+
+  /** Creates a group with all of its peers: by default a voter on every store. */
+  addGroup(groupId: number, peers = this.stores.map(({ storeId }) => voter(storeId))): void {
+    for (const { storeId, peerId } of peers) this.store(storeId).addGroup(groupId, peerId, peers);
   }
 
   /** Adds and opens a store without groups. */
@@ -410,12 +445,27 @@ export class TestWorld {
     return this.leader(groupId) as TestStore;
   }
 
+  /** Waits for a leader, and returns its store followed by the others. */
+  async leaderFirst(groupId = 7): Promise<LeaderFirst> {
+    const leader = await this.elected(groupId);
+    return [leader, ...this.others(leader)] as LeaderFirst;
+  }
+
+  /** Makes one store lead all of these groups. */
+  async moveLeaders(groups: readonly number[], to: TestStore): Promise<void> {
+    for (const groupId of groups) {
+      const leader = await this.elected(groupId);
+      follow(leader.node(groupId).transferLeadershipTo(to.node(groupId).peerId));
+    }
+    await this.time.until(`${to.name} leads`, () => groups.every((groupId) => to.node(groupId).isLeader));
+  }
+
   /** Proposes a text at the leader and waits until all open stores of `stores` have applied it. */
   async write(text: string, stores: readonly TestStore[] = this.stores, groupId = 7): Promise<void> {
     const leader = await this.elected(groupId);
-    leader.node(groupId).apply({ data: Buffer.from(text), context: text });
+    leader.propose(text, groupId);
     await this.time.until(`"${text}" applied`, () =>
-      stores.every((store) => !store.isOpen || (store.machines.get(groupId)?.data.texts.includes(text) ?? false)),
+      stores.every((store) => !store.isOpen || store.hasApplied(text, groupId)),
     );
   }
 }

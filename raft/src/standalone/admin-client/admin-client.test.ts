@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import { CliMethods } from "@rhea/proto";
 import type { PeerInfo } from "../../node/index.js";
-import { TestWorld, type TestStore } from "../../node/testing/test-store.js";
+import { rolesOf, TestWorld, type TestStore } from "../../node/testing/test-store.js";
 import { createCliService, type CliService } from "./admin-client.js";
 import { createRouteTable } from "./route-table.js";
 import type { Configuration } from "./configuration.js";
@@ -15,8 +15,6 @@ const peer = (storeId: number, role: PeerInfo["role"] = "voter"): PeerInfo => ({
   address: `store-${storeId}`,
 });
 const THREE: Configuration = [peer(1), peer(2), peer(3)];
-const ids = (peers: Configuration): string =>
-  peers.map(({ peerId, role }) => `${peerId}${role === "voter" ? "" : "l"}`).join(" ");
 
 describe("CliService client", () => {
   let world: TestWorld;
@@ -25,14 +23,9 @@ describe("CliService client", () => {
   const run = <T>(call: Promise<T>, limitMs = 60_000): Promise<T> => world.time.finish(call, limitMs);
 
   async function failure(call: Promise<unknown>): Promise<RheaError> {
-    return run(
-      call.then(
-        () => {
-          throw new Error("the call succeeded");
-        },
-        (error: unknown) => error as RheaError,
-      ),
-    );
+    const error = await world.errorOf(call, 60_000);
+    ok(error, "the call succeeded");
+    return error;
   }
 
   beforeEach(async () => {
@@ -66,24 +59,24 @@ describe("CliService client", () => {
   it("changes members, learners and the leader", async () => {
     await world.addStore();
     await world.addStore();
-    equal(ids(await run(cli.addPeer(GROUP, THREE, peer(4)))), "11 12 13 14");
-    equal(ids(await run(cli.addPeer(GROUP, THREE, peer(4)))), "11 12 13 14");
-    equal(ids(await run(cli.addLearners(GROUP, THREE, [peer(5)]))), "11 12 13 14 15l");
-    equal(ids(await run(cli.getLearners(GROUP, THREE))), "15l");
-    equal(ids(await run(cli.getAliveLearners(GROUP, THREE))), "15l");
-    equal(ids(await run(cli.learnerToFollower(GROUP, THREE, peer(5)))), "11 12 13 14 15");
+    equal(rolesOf(await run(cli.addPeer(GROUP, THREE, peer(4)))), "11 12 13 14");
+    equal(rolesOf(await run(cli.addPeer(GROUP, THREE, peer(4)))), "11 12 13 14");
+    equal(rolesOf(await run(cli.addLearners(GROUP, THREE, [peer(5)]))), "11 12 13 14 15l");
+    equal(rolesOf(await run(cli.getLearners(GROUP, THREE))), "15l");
+    equal(rolesOf(await run(cli.getAliveLearners(GROUP, THREE))), "15l");
+    equal(rolesOf(await run(cli.learnerToFollower(GROUP, THREE, peer(5)))), "11 12 13 14 15");
     const moved = await run(cli.changePeers(GROUP, THREE, [peer(3), peer(4), peer(5)]));
-    equal(ids(moved.filter(({ role }) => role === "voter")), "13 14 15");
-    equal(ids(await run(cli.getPeers(GROUP, [peer(3)]))), "13 14 15");
+    equal(rolesOf(moved.filter(({ role }) => role === "voter")), "13 14 15");
+    equal(rolesOf(await run(cli.getPeers(GROUP, [peer(3)]))), "13 14 15");
     await run(cli.transferLeader(GROUP, [peer(3)], peer(5)));
     equal((await run(cli.getLeader(GROUP, [peer(3)]))).peerId, 15);
     await run(cli.transferLeader(GROUP, [peer(3)], "any"));
     ok((await run(cli.getLeader(GROUP, [peer(3)]))).peerId !== 15);
     // By its address, as somebody knows it who was never told an id.
-    equal(ids(await run(cli.removePeer(GROUP, [peer(4)], { ...peer(5), peerId: 0 }))), "13 14");
-    equal(ids(await run(cli.resetLearners(GROUP, [peer(4)], [peer(5)]))), "13 14 15l");
-    equal(ids(await run(cli.removeLearners(GROUP, [peer(4)], [peer(5), peer(9)]))), "13 14");
-    equal(ids(await run(cli.resetLearners(GROUP, [peer(4)], []))), "13 14");
+    equal(rolesOf(await run(cli.removePeer(GROUP, [peer(4)], { ...peer(5), peerId: 0 }))), "13 14");
+    equal(rolesOf(await run(cli.resetLearners(GROUP, [peer(4)], [peer(5)]))), "13 14 15l");
+    equal(rolesOf(await run(cli.removeLearners(GROUP, [peer(4)], [peer(5), peer(9)]))), "13 14");
+    equal(rolesOf(await run(cli.resetLearners(GROUP, [peer(4)], []))), "13 14");
   });
 
   it("waits for a target of the leadership that has not applied its membership yet, but not for one that is gone", async () => {
@@ -104,8 +97,7 @@ describe("CliService client", () => {
 
   it("takes up a change at the next leader where the first one is replaced by it", async () => {
     const [fourth, fifth] = [await world.addStore(), await world.addStore()];
-    const leader = await world.elected();
-    const staying = world.others(leader).find(({ storeId }) => storeId <= 3) as TestStore;
+    const [leader, staying] = await world.leaderFirst();
     const peers = [peer(staying.storeId), peer(4), peer(5)];
     const changed = await run(cli.changePeers(GROUP, THREE, peers));
     ok(changed.every(({ storeId }) => storeId !== leader.storeId || changed.length === 3));
@@ -120,7 +112,7 @@ describe("CliService client", () => {
     await run(cli.getLeader(GROUP, THREE));
     leader.kill();
     const members = await run(cli.addPeer(GROUP, THREE, peer(4, "learner")));
-    equal(ids(members), "11 12 13 14l");
+    equal(rolesOf(members), "11 12 13 14l");
   });
 
   it("says what every process answered when none leads in time", async () => {
@@ -150,8 +142,7 @@ describe("CliService client", () => {
   });
 
   it("resets one peer by force, and refuses where another one is there", async () => {
-    const leader = await world.elected();
-    const [left, lost] = world.others(leader) as [TestStore, TestStore];
+    const [leader, left, lost] = await world.leaderFirst();
     equal((await failure(cli.resetPeer(GROUP, peer(left.storeId), [peer(left.storeId)]))).code, "OPERATION_REFUSED");
     leader.kill();
     lost.kill();
@@ -159,7 +150,7 @@ describe("CliService client", () => {
     const wrong = { ...peer(left.storeId), peerId: 99 };
     equal((await failure(cli.resetPeer(GROUP, wrong, [peer(left.storeId)]))).code, "NOT_FOUND");
     const nameless = { ...peer(left.storeId), peerId: 0 };
-    equal(ids(await run(cli.resetPeer(GROUP, nameless, [nameless]))), String(10 + left.storeId));
+    equal(rolesOf(await run(cli.resetPeer(GROUP, nameless, [nameless]))), String(10 + left.storeId));
     equal((await run(cli.getLeader(GROUP, THREE))).storeId, left.storeId);
   });
 
@@ -171,8 +162,7 @@ describe("CliService client", () => {
 
   it("spreads the leaders of several groups", async () => {
     const groups = [21, 22, 23, 24, 25, 26];
-    const peers = THREE.map(({ peerId, storeId, role }) => ({ peerId, storeId, role }));
-    for (const groupId of groups) for (const store of world.stores) store.addGroup(groupId, 10 + store.storeId, peers);
+    for (const groupId of groups) world.addGroup(groupId);
     for (const groupId of groups) {
       await world.elected(groupId);
       await run(cli.transferLeader(groupId, THREE, peer(1)));
@@ -207,8 +197,8 @@ describe("CliService client", () => {
     equal(a, b);
     equal(table.selectLeader(GROUP)?.storeId, leader.storeId);
     await run(cli.addLearners(GROUP, THREE, [peer(9)]));
-    equal(ids(await run(table.refreshConfiguration(GROUP))), "11 12 13 19l");
-    equal(ids(table.configuration(GROUP) ?? []), "11 12 13 19l");
+    equal(rolesOf(await run(table.refreshConfiguration(GROUP))), "11 12 13 19l");
+    equal(rolesOf(table.configuration(GROUP) ?? []), "11 12 13 19l");
     table.updateLeader(GROUP, peer(2));
     equal(table.selectLeader(GROUP)?.storeId, 2);
     table.updateConfiguration(GROUP, [peer(1)]);

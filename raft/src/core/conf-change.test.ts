@@ -12,6 +12,7 @@ import {
   type ChangedMembership,
 } from "./conf-change.js";
 import { jointCommittedIndex } from "./quorum.js";
+import { conf } from "./testing/group.js";
 import type { ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState } from "./types.js";
 
 const OPTIONS = { lastIndex: 10, maxInflightMsgs: 4, maxInflightBytes: 1000 };
@@ -31,10 +32,6 @@ const membership = fc.array(change, { maxLength: 12 }).map((changes) => {
 
 function withVoters(...voters: number[]): ChangedMembership {
   return restoreMembership(conf({ voters }), OPTIONS);
-}
-
-function conf(part: Partial<ConfState>): ConfState {
-  return { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false, ...part };
 }
 
 function attempt<T>(body: () => T): T | undefined {

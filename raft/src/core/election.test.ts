@@ -1,15 +1,13 @@
 import assert from "node:assert/strict";
 import { makeMessage } from "./message.js";
-import { Group } from "./testing/group.js";
+import { Group, led } from "./testing/group.js";
 import { TRANSFER_CONTEXT } from "./peer.js";
 import type { Message, PeerId } from "./types.js";
 
 function askForVote(group: Group, to: PeerId, request: Partial<Message>): Message | undefined {
   group.raw(to).step(makeMessage({ type: "vote", to, from: 2, term: 2, index: 1, logTerm: 1, ...request }));
   group.work(to);
-  const answer = group.inTransit.find((m) => m.from === to && (m.type === "voteResp" || m.type === "preVoteResp"));
-  group.inTransit = [];
-  return answer;
+  return group.takeMessages().find((m) => m.from === to && (m.type === "voteResp" || m.type === "preVoteResp"));
 }
 
 describe("elections (thesis 3.4, 3.6, 9.6)", () => {
@@ -38,20 +36,12 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
   });
 
   it("a candidate whose log is behind gets no vote", () => {
-    const group = new Group();
-    group.elect(1);
-    assert.equal(askForVote(group, 3, { term: 9, index: 1, logTerm: 1 })?.reject, true);
-    assert.equal(
-      askForVote(group, 3, { term: 10, index: 9, logTerm: 1 })?.reject,
-      true,
-      "longer, but of an older term",
-    );
-    assert.equal(
-      askForVote(group, 3, { term: 11, index: 1, logTerm: 3 })?.reject,
-      false,
-      "shorter, but of a newer term",
-    );
-    assert.equal(askForVote(group, 3, { term: 12, index: 2, logTerm: 2 })?.reject, false, "equal");
+    const group = led();
+    const isRejected = (request: Partial<Message>) => askForVote(group, 3, request)?.reject;
+    assert.equal(isRejected({ term: 9, index: 1, logTerm: 1 }), true);
+    assert.equal(isRejected({ term: 10, index: 9, logTerm: 1 }), true, "longer, but of an older term");
+    assert.equal(isRejected({ term: 11, index: 1, logTerm: 3 }), false, "shorter, but of a newer term");
+    assert.equal(isRejected({ term: 12, index: 2, logTerm: 2 }), false, "equal");
   });
 
   it("a split vote elects nobody, and the next term decides", () => {
@@ -60,11 +50,10 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
     group.raw(2).campaign();
     group.work(1);
     group.work(2);
-    const [first, second] = [1, 2].map((from) => group.inTransit.filter((m) => m.from === from));
-    group.inTransit = [];
-    for (const m of [...(first ?? []).filter((m) => m.to === 3), ...(second ?? []).filter((m) => m.to === 4)])
-      group.deliver(m);
-    for (const m of [...(first ?? []), ...(second ?? [])]) group.deliver(m);
+    const requests = group.takeMessages();
+    // Peer 3 hears of 1 first, peer 4 of 2.
+    for (const m of requests.filter(({ from, to }) => to === from + 2)) group.deliver(m);
+    for (const m of requests) group.deliver(m);
     group.settle();
     assert.deepEqual(group.leaders(), []);
     group.elect(1);
@@ -83,10 +72,8 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
     const group = new Group({ preVote: true });
     group.isolate(3);
     group.elect(3);
-    assert.deepEqual(
-      { ...group.raw(3).basicStatus() },
-      { ...group.raw(3).basicStatus(), state: "preCandidate", term: 1 },
-    );
+    const { state, term } = group.raw(3).basicStatus();
+    assert.deepEqual({ state, term }, { state: "preCandidate", term: 1 });
     group.heal();
     group.elect(3);
     assert.equal(group.raw(3).basicStatus().state, "leader");
@@ -94,8 +81,7 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
   });
 
   it("a peer with a live leader ignores candidates under quorum checks, unless the leader sent them", () => {
-    const group = new Group({ checkQuorum: true });
-    group.elect(1);
+    const group = led({ checkQuorum: true });
     const last = { index: 2, logTerm: 2 };
     assert.equal(askForVote(group, 2, { from: 3, term: 5, ...last }), undefined);
     assert.equal(group.raw(2).basicStatus().term, 2);
@@ -103,16 +89,12 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
   });
 
   it("a leader that hears from no majority for an election timeout steps down", () => {
-    const group = new Group({ checkQuorum: true });
-    group.elect(1);
+    const group = led({ checkQuorum: true });
     group.tick(1, 10);
     group.settle();
     assert.deepEqual(group.leaders(), [1], "the answers of the last interval count");
     group.isolate(1);
-    for (let i = 0; i < 20; i++) {
-      group.tick(1, 1);
-      group.settle();
-    }
+    group.run(20, [1]);
     assert.deepEqual(group.leaders(), []);
   });
 
@@ -125,8 +107,7 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
   });
 
   it("a follower that forgets its leader votes at once in the same term or the next", () => {
-    const group = new Group({ checkQuorum: true });
-    group.elect(1);
+    const group = led({ checkQuorum: true });
     group.raw(2).forgetLeader();
     assert.equal(group.raw(2).basicStatus().lead, 0);
     assert.equal(askForVote(group, 2, { from: 3, term: 3, index: 2, logTerm: 2 })?.reject, false);
@@ -134,8 +115,7 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
 
   it("leads only once its own vote is stored, so that no restart makes it lead the same term again", () => {
     const group = new Group({ asyncStorageWrites: true });
-    const storesNothing = (peer: number) => peer !== 1;
-    group.storesWrites = storesNothing;
+    group.storesWrites = (peer) => peer !== 1;
     group.elect(1);
     assert.deepEqual(group.leaders(), [], "elected by the others' votes, with a term that it would forget");
     group.restart(1);
@@ -159,8 +139,7 @@ describe("elections (thesis 3.4, 3.6, 9.6)", () => {
     group.restart(1);
     group.isolate(2);
     group.elect(1);
-    group.raw(1).propose(Buffer.from("B"));
-    group.settle();
+    group.write(1, "B");
     group.heal();
     group.tick(1, 2);
     group.settle();

@@ -1,16 +1,10 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { generationOf, nextGenerationTerm } from "./generation.js";
 import { makeMessage, MemoryStorage, RawNode } from "./index.js";
-import type { ConfState, Entry, Message } from "./types.js";
+import { conf } from "./testing/group.js";
+import type { Entry, Message } from "./types.js";
 
 const T = 256 * 2 ** 32;
-const conf = (...voters: number[]): ConfState => ({
-  voters,
-  learners: [],
-  votersOutgoing: [],
-  learnersNext: [],
-  autoLeave: false,
-});
 
 /** A peer of {1, 2, 3} whose log has entries of these terms, committed and applied as said. */
 function peer(
@@ -22,7 +16,7 @@ function peer(
 ): RawNode {
   const entries = terms.map((of, i): Entry => ({ index: i + 1, term: of, type: "normal", data: Buffer.alloc(0) }));
   storage.append(entries);
-  storage.createSnapshot(0, conf(1, 2, 3), Buffer.alloc(0));
+  storage.createSnapshot(0, conf({ voters: [1, 2, 3] }), Buffer.alloc(0));
   storage.setHardState({ term, vote: 0, commit });
   return new RawNode({
     id: 1,
@@ -93,7 +87,7 @@ describe("generations of terms", () => {
     }
     const storage = new MemoryStorage();
     const node = peer([1, T], T, 2, 2, storage);
-    node.resetMembership(conf(1));
+    node.resetMembership(conf({ voters: [1] }));
     node.campaign();
     drain(node, storage);
     equal(node.basicStatus().state, "leader");

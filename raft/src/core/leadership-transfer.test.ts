@@ -1,17 +1,10 @@
 import assert from "node:assert/strict";
 import { makeMessage } from "./message.js";
-import { Group, type GroupOptions } from "./testing/group.js";
+import { Group, led, numbered, type GroupOptions } from "./testing/group.js";
 import type { ConfChangeSingle, PeerId } from "./types.js";
 
 const DROPPED = { code: "PROPOSAL_DROPPED", reason: "transferring" };
 const NO_CONTEXT = new Uint8Array();
-
-/** Elects peer 1 of three. */
-function led(options: GroupOptions = {}): Group {
-  const group = new Group(options);
-  group.elect(1);
-  return group;
-}
 
 /** Begins a transfer to a peer that does not hear of it. */
 function pending(to: PeerId, options: GroupOptions = {}): Group {
@@ -46,8 +39,7 @@ describe("leadership transfer (thesis 3.10)", () => {
   it("brings a lagging target up to date first, over as many messages as that takes", () => {
     const group = led({ maxSizePerMsg: 0, maxInflightMsgs: 2 });
     group.isolate(2);
-    for (let i = 0; i < 20; i++) group.raw(1).propose(Buffer.from(`${i}`));
-    group.settle();
+    group.write(1, ...numbered(20));
     group.heal();
     let behind = 0;
     group.passes = (m) => {
@@ -55,8 +47,7 @@ describe("leadership transfer (thesis 3.10)", () => {
       return true;
     };
     group.raw(1).transferLeader(2);
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(group.leaders(), [2]);
     assert.equal(behind, 0, "told to campaign only when it had everything");
   });
@@ -64,25 +55,20 @@ describe("leadership transfer (thesis 3.10)", () => {
   it("brings a target up to date that needs a snapshot", () => {
     const group = led();
     group.isolate(2);
-    for (let i = 0; i < 5; i++) group.raw(1).propose(Buffer.from(`${i}`));
-    group.settle();
+    group.write(1, ...numbered(5));
     const { storage } = group.get(1);
     storage.createSnapshot(5, group.raw(1).status().confState, Buffer.from("state"));
     storage.compact(5);
     group.heal();
     group.raw(1).transferLeader(2);
-    for (let tick = 0; tick < 5; tick++) {
-      group.tick(1, 1);
-      group.settle();
-    }
+    group.run(5, [1]);
     assert.deepEqual(group.leaders(), [2]);
   });
 
   it("drops proposals and joint leaves while it lasts, and ends after an election timeout", () => {
     const group = pending(2);
     assert.throws(() => group.raw(1).propose(Buffer.from("x")), DROPPED);
-    group.raw(3).propose(Buffer.from("forwarded, and dropped without a word"));
-    group.settle();
+    group.write(3, "forwarded, and dropped without a word");
     group.tick(1, 9);
     assert.throws(() => group.raw(1).propose(Buffer.from("x")), DROPPED);
     group.tick(1, 1);
@@ -117,8 +103,7 @@ describe("leadership transfer (thesis 3.10)", () => {
 
   it("to a learner or to a stranger is none, and leaves another one alone", () => {
     for (const stranger of [3, 9]) {
-      const group = new Group({ voters: [1, 2], learners: [3] });
-      group.elect(1);
+      const group = led({ voters: [1, 2], learners: [3] });
       group.isolate(2);
       group.raw(1).transferLeader(2);
       group.raw(1).transferLeader(stranger);

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { RheaError } from "@rhea/common";
 import { makeMessage } from "./message.js";
-import { Group, texts, type GroupOptions } from "./testing/group.js";
+import { led, numbered, texts, type Group } from "./testing/group.js";
 import type { ConfChangeSingle, ConfChangeTransition, PeerId } from "./types.js";
 
 /** Proposes changes on peer `id` and lets the group settle. */
@@ -13,12 +12,6 @@ function change(
 ): void {
   group.raw(id).proposeConfChange({ transition, changes, context: new Uint8Array() });
   group.settle();
-}
-
-function led(options: GroupOptions = {}): Group {
-  const group = new Group(options);
-  group.elect(1);
-  return group;
 }
 
 const add = (nodeId: PeerId): ConfChangeSingle => ({ type: "addNode", nodeId });
@@ -36,10 +29,7 @@ describe("a leader that is removed or becomes a learner", () => {
       change(group, 1, changes);
       assert.deepEqual(group.leaders(), []);
       assert.equal(group.raw(1).basicStatus().state, "follower");
-      for (let tick = 0; tick < 60; tick++) {
-        for (const id of [1, 2, 3, 4]) group.tick(id, 1);
-        group.settle();
-      }
+      group.run(60);
       const [leader, ...others] = group.leaders();
       assert.ok(leader !== undefined && leader !== 1 && others.length === 0, `leaders: ${group.leaders().join()}`);
     });
@@ -64,17 +54,14 @@ describe("learners", () => {
   it("get everything, count for nothing, and become voters", () => {
     const group = led({ voters: [1, 2], learners: [3] });
     group.isolate(2);
-    group.raw(1).propose(Buffer.from("a"));
-    group.settle();
+    group.write(1, "a");
     assert.deepEqual(texts(group.get(3).applied), [], "a learner is no part of the majority");
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(texts(group.get(3).applied), ["a"]);
     change(group, 1, [add(3)]);
     group.isolate(2);
-    group.raw(1).propose(Buffer.from("b"));
-    group.settle();
+    group.write(1, "b");
     assert.deepEqual(texts(group.get(3).applied), ["a", "b"]);
   });
 
@@ -103,10 +90,7 @@ describe("learners", () => {
   it("do not keep a leader in office that hears from no voter", () => {
     const group = led({ voters: [1, 2, 3], learners: [4, 5], checkQuorum: true });
     group.isolate(1, 4, 5);
-    for (let tick = 0; tick < 25; tick++) {
-      group.tick(1, 1);
-      group.settle();
-    }
+    group.run(25, [1]);
     assert.deepEqual(group.leaders(), []);
   });
 });
@@ -114,8 +98,7 @@ describe("learners", () => {
 describe("changes of the membership in a group", () => {
   it("let a peer join that knows nothing, by a snapshot that holds it", () => {
     const group = led();
-    for (let i = 0; i < 5; i++) group.raw(1).propose(Buffer.from(`${i}`));
-    group.settle();
+    group.write(1, ...numbered(5));
     group.join(4);
     group.passes = (m) => m.type !== "snap";
     change(group, 1, [demote(4)]);
@@ -124,10 +107,7 @@ describe("changes of the membership in a group", () => {
     storage.createSnapshot(8, group.raw(1).status().confState, Buffer.from("state"));
     group.raw(1).reportSnapshot(4, "failure");
     group.heal();
-    for (let tick = 0; tick < 3; tick++) {
-      group.tick(1, 1);
-      group.settle();
-    }
+    group.run(3, [1]);
     assert.equal(group.get(4).storage.lastIndex(), 8);
     assert.deepEqual(group.raw(4).status().confState.learners, [4]);
   });
@@ -163,8 +143,7 @@ describe("changes of the membership in a group", () => {
       assert.deepEqual(group.raw(1).status().confState.votersOutgoing, [1, 2, 3]);
       const before = committed(group);
       group.isolate(...cut);
-      group.raw(1).propose(Buffer.from("x"));
-      group.settle();
+      group.write(1, "x");
       assert.equal(committed(group), isEnough ? before + 1 : before, `without ${cut.join(" and ")}`);
     }
   });
@@ -173,22 +152,17 @@ describe("changes of the membership in a group", () => {
     const group = led();
     group.isolate(1);
     group.raw(1).proposeConfChange({ type: "removeNode", nodeId: 3, context: new Uint8Array() });
-    assert.throws(() => group.raw(1).proposeConfChange({ type: "addNode", nodeId: 4, context: new Uint8Array() }), {
-      code: "CONF_CHANGE_BUSY",
-    });
+    const addFourth = () => group.raw(1).proposeConfChange({ ...add(4), context: new Uint8Array() });
+    assert.throws(addFourth, { code: "CONF_CHANGE_BUSY" });
     group.settle();
     group.heal();
     // Peer 1 is elected again: its log holds the change, not committed.
     group.passes = (m) => m.type === "vote" || m.type === "voteResp";
     group.elect(1);
-    assert.throws(
-      () => group.raw(1).proposeConfChange({ type: "addNode", nodeId: 4, context: new Uint8Array() }),
-      (error) => error instanceof RheaError && error.code === "CONF_CHANGE_BUSY",
-    );
+    assert.throws(addFourth, { code: "CONF_CHANGE_BUSY" });
     group.heal();
-    group.tick(1, 1);
-    group.settle();
-    group.raw(1).proposeConfChange({ type: "addNode", nodeId: 4, context: new Uint8Array() });
+    group.beat(1);
+    addFourth();
   });
 
   it("forbid a campaign to a peer that has a committed one still to apply", () => {

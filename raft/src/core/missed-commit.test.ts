@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
 import { makeMessage } from "./message.js";
-import { Group } from "./testing/group.js";
+import { led, type Group } from "./testing/group.js";
 
 /** Peer 2 has the longest log, 3 knows that its own promotion is committed, and their leader is gone. */
 function afterPromotion(commitWithPreVote: boolean): Group {
-  const group = new Group({ voters: [1, 2], learners: [3], preVote: true, maxSizePerMsg: 1, commitWithPreVote });
-  group.elect(1);
+  const group = led({ voters: [1, 2], learners: [3], preVote: true, maxSizePerMsg: 1, commitWithPreVote });
   const { commit } = group.raw(1).basicStatus();
   group.passes = (m) => (m.to === 2 ? m.commit <= commit : m.entries.every(({ index }) => index <= commit + 1));
   group.raw(1).proposeConfChange({ type: "addNode", nodeId: 3, context: new Uint8Array() });
-  group.raw(1).propose(Buffer.from("a"));
-  group.settle();
+  group.write(1, "a");
   group.tick(1, 1);
   group.passes = (m) => m.to === 3 && m.type === "heartbeat";
   group.settle();
@@ -26,10 +24,7 @@ describe("a voter that missed the commit of another's promotion", () => {
   for (const isTold of [true, false]) {
     it(isTold ? "hears of it by a pre-vote, and is elected" : "is never elected unless pre-votes tell it", () => {
       const group = afterPromotion(isTold);
-      for (let i = 0; i < 100; i++) {
-        for (const id of [2, 3]) group.tick(id, 1);
-        group.settle();
-      }
+      group.run(100, [2, 3]);
       assert.equal(group.leaders().includes(2), isTold);
     });
   }

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { Group, type GroupOptions } from "./testing/group.js";
+import { Group, led, type GroupOptions } from "./testing/group.js";
 import type { PeerId } from "./types.js";
 
 /** Lets time pass for the peers given, until one of them leads; returns it, or undefined after so many ticks. */
 function electedAmong(group: Group, ids: readonly PeerId[], ticks: number): PeerId | undefined {
   for (let tick = 0; tick < ticks; tick++) {
-    for (const id of ids) group.tick(id, 1);
-    group.settle();
+    group.run(1, ids);
     const leader = ids.find((id) => group.raw(id).basicStatus().state === "leader");
     if (leader !== undefined) return leader;
   }
@@ -21,8 +20,7 @@ describe("moving a group to pre-vote", () => {
     for (const checkQuorum of [false, true]) {
       for (const moved of [[], [1], [2], [3], [1, 2], [2, 3], [1, 3], [1, 2, 3]]) {
         for (const cut of [1, 2, 3]) {
-          const group = new Group({ ...asking(...moved), checkQuorum });
-          group.elect(1);
+          const group = led({ ...asking(...moved), checkQuorum });
           group.isolate(cut);
           for (const id of [1, 2, 3]) group.tick(id, 50);
           group.settle();
@@ -36,12 +34,10 @@ describe("moving a group to pre-vote", () => {
 
   it("does not deadlock between a candidate of a higher term with an older log, and one that only asks", () => {
     // Peer 2 still campaigns by raising its term, alone; its log is behind. Peer 3 asks first, and has the newer log.
-    const group = new Group(asking(1, 3));
-    group.elect(1);
+    const group = led(asking(1, 3));
     group.isolate(2);
     for (let i = 0; i < 3; i++) {
-      group.raw(1).propose(Buffer.from("x"));
-      group.settle();
+      group.write(1, "x");
       group.elect(2);
     }
     assert.ok(group.raw(2).basicStatus().term > group.raw(3).basicStatus().term);
@@ -53,16 +49,12 @@ describe("moving a group to pre-vote", () => {
 
   it("lets a peer of a higher term back in: the leader learns of the term and is elected anew", () => {
     for (const options of [{ preVote: true }, { checkQuorum: true }]) {
-      const group = new Group({ ...options, each: (id) => (id === 3 ? { preVote: false } : {}) });
-      group.elect(1);
+      const group = led({ ...options, each: (id) => (id === 3 ? { preVote: false } : {}) });
       group.isolate(3);
       group.elect(3);
       const { term } = group.raw(3).basicStatus();
       group.heal();
-      for (let tick = 0; tick < 60; tick++) {
-        for (const id of [1, 2, 3]) group.tick(id, 1);
-        group.settle();
-      }
+      group.run(60);
       const [leader, ...others] = group.leaders();
       assert.ok(leader !== undefined && others.length === 0);
       assert.ok(group.raw(leader).basicStatus().term >= term);

@@ -3,9 +3,12 @@ import { targetPriority } from "./priority.js";
 import { Group } from "./testing/group.js";
 import type { PeerId } from "./types.js";
 
-/** Makes a group whose peers have these priorities, the first being peer 1's, and know of each other's. */
+/** Priorities by peer, the first being peer 1's. */
+const byPeer = (...priorities: readonly number[]) => new Map(priorities.map((priority, i) => [i + 1, priority]));
+
+/** Makes a group whose peers have these priorities, and know of each other's. */
 function groupOf(...priorities: readonly number[]): Group {
-  const known = new Map(priorities.map((priority, i) => [i + 1, priority]));
+  const known = byPeer(...priorities);
   const group = new Group({ voters: [...known.keys()], each: (id) => ({ priority: known.get(id) ?? -1 }) });
   for (const { raw } of group.members.values()) raw.setPriorities(known);
   return group;
@@ -57,9 +60,8 @@ describe("election priority", () => {
   });
 
   it("keeps nobody from electing another when all time out at once and the first choice is dead", () => {
-    const known = new Map([100, 80, 0].map((priority, i) => [i + 1, priority]));
     const group = new Group({ checkQuorum: true, preVote: true, random: () => 0 });
-    for (const { raw } of group.members.values()) raw.setPriorities(known);
+    for (const { raw } of group.members.values()) raw.setPriorities(byPeer(100, 80, 0));
     group.elect(1);
     assert.equal(electedWithin(group, 10, 1), 2);
   });
@@ -91,20 +93,10 @@ describe("election priority", () => {
     group.raw(1).setPriorities(new Map([[3, 100]]));
     group.tick(1, 20);
     assert.equal(group.raw(1).basicStatus().state, "candidate", "a learner does not count");
-    group.raw(2).setPriorities(
-      new Map([
-        [1, 100],
-        [2, 10],
-      ]),
-    );
+    group.raw(2).setPriorities(byPeer(100, 10));
     group.tick(2, 20);
     assert.equal(group.raw(2).basicStatus().state, "follower");
-    group.raw(2).setPriorities(
-      new Map([
-        [1, 100],
-        [2, 100],
-      ]),
-    );
+    group.raw(2).setPriorities(byPeer(100, 100));
     group.tick(2, 20);
     assert.equal(group.raw(2).basicStatus().state, "candidate", "its own in the map counts before the configured one");
   });

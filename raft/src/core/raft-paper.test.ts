@@ -1,7 +1,7 @@
 /** Goes through the raft paper ("In Search of an Understandable Consensus Algorithm", extended version) section by section. */
 import assert from "node:assert/strict";
 import { makeMessage } from "./message.js";
-import { Group, texts, type GroupOptions } from "./testing/group.js";
+import { Group, led, texts, type GroupOptions } from "./testing/group.js";
 import type { Entry, Message, PeerId } from "./types.js";
 
 const NOTHING = new Uint8Array();
@@ -30,9 +30,7 @@ function termsOf(group: Group, id: PeerId): number[] {
 function grants(group: Group, to: PeerId, request: Partial<Message>): boolean {
   group.deliver(makeMessage({ type: "vote", from: 2, to, ...request }));
   group.work(to);
-  const answer = group.inTransit.find((m) => m.type === "voteResp");
-  group.inTransit = [];
-  return answer?.reject === false;
+  return group.takeMessages().find((m) => m.type === "voteResp")?.reject === false;
 }
 
 function stateOf(group: Group, id: PeerId) {
@@ -53,8 +51,7 @@ describe("raft paper 5.1: terms", () => {
   });
 
   it("what comes with an older term changes nothing", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     const before = stateOf(group, 2);
     const entries: Entry[] = [{ term: 1, index: 2, type: "normal", data: NOTHING }];
     for (const type of ["app", "heartbeat", "vote", "voteResp", "appResp", "snap", "timeoutNow"] as const)
@@ -69,10 +66,7 @@ describe("raft paper 5.2: leader election", () => {
     const group = new Group();
     for (const id of [1, 2, 3]) assert.equal(stateOf(group, id).state, "follower");
     group.elect(1);
-    for (let tick = 0; tick < 100; tick++) {
-      for (const id of [1, 2, 3]) group.tick(id, 1);
-      group.settle();
-    }
+    group.run(100);
     assert.deepEqual(stateOf(group, 2), { state: "follower", term: 2, lead: 1, vote: 1 });
   });
 
@@ -131,21 +125,19 @@ describe("raft paper 5.2: leader election", () => {
 
 describe("raft paper 5.3: log replication", () => {
   it("a leader appends at once, sends to all in parallel, and commits when a majority has stored", () => {
-    const group = new Group({ voters: [1, 2, 3, 4, 5] });
-    group.elect(1);
+    const group = led({ voters: [1, 2, 3, 4, 5] });
     group.raw(1).propose(Buffer.from("x"));
     group.work(1);
     assert.deepEqual(
       group.inTransit.map(({ type, to, entries }) => [type, to, texts(entries)]),
       [2, 3, 4, 5].map((to) => ["app", to, ["x"]]),
     );
-    const appends = group.inTransit;
-    group.inTransit = [];
+    const appends = group.takeMessages();
     for (const m of appends) {
       assert.equal(group.raw(1).basicStatus().commit, m.to <= 3 ? 2 : 3, `before peer ${m.to} stored it`);
       group.deliver(m);
       group.work(m.to);
-      for (const answer of group.inTransit.splice(0)) group.deliver(answer);
+      for (const answer of group.takeMessages()) group.deliver(answer);
       group.work(1);
       group.inTransit.length = 0;
     }
@@ -167,18 +159,13 @@ describe("raft paper 5.3: log replication", () => {
   });
 
   it("a leader repeats an append for ever, to peers that crashed or lost it", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.isolate(3);
     group.raw(1).propose(Buffer.from("x"));
-    for (let tick = 0; tick < 200; tick++) {
-      group.tick(1, 1);
-      group.settle();
-    }
+    group.run(200, [1]);
     group.restart(3);
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(texts(group.get(3).applied), ["x"]);
   });
 
@@ -259,8 +246,7 @@ describe("raft paper 5.4.2: committing entries from previous terms", () => {
       probed.add(m.to);
       return isFirst;
     };
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(
       [1, 2, 3, 4, 5].map((id) => termsOf(group, id)),
       [
@@ -288,16 +274,14 @@ describe("raft paper 5.4.2: committing entries from previous terms", () => {
     while (!group.leaders().includes(5)) group.elect(5);
     for (const id of [2, 3, 4, 5]) assert.deepEqual(termsOf(group, id).slice(0, 2), [1, 3]);
     group.heal();
-    group.tick(5, 1);
-    group.settle();
+    group.beat(5);
     for (const { applied } of group.members.values()) assert.ok(applied.every((entry) => entry.term !== 2));
   });
 
   it("figure 8 (e): an entry of the leader's own term on a majority commits it too, and then nobody without it can win", () => {
     const group = figure8();
     group.isolate(4, 5);
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.equal(group.raw(1).basicStatus().commit, 3);
     group.heal();
     group.isolate(1);
@@ -310,13 +294,11 @@ describe("raft paper 5.4.2: committing entries from previous terms", () => {
 
 describe("raft paper 5.5: crashes of followers and candidates", () => {
   it("messages may come twice, late, or in another order", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.passes = (m) => m.to !== 3 && m.from !== 3;
     const late: Message[] = [];
     for (let i = 0; i < 4; i++) {
-      group.raw(1).propose(Buffer.from(`${i}`));
-      group.settle();
+      group.write(1, `${i}`);
       const from = group.get(1).storage.lastIndex();
       const { storage } = group.get(1);
       const fields = { type: "app", from: 1, to: 3, term: 2, index: from - 1, logTerm: 2, commit: from } as const;
@@ -381,12 +363,10 @@ describe("raft paper 8: client interaction", () => {
   });
 
   it("a leader that was deposed without knowing serves no read", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.isolate(1);
     group.elect(2);
-    group.raw(2).propose(Buffer.from("newer"));
-    group.settle();
+    group.write(2, "newer");
     assert.equal(stateOf(group, 1).state, "leader");
     group.raw(1).readIndex(Buffer.from("r"));
     group.tick(1, 5);
@@ -397,10 +377,8 @@ describe("raft paper 8: client interaction", () => {
   });
 
   it("a leader answers a read with what was committed when it came, after heartbeats of a majority", () => {
-    const group = new Group();
-    group.elect(1);
-    group.raw(1).propose(Buffer.from("x"));
-    group.settle();
+    const group = led();
+    group.write(1, "x");
     group.raw(1).readIndex(Buffer.from("r"));
     group.work(1);
     assert.deepEqual(

@@ -3,7 +3,7 @@ import type { RaftConfig } from "./config.js";
 import { makeMessage } from "./message.js";
 import { MemoryStorage } from "./memory-storage.js";
 import { RawNode } from "./raw-node.js";
-import { Group } from "./testing/group.js";
+import { conf, Group, led } from "./testing/group.js";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, type Message } from "./types.js";
 
 function single(
@@ -11,7 +11,7 @@ function single(
   voters: readonly number[] = [1],
   storage = new MemoryStorage(),
 ): RawNode {
-  const confState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+  const confState = conf({ voters });
   storage.applySnapshot({ metadata: { confState, index: 1, term: 1 }, data: new Uint8Array() });
   return new RawNode({ id: 1, electionTick: 10, heartbeatTick: 1, storage, applied: 1, random: () => 0, ...options });
 }
@@ -47,16 +47,8 @@ describe("RawNode", () => {
     assert.equal(raw.step(makeMessage({ type: "hup", from: 2 })), "localMessage");
     assert.equal(raw.step(makeMessage({ type: "storageAppendResp", from: 2, index: 9 })), "localMessage");
     assert.equal(raw.step(makeMessage({ type: "appResp", from: 7, term: 1 })), "unknownPeer");
-    assert.equal(
-      raw.step(
-        makeMessage({
-          type: "prop",
-          from: 2,
-          entries: [{ term: 0, index: 0, type: "normal", data: new Uint8Array() }],
-        }),
-      ),
-      "proposalDropped",
-    );
+    const entries = [{ term: 0, index: 0, type: "normal", data: new Uint8Array() }] as const;
+    assert.equal(raw.step(makeMessage({ type: "prop", from: 2, entries })), "proposalDropped");
     assert.equal(raw.step(makeMessage({ type: "heartbeat", from: 2, term: 1 })), "ok");
   });
 
@@ -75,8 +67,7 @@ describe("RawNode", () => {
   });
 
   it("tells the proposer the index, several entries get consecutive ones", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     assert.equal(group.raw(1).propose(Buffer.from("a")), 3);
     assert.equal(group.raw(1).proposeMany([Buffer.from("b"), Buffer.from("c")]), 4);
     assert.equal(group.raw(2).propose(Buffer.from("d")), 0);
@@ -87,14 +78,12 @@ describe("RawNode", () => {
   it("tells why a proposal was dropped", () => {
     const leaderless = single({}, [1, 2]);
     assert.throws(() => leaderless.propose(new Uint8Array()), { code: "PROPOSAL_DROPPED", reason: "noLeader" });
-    const group = new Group({ disableProposalForwarding: true });
-    group.elect(1);
+    const group = led({ disableProposalForwarding: true });
     assert.throws(() => group.raw(2).propose(new Uint8Array()), { reason: "forwardingDisabled" });
   });
 
   it("lets one membership change in at a time", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     const context = new Uint8Array();
     const change = { transition: "auto", changes: [{ type: "removeNode", nodeId: 3 }], context } as const;
     assert.equal(group.raw(1).proposeConfChange(change), 3);
@@ -106,8 +95,7 @@ describe("RawNode", () => {
   });
 
   it("keeps a change out of the log that no peer could apply", () => {
-    const group = new Group({ voters: [1] });
-    group.elect(1);
+    const group = led({ voters: [1] });
     const change = {
       transition: "auto",
       changes: [{ type: "removeNode", nodeId: 1 }],
@@ -120,8 +108,7 @@ describe("RawNode", () => {
   });
 
   it("replaces several voters at once and leaves the joint configuration by itself", () => {
-    const group = new Group({ voters: [1, 2, 3], learners: [4, 5] });
-    group.elect(1);
+    const group = led({ voters: [1, 2, 3], learners: [4, 5] });
     const changes = [
       { type: "addNode", nodeId: 4 },
       { type: "addNode", nodeId: 5 },
@@ -131,13 +118,7 @@ describe("RawNode", () => {
     group.raw(1).proposeConfChange({ transition: "auto", changes, context: new Uint8Array() });
     group.settle();
     const { confState } = group.raw(1).status();
-    assert.deepEqual(confState, {
-      voters: [1, 4, 5],
-      learners: [],
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    });
+    assert.deepEqual(confState, conf({ voters: [1, 4, 5] }));
     assert.deepEqual(group.raw(5).status().confState, confState);
   });
 

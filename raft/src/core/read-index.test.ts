@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
 import { Lease } from "./lease.js";
 import { decodeReadSequence, encodeReadSequence } from "./read-only.js";
-import { Group } from "./testing/group.js";
+import { Group, led } from "./testing/group.js";
 
 const ctx = (text: string): Uint8Array => Buffer.from(text);
 
 describe("reads (thesis 6.4)", () => {
   it("are answered with the commit index once a majority confirmed the leader", () => {
-    const group = new Group();
-    group.elect(1);
-    group.raw(1).propose(ctx("w"));
-    group.settle();
+    const group = led();
+    group.write(1, "w");
     group.raw(1).readIndex(ctx("r"));
     group.work(1);
     assert.deepEqual(group.get(1).reads, []);
@@ -19,16 +17,14 @@ describe("reads (thesis 6.4)", () => {
   });
 
   it("are answered on a follower through its leader", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.raw(3).readIndex(ctx("r"));
     group.settle();
     assert.deepEqual(group.get(3).reads, [{ context: "r", index: 2 }]);
   });
 
   it("are not answered by a leader that is cut off, whatever it believes", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.isolate(1);
     group.raw(1).readIndex(ctx("stale"));
     group.settle();
@@ -37,31 +33,24 @@ describe("reads (thesis 6.4)", () => {
     group.settle();
     assert.deepEqual(group.get(1).reads, []);
     group.heal();
-    group.tick(2, 1);
-    group.settle();
+    group.beat(2);
     assert.deepEqual(group.get(1).reads, [], "it was lost with the leadership");
   });
 
   it("with one context are kept apart: an answer to the first proves nothing about the second", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.raw(1).readIndex(ctx("same"));
     group.work(1);
-    const round = group.inTransit;
-    group.inTransit = [];
-    for (const m of round) group.deliver(m);
+    for (const m of group.takeMessages()) group.deliver(m);
     group.work(2);
     group.work(3);
-    const echoes = group.inTransit;
-    group.inTransit = [];
+    const echoes = group.takeMessages();
     // A write is committed between the two reads; the second must see it.
     group.raw(1).propose(ctx("w"));
     group.work(1);
-    group.inTransit.filter((m) => m.type === "app").forEach((m) => group.deliver(m));
-    group.inTransit = [];
+    for (const m of group.takeMessages()) if (m.type === "app") group.deliver(m);
     group.work(2);
-    group.inTransit.forEach((m) => group.deliver(m));
-    group.inTransit = [];
+    for (const m of group.takeMessages()) group.deliver(m);
     group.raw(1).readIndex(ctx("same"));
     for (const m of echoes) group.deliver(m);
     group.work(1);
@@ -83,16 +72,13 @@ describe("reads (thesis 6.4)", () => {
           group.inTransit.push(...ready.messages);
           group.raw(1).advance();
         }
-        const messages = group.inTransit;
-        group.inTransit = [];
-        for (const m of messages) group.deliver(m);
+        for (const m of group.takeMessages()) group.deliver(m);
         for (const id of voters.slice(1)) group.work(id);
       }
       group.raw(1).readIndex(ctx("r"));
       assert.deepEqual(group.get(1).reads, []);
       group.heal();
-      group.tick(1, 1);
-      group.settle();
+      group.beat(1);
       assert.deepEqual(group.get(1).reads, [{ context: "r", index: 2 }]);
     }
   });
@@ -118,8 +104,7 @@ describe("reads by lease (thesis 6.4.1)", () => {
   /** Also lets the leader have one round of heartbeats answered. */
   function withLease(): Group {
     const group = elected();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     return group;
   }
 
@@ -137,8 +122,7 @@ describe("reads by lease (thesis 6.4.1)", () => {
   it("are answered at once after an answered round of heartbeats, and go the safe way before", () => {
     const group = elected();
     assert.equal(answersAlone(group), false);
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.equal(answersAlone(group), true);
     assert.deepEqual(group.get(1).reads.at(-1), { context: "r", index: 2 });
   });
@@ -190,10 +174,7 @@ describe("reads by lease (thesis 6.4.1)", () => {
     group.passes = (m) => m.type !== "timeoutNow";
     group.raw(1).transferLeader(2);
     assert.equal(answersAlone(group), false);
-    for (let tick = 0; tick < 20; tick++) {
-      group.tick(1, 1);
-      group.settle();
-    }
+    group.run(20, [1]);
     assert.equal(group.raw(1).basicStatus().leadTransferee, 0, "the transfer is over, but the offer may still arrive");
     assert.equal(answersAlone(group), false);
   });
@@ -207,8 +188,7 @@ describe("reads by lease (thesis 6.4.1)", () => {
     group.inTransit = group.inTransit.filter((m) => m.type !== "heartbeat" || m.to !== 3);
     group.settle();
     assert.equal(answersAlone(group), false, "an answer to a heartbeat from before the stall proves nothing");
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.equal(answersAlone(group), true);
   });
 

@@ -1,17 +1,15 @@
 import assert from "node:assert/strict";
 import { ProposalDroppedError } from "./errors.js";
 import { makeMessage } from "./message.js";
-import { Group, texts } from "./testing/group.js";
+import { led, numbered, texts, type Group } from "./testing/group.js";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
 /** Peer 3 is cut off, and lacks entries that the leader has compacted. */
 function behindSnapshot(): Group {
-  const group = new Group();
-  group.elect(1);
+  const group = led();
   group.isolate(3);
-  for (let i = 0; i < 10; i++) group.raw(1).propose(bytes(`${i}`));
-  group.settle();
+  group.write(1, ...numbered(10));
   const { storage } = group.get(1);
   storage.createSnapshot(10, group.raw(1).status().confState, bytes("state"));
   storage.compact(10);
@@ -20,11 +18,9 @@ function behindSnapshot(): Group {
 
 /** Leads to the raft paper's figure 8 (d): peer 1 leads term 4 and has brought its entry of term 2 to a majority, but none of term 4. */
 function figureEight(): Group {
-  const group = new Group({ voters: [1, 2, 3], maxSizePerMsg: 0 });
-  group.elect(1);
+  const group = led({ voters: [1, 2, 3], maxSizePerMsg: 0 });
   group.isolate(1);
-  group.raw(1).propose(bytes("old"));
-  group.settle();
+  group.write(1, "old");
   group.heal();
   // Peer 2 leads term 3 without ever sending anything, then peer 1 comes back at term 4.
   group.passes = (m) => m.type === "vote" || m.type === "voteResp";
@@ -34,54 +30,43 @@ function figureEight(): Group {
   // Its first append tells peer 1 that peer 3 lacks the old entry; then that one gets through (one entry per message), the next not.
   let probes = 0;
   group.passes = (m) => m.to !== 2 && m.from !== 2 && (!m.entries.some((e) => e.term === 4) || probes++ === 0);
-  group.tick(1, 1);
-  group.settle();
+  group.beat(1);
   assert.deepEqual(texts(group.get(3).storage.entries(3, 4, 1)), ["old"]);
   return group;
 }
 
 describe("log replication (thesis 3.5, 3.6)", () => {
   it("an entry is committed once a majority has stored it, and applied by all", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.isolate(3);
-    group.raw(1).propose(bytes("a"));
-    group.settle();
+    group.write(1, "a");
     assert.deepEqual(texts(group.get(1).applied), ["a"]);
     assert.deepEqual(texts(group.get(3).applied), []);
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(texts(group.get(3).applied), ["a"]);
   });
 
   it("a minority commits nothing, and its entries give way to the majority's", () => {
-    const group = new Group({ voters: [1, 2, 3, 4, 5] });
-    group.elect(1);
+    const group = led({ voters: [1, 2, 3, 4, 5] });
     group.isolate(1, 2);
-    for (const text of ["x", "y", "z"]) group.raw(1).propose(bytes(text));
-    group.settle();
+    group.write(1, "x", "y", "z");
     assert.deepEqual(texts(group.get(1).applied), []);
     group.elect(3);
-    group.raw(3).propose(bytes("kept"));
-    group.settle();
+    group.write(3, "kept");
     group.heal();
-    group.tick(3, 1);
-    group.settle();
+    group.beat(3);
     for (const { applied } of group.members.values()) assert.deepEqual(texts(applied), ["kept"]);
     const logs = [...group.members.values()].map(({ storage }) => storage.entries(2, storage.lastIndex() + 1, 1e9));
     for (const log of logs) assert.deepEqual(log, logs[0]);
   });
 
   it("a diverged follower is found with at most one probe per term", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.isolate(1);
-    for (let i = 0; i < 50; i++) group.raw(1).propose(bytes(`lost ${i}`));
-    group.settle();
+    group.write(1, ...numbered(50, "lost "));
     group.elect(2);
-    for (let i = 0; i < 50; i++) group.raw(2).propose(bytes(`kept ${i}`));
-    group.settle();
+    group.write(2, ...numbered(50, "kept "));
     group.elect(3);
     let rejections = 0;
     group.heal();
@@ -89,8 +74,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
       if (m.type === "appResp" && m.reject) rejections++;
       return true;
     };
-    group.tick(3, 1);
-    group.settle();
+    group.beat(3);
     assert.equal(texts(group.get(1).applied).length, 50);
     assert.ok(rejections >= 1 && rejections <= 2, `${rejections} rejections`);
   });
@@ -100,17 +84,14 @@ describe("log replication (thesis 3.5, 3.6)", () => {
     assert.equal(group.raw(1).status().progress.get(3)?.match, 3, "the old entry is on a majority");
     assert.deepEqual(texts(group.get(1).applied), []);
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(texts(group.get(1).applied), ["old"], "an entry of the current term takes it along");
   });
 
   it("a heartbeat never commits beyond what the follower is known to have", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     group.isolate(3);
-    group.raw(1).propose(bytes("a"));
-    group.settle();
+    group.write(1, "a");
     group.heal();
     group.raw(1).tick();
     group.work(1);
@@ -119,10 +100,8 @@ describe("log replication (thesis 3.5, 3.6)", () => {
   });
 
   it("a follower refuses entries that do not follow its log, and repeats of committed ones change nothing", () => {
-    const group = new Group();
-    group.elect(1);
-    group.raw(1).propose(bytes("a"));
-    group.settle();
+    const group = led();
+    group.write(1, "a");
     const app = { type: "app", from: 1, to: 2, term: 2 } as const;
     group.deliver(makeMessage({ ...app, index: 9, logTerm: 2 }));
     group.deliver(makeMessage({ ...app, index: 1, logTerm: 1, entries: group.get(1).storage.entries(2, 4, 1e9) }));
@@ -135,8 +114,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
   });
 
   it("an entry that contradicts a committed one is a broken invariant", () => {
-    const group = new Group();
-    group.elect(1);
+    const group = led();
     const wrong = { term: 1, index: 2, type: "normal", data: bytes("wrong") } as const;
     const log = group.get(2).storage;
     assert.equal(log.term(2), 2);
@@ -152,8 +130,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
   it("a follower behind the leader's snapshot is given it, and the log from there on", () => {
     const group = behindSnapshot();
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(texts(group.get(3).applied), ["8", "9"]);
     assert.equal(Buffer.from(group.get(3).storage.snapshot().data).toString(), "state");
     assert.equal(group.raw(1).status().progress.get(3)?.state, "replicate");
@@ -162,21 +139,18 @@ describe("log replication (thesis 3.5, 3.6)", () => {
   it("a failed snapshot is sent again after a heartbeat", () => {
     const group = behindSnapshot();
     group.passes = (m) => m.type !== "snap";
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.equal(group.raw(1).status().progress.get(3)?.state, "snapshot");
     group.raw(1).reportSnapshot(3, "failure");
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.equal(group.get(3).storage.lastIndex(), 12);
   });
 });
 
 describe("limits", () => {
   it("bound the uncommitted payload of a leader, but let one proposal of any size through", () => {
-    const group = new Group({ maxUncommittedEntriesSize: 10 });
-    group.elect(1);
+    const group = led({ maxUncommittedEntriesSize: 10 });
     group.isolate(1);
     group.raw(1).propose(new Uint8Array(100));
     assert.throws(
@@ -185,15 +159,13 @@ describe("limits", () => {
     );
     group.raw(1).propose(new Uint8Array());
     group.heal();
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.equal(group.raw(1).propose(bytes("x")), group.get(1).storage.lastIndex() + 1);
   });
 
   it("bound what is in flight to a follower by messages and by bytes", () => {
     for (const options of [{ maxInflightMsgs: 3 }, { maxInflightBytes: 30, maxSizePerMsg: 1 }]) {
-      const group = new Group(options);
-      group.elect(1);
+      const group = led(options);
       group.isolate(3);
       for (let i = 0; i < 10; i++) group.raw(1).propose(new Uint8Array(10));
       group.work(1);
@@ -208,8 +180,7 @@ describe("limits", () => {
   });
 
   it("bound an append message, which carries one entry in any case", () => {
-    const group = new Group({ maxSizePerMsg: 40 });
-    group.elect(1);
+    const group = led({ maxSizePerMsg: 40 });
     group.isolate(3);
     for (let i = 0; i < 6; i++) group.raw(1).propose(new Uint8Array(i === 3 ? 500 : 10));
     group.settle();
@@ -219,14 +190,12 @@ describe("limits", () => {
       if (m.type === "app" && m.to === 3 && m.entries.length > 0) sizes.push(m.entries.length);
       return true;
     };
-    group.tick(1, 1);
-    group.settle();
+    group.beat(1);
     assert.deepEqual(sizes, [2, 1, 1, 2]);
   });
 
   it("bound the committed entries handed out at once", () => {
-    const group = new Group({ voters: [1], maxCommittedSizePerReady: 40 });
-    group.elect(1);
+    const group = led({ voters: [1], maxCommittedSizePerReady: 40 });
     for (let i = 0; i < 5; i++) group.raw(1).propose(new Uint8Array(10));
     const batches: number[] = [];
     const { raw, storage } = group.get(1);

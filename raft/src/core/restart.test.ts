@@ -3,10 +3,10 @@ import type { RaftConfig } from "./config.js";
 import { MemoryStorage } from "./memory-storage.js";
 import { makeMessage } from "./message.js";
 import { RawNode } from "./raw-node.js";
-import { Group, texts } from "./testing/group.js";
-import type { ConfState, Entry, HardState } from "./types.js";
+import { conf, led, numbered, texts } from "./testing/group.js";
+import type { Entry, HardState } from "./types.js";
 
-const MEMBERS: ConfState = { voters: [1, 2, 3], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+const MEMBERS = conf({ voters: [1, 2, 3] });
 
 function entry(index: number, term: number): Entry {
   return { term, index, type: "normal", data: Buffer.from(`${index}`) };
@@ -40,20 +40,9 @@ describe("a restart from storage", () => {
   it("resumes term, vote, commit index, log and membership, as a follower", () => {
     const raw = start(disk(5, log, { term: 3, vote: 2, commit: 7 }), { applied: 5 });
     const { term, vote, commit, lead, state, applied, confState, firstIndex, lastIndex } = raw.status();
-    assert.deepEqual(
-      { term, vote, commit, lead, state, applied, confState, firstIndex, lastIndex },
-      {
-        term: 3,
-        vote: 2,
-        commit: 7,
-        lead: 0,
-        state: "follower",
-        applied: 5,
-        confState: MEMBERS,
-        firstIndex: 6,
-        lastIndex: 8,
-      },
-    );
+    assert.deepEqual({ term, vote, commit }, { term: 3, vote: 2, commit: 7 });
+    assert.deepEqual({ state, lead, confState }, { state: "follower", lead: 0, confState: MEMBERS });
+    assert.deepEqual({ applied, firstIndex, lastIndex }, { applied: 5, firstIndex: 6, lastIndex: 8 });
   });
 
   it("hands out what is committed and not applied, and nothing twice", () => {
@@ -106,28 +95,22 @@ describe("a restart from storage", () => {
   });
 
   it("of a peer alone with a snapshot and nothing after it follows and catches up", () => {
-    const group = new Group();
-    group.elect(1);
-    for (let i = 0; i < 5; i++) group.raw(1).propose(Buffer.from(`${i}`));
-    group.settle();
+    const group = led();
+    group.write(1, ...numbered(5));
     const { storage } = group.get(3);
     storage.createSnapshot(7, MEMBERS, Buffer.from("state"));
     storage.compact(7);
     group.restart(3);
-    group.raw(1).propose(Buffer.from("after"));
-    group.settle();
-    group.tick(1, 1);
-    group.settle();
+    group.write(1, "after");
+    group.beat(1);
     assert.deepEqual(texts(group.get(3).applied), ["after"]);
     group.elect(3);
     assert.deepEqual(group.leaders(), [3]);
   });
 
   it("of all peers at once loses nothing that was committed", () => {
-    const group = new Group();
-    group.elect(1);
-    group.raw(1).propose(Buffer.from("kept"));
-    group.settle();
+    const group = led();
+    group.write(1, "kept");
     for (const id of [1, 2, 3]) group.restart(id);
     assert.deepEqual(group.leaders(), []);
     group.elect(2);
@@ -135,15 +118,14 @@ describe("a restart from storage", () => {
   });
 
   it("in the middle of a joint configuration goes on in it", () => {
-    const group = new Group({ voters: [1, 2, 3], learners: [4] });
-    group.elect(1);
+    const group = led({ voters: [1, 2, 3], learners: [4] });
     const changes = [
       { type: "addNode", nodeId: 4 },
       { type: "removeNode", nodeId: 3 },
     ] as const;
     group.raw(1).proposeConfChange({ transition: "jointExplicit", changes, context: new Uint8Array() });
     group.settle();
-    const joint = { voters: [1, 2, 4], votersOutgoing: [1, 2, 3], learners: [], learnersNext: [], autoLeave: false };
+    const joint = conf({ voters: [1, 2, 4], votersOutgoing: [1, 2, 3] });
     assert.deepEqual(group.raw(1).status().confState, joint);
     for (const [id, { storage }] of group.members) {
       storage.createSnapshot(3, joint, Buffer.from("state"));

@@ -8,21 +8,8 @@ import type { ConfChangeSingle, Entry, Message, PeerId } from "./types.js";
 
 /** Is one thing that happens to a group. */
 type Step =
-  | {
-      readonly kind:
-        | "tick"
-        | "propose"
-        | "campaign"
-        | "restart"
-        | "work"
-        | "forget"
-        | "handOut"
-        | "store"
-        | "apply"
-        | "cut"
-        | "read";
-      readonly id: PeerId;
-    }
+  | { readonly kind: "tick" | "propose" | "campaign" | "restart" | "forget" | "cut" | "read"; readonly id: PeerId }
+  | { readonly kind: "work" | "handOut" | "store" | "apply"; readonly id: PeerId }
   | { readonly kind: "deliver" | "lose" | "duplicate"; readonly which: number }
   | { readonly kind: "settle" }
   | { readonly kind: "transfer"; readonly id: PeerId; readonly to: PeerId }
@@ -30,34 +17,19 @@ type Step =
 
 const id = fc.integer({ min: 1, max: 4 });
 const which = fc.nat({ max: 1000 });
+const change = fc.record({ type: fc.constantFrom("addNode", "removeNode", "addLearnerNode"), nodeId: id });
 const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 20, arbitrary: fc.record({ kind: fc.constant("work" as const), id }) },
-  { weight: 30, arbitrary: fc.record({ kind: fc.constant("deliver" as const), which }) },
-  { weight: 10, arbitrary: fc.record({ kind: fc.constant("tick" as const), id }) },
-  {
-    weight: 24,
-    arbitrary: fc.record({ kind: fc.constantFrom("handOut" as const, "store" as const, "apply" as const), id }),
-  },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("cut" as const, "read" as const), id }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant("settle" as const) }) },
-  { weight: 6, arbitrary: fc.record({ kind: fc.constant("propose" as const), id }) },
-  {
-    weight: 3,
-    arbitrary: fc.record({ kind: fc.constantFrom("campaign" as const, "restart" as const, "forget" as const), id }),
-  },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom("lose" as const, "duplicate" as const), which }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("transfer" as const), id, to: id }) },
-  {
-    weight: 2,
-    arbitrary: fc.record({
-      kind: fc.constant("change" as const),
-      id,
-      change: fc.record({
-        type: fc.constantFrom("addNode" as const, "removeNode" as const, "addLearnerNode" as const),
-        nodeId: id,
-      }),
-    }),
-  },
+  { weight: 20, arbitrary: fc.record({ kind: fc.constant("work"), id }) },
+  { weight: 30, arbitrary: fc.record({ kind: fc.constant("deliver"), which }) },
+  { weight: 10, arbitrary: fc.record({ kind: fc.constant("tick"), id }) },
+  { weight: 24, arbitrary: fc.record({ kind: fc.constantFrom("handOut", "store", "apply"), id }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("cut", "read"), id }) },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constant("settle") }) },
+  { weight: 6, arbitrary: fc.record({ kind: fc.constant("propose"), id }) },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom("campaign", "restart", "forget"), id }) },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom("lose", "duplicate"), which }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant("transfer"), id, to: id }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant("change"), id, change }) },
 );
 
 /** Watches a group and remembers what must never be contradicted. */
@@ -263,8 +235,7 @@ describe("safety under loss, reordering, duplication and restarts", () => {
           group.heal();
           // With the network back, somebody gets to lead, and then everybody agrees.
           for (let round = 0, led = 0; round < 1000 && led < 5; round++) {
-            for (const peer of group.members.keys()) group.tick(peer, 1);
-            group.settle();
+            group.run(1);
             watch.check(group);
             led = group.leaders().length > 0 ? led + 1 : 0;
           }

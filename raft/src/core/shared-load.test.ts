@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { Group, texts } from "./testing/group.js";
-import type { Message, SharedLoad } from "./types.js";
+import { led, texts, type Group } from "./testing/group.js";
+import type { Message, PeerId, SharedLoad } from "./types.js";
 
 const WINDOW = 1_000;
 
@@ -22,21 +22,13 @@ describe("what groups have in flight to one process together", () => {
       return !isLost(m);
     };
   };
-  const beat = (): void => {
-    group.tick(1, 1);
-    group.settle();
-  };
+  const loadOf = (id: PeerId): SharedLoad => (id === 3 ? load : { bytes: 0 });
   const inflightBytes = (): number => group.raw(1).status().progress.get(3)?.inflightBytes ?? -1;
 
   beforeEach(() => {
     load = { bytes: 0 };
     const others: SharedLoad = { bytes: 0 };
-    group = new Group({
-      maxInflightBytes: WINDOW,
-      maxSizePerMsg: 300,
-      loadOf: (id) => (id === 3 ? load : others),
-    });
-    group.elect(1);
+    group = led({ maxInflightBytes: WINDOW, maxSizePerMsg: 300, loadOf: (id) => (id === 3 ? load : others) });
     assert.equal(load.bytes, 0);
   });
 
@@ -53,11 +45,11 @@ describe("what groups have in flight to one process together", () => {
     propose(20);
     load.bytes += 10 * WINDOW;
     lose(() => false);
-    for (let i = 0; i < 5; i++) beat();
+    group.run(5, [1]);
     assert.equal(sent.length, 0);
     assert.equal(load.bytes, 10 * WINDOW);
     load.bytes = 0;
-    beat();
+    group.beat(1);
     assert.equal(texts(group.get(3).applied).length, 20);
     assert.equal(sent.flatMap(({ entries }) => entries).length, 20, "each entry once");
     assert.equal(load.bytes, 0);
@@ -68,19 +60,14 @@ describe("what groups have in flight to one process together", () => {
     { others: 10, messages: "one for each entry" },
   ]) {
     it(`catches a follower up that a majority needs while others have ${others} windows on their way to it`, () => {
-      group = new Group({
-        maxInflightBytes: 100 * WINDOW,
-        maxSizePerMsg: 300,
-        loadOf: (id) => (id === 3 ? load : { bytes: 0 }),
-      });
-      group.elect(1);
+      group = led({ maxInflightBytes: 100 * WINDOW, maxSizePerMsg: 300, loadOf });
       lose((m) => m.to === 3);
       propose(20);
       const full = others * 100 * WINDOW;
       load.bytes += full;
       lose((m) => m.to === 2 || m.from === 2);
       propose(1);
-      for (let i = 0; i < 3; i++) beat();
+      group.run(3, [1]);
       assert.equal(texts(group.get(1).applied).length, 21);
       assert.equal(texts(group.get(3).applied).length, 21);
       assert.equal(load.bytes, full);
@@ -100,11 +87,11 @@ describe("what groups have in flight to one process together", () => {
     group.raw(1).reportUnreachable(3);
     lose((m) => m.type === "appResp" && m.from === 3);
     propose(2);
-    for (let i = 0; i < 5; i++) beat();
+    group.run(5, [1]);
     assert.equal(sent.length, 1);
     assert.equal(load.bytes, 100);
     lose(() => false);
-    beat();
+    group.beat(1);
     assert.equal(texts(group.get(3).applied).length, 2);
     assert.equal(load.bytes, 0);
   });
@@ -114,7 +101,7 @@ describe("what groups have in flight to one process together", () => {
     lose((m) => m.to === 3 && m.entries.length > 0);
     propose(2);
     lose(() => false);
-    beat();
+    group.beat(1);
     assert.equal(texts(group.get(3).applied).length, 2);
     assert.equal(load.bytes, 0);
   });
@@ -130,8 +117,7 @@ describe("what groups have in flight to one process together", () => {
       (): void => group.raw(1).close(),
     ];
     for (const end of ends) {
-      group = new Group({ loadOf: (id) => (id === 3 ? load : { bytes: 0 }) });
-      group.elect(1);
+      group = led({ loadOf });
       lose((m) => m.to === 3);
       propose(2);
       assert.equal(load.bytes, 200);
@@ -141,23 +127,17 @@ describe("what groups have in flight to one process together", () => {
   });
 
   it("gives back what is in flight to a peer that says nothing, which has everything once it is heard again", () => {
-    group = new Group({
-      checkQuorum: true,
-      maxSizePerMsg: 300,
-      maxInflightBytes: WINDOW,
-      loadOf: (id) => (id === 3 ? load : { bytes: 0 }),
-    });
-    group.elect(1);
+    group = led({ checkQuorum: true, maxSizePerMsg: 300, maxInflightBytes: WINDOW, loadOf });
     lose((m) => m.to === 3 || m.from === 3);
     propose(20);
     assert.equal(load.bytes, WINDOW);
-    for (let i = 0; i < 20; i++) beat();
+    group.run(20, [1]);
     assert.equal(load.bytes, 0);
     const before = sent.length;
     propose(3);
     assert.equal(sent.length, before, "nothing more goes to it");
     lose(() => false);
-    for (let i = 0; i < 3; i++) beat();
+    group.run(3, [1]);
     assert.equal(texts(group.get(3).applied).length, 23);
     assert.equal(load.bytes, 0);
   });

@@ -2,8 +2,15 @@
  * testing: a group of peers over a network that delivers, loses and reorders only as a test says. Tests of raft/core use it; it is
  * no part of the library. Peers run in either mode over `MemoryStorage`, which survives `restart`.
  */
-import { confChangeOfEntry, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, MemoryStorage, RawNode } from "../index.js";
-import type { Entry, Message, PeerId, RaftConfig, ReadState } from "../index.js";
+import {
+  confChangeOfEntry,
+  EMPTY_CONF_STATE,
+  LOCAL_APPEND_THREAD,
+  LOCAL_APPLY_THREAD,
+  MemoryStorage,
+  RawNode,
+} from "../index.js";
+import type { ConfState, Entry, Message, PeerId, RaftConfig, ReadState } from "../index.js";
 
 /** The options that a test may set for one peer. */
 export type MemberOptions = Partial<Omit<RaftConfig, "id" | "storage" | "applied">>;
@@ -45,14 +52,8 @@ export class Group {
   constructor({ voters = [1, 2, 3], learners = [], each = () => ({}), ...options }: GroupOptions = {}) {
     this.#options = options;
     this.#each = each;
-    const confState = {
-      voters,
-      learners,
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    };
-    for (const id of [...voters, ...confState.learners]) {
+    const confState = conf({ voters, learners });
+    for (const id of [...voters, ...learners]) {
       const storage = new MemoryStorage();
       storage.applySnapshot({ metadata: { confState, index: 1, term: 1 }, data: new Uint8Array() });
       storage.setHardState({ term: 1, vote: 0, commit: 1 });
@@ -81,8 +82,7 @@ export class Group {
 
   /** Starts a peer that knows nothing: not even of which group it is a member. */
   join(id: PeerId): void {
-    const storage = new MemoryStorage();
-    this.#add(id, storage, 0);
+    this.#add(id, new MemoryStorage(), 0);
   }
 
   /** Carries out all that one peer has to do; its messages go in transit. */
@@ -155,6 +155,11 @@ export class Group {
     member.raw.advance();
   }
 
+  /** Takes out all that is in transit. */
+  takeMessages(): Message[] {
+    return this.inTransit.splice(0);
+  }
+
   /** Delivers one message, if its receiver exists. */
   deliver(m: Message): void {
     this.members.get(m.to)?.raw.step(m);
@@ -164,10 +169,8 @@ export class Group {
   settle(): void {
     for (;;) {
       for (const id of this.members.keys()) this.work(id);
-      const messages = this.inTransit;
-      if (messages.length === 0) return;
-      this.inTransit = [];
-      for (const m of messages) this.deliver(m);
+      if (this.inTransit.length === 0) return;
+      for (const m of this.takeMessages()) this.deliver(m);
     }
   }
 
@@ -179,6 +182,25 @@ export class Group {
 
   tick(id: PeerId, ticks: number): void {
     for (let i = 0; i < ticks; i++) this.raw(id).tick();
+  }
+
+  /** Lets ticks pass at these peers, and the group settle after each. */
+  run(ticks: number, ids: readonly PeerId[] = [...this.members.keys()]): void {
+    for (let i = 0; i < ticks; i++) {
+      for (const id of ids) this.raw(id).tick();
+      this.settle();
+    }
+  }
+
+  /** Lets a leader send one round of heartbeats, and the group settle. */
+  beat(id: PeerId): void {
+    this.run(1, [id]);
+  }
+
+  /** Proposes texts at a peer, and lets the group settle. */
+  write(id: PeerId, ...texts: readonly string[]): void {
+    for (const text of texts) this.raw(id).propose(Buffer.from(text));
+    this.settle();
   }
 
   /** Cuts the given peers off from all others. */
@@ -209,6 +231,23 @@ export class Group {
     const random = (n: number): number => (state = (state * 48271) % 2147483647) % n;
     return new RawNode({ electionTick: 10, heartbeatTick: 1, random, ...options, id, storage, applied });
   }
+}
+
+/** Makes a group that peer 1 leads. */
+export function led(options: GroupOptions = {}): Group {
+  const group = new Group(options);
+  group.elect(1);
+  return group;
+}
+
+/** A membership in which all else is empty. */
+export function conf(part: Partial<ConfState>): ConfState {
+  return { ...EMPTY_CONF_STATE, ...part };
+}
+
+/** The texts `0`, `1`, ... */
+export function numbered(count: number, prefix = ""): string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 }
 
 function applyTo(member: Member, entries: readonly Entry[]): void {

@@ -25,9 +25,10 @@ const NEW = { clusterId: 1, storeId: 7, name: "a", uuid: "00".repeat(16) };
 describe("identity", () => {
   let root: string;
   let places: IdentityDirectories;
-  beforeEach(() => {
+  beforeEach(async () => {
     root = mkdtempSync(join(tmpdir(), "rhea-id-"));
     places = { disk: nodeDisk, logDirectory: join(root, "log"), dataDirectory: join(root, "data") };
+    await createIdentity(places, NEW);
   });
   afterEach(() => rmSync(root, { recursive: true }));
   const file = (where: "log" | "data"): string => join(root, where, "identity.json");
@@ -50,14 +51,13 @@ describe("identity", () => {
   };
 
   it("is absent at first, then the same at every start with a rising incarnation", async () => {
-    assert.equal(await readIdentity(places), undefined);
-    await createIdentity(places, NEW);
+    const empty = { ...places, logDirectory: join(root, "no log"), dataDirectory: join(root, "no data") };
+    assert.equal(await readIdentity(empty), undefined);
     assert.deepEqual(await claimIdentity(places), { ...NEW, incarnation: 1, previousIncarnation: 0, earlierBoots: [] });
     assert.deepEqual(await claimIdentity(places), { ...NEW, incarnation: 2, previousIncarnation: 1, earlierBoots: [] });
   });
 
   it("tells where each start found the log's end, until one has taken part in all of its groups", async () => {
-    await createIdentity(places, NEW);
     const [first, second] = [await boot("a", 1, "all"), await boot("b", 20, "some")];
     await boot("c", 40, "some");
     const last = await boot("d", 99, "all");
@@ -67,7 +67,6 @@ describe("identity", () => {
   });
 
   it("is known for an image that was taken while it waited: a boot that it has as in vain cannot have written more", async () => {
-    await createIdentity(places, NEW);
     const [vain, active, last] = [
       await boot("a", 20, "none"),
       await boot("b", 20, "some"),
@@ -80,7 +79,6 @@ describe("identity", () => {
   });
 
   it("refuses data of one start ago beside a log that has run since, and leaves the log fit for its own data", async () => {
-    await createIdentity(places, NEW);
     await boot("a", 1, "all");
     const older = await readFile(file("data"));
     const met = await boot("b", 20, "all");
@@ -94,7 +92,6 @@ describe("identity", () => {
   });
 
   it("keeps its incarnation until a start has taken part in something, and names the starts before", async () => {
-    await createIdentity(places, NEW);
     const start = (name: string) => claimIdentity(places, Buffer.from(name.repeat(16)));
     const first = await start("a");
     const failing = { ...places.disk, open: () => Promise.reject(new Error("EIO")) };
@@ -113,7 +110,6 @@ describe("identity", () => {
   });
 
   it("goes over to another cluster with everything else as it was, also after a cut between the two files", async () => {
-    await createIdentity(places, NEW);
     await claimIdentity(places);
     const before = join(root, "before.json");
     cpSync(file("data"), before);
@@ -132,7 +128,6 @@ describe("identity", () => {
   });
 
   it("finishes a start that was cut between the two files", async () => {
-    await createIdentity(places, NEW);
     const before = join(root, "before.json");
     cpSync(file("data"), before);
     await claimIdentity(places);
@@ -141,7 +136,6 @@ describe("identity", () => {
   });
 
   it("finishes a start after any number of starts that were cut between the two files", async () => {
-    await createIdentity(places, NEW);
     await claimIdentity(places);
     const { disk } = places;
     const full: IdentityDirectories = {
@@ -159,14 +153,12 @@ describe("identity", () => {
   });
 
   it("finishes a creation that was cut between the two files", async () => {
-    await createIdentity(places, NEW);
     rmSync(file("data"));
     assert.equal((await claimIdentity(places)).incarnation, 1);
   });
 
   for (const gone of ["log", "data"] as const) {
     it(`is DISK_LOST when the ${gone} directory lost its file`, async () => {
-      await createIdentity(places, NEW);
       await claimIdentity(places);
       rmSync(file(gone));
       await assert.rejects(readIdentity(places), { code: "DISK_LOST" });
@@ -174,7 +166,6 @@ describe("identity", () => {
   }
 
   it("is DISK_LOST when the data are an older image than one start", async () => {
-    await createIdentity(places, NEW);
     const before = join(root, "before.json");
     cpSync(file("data"), before);
     await claimIdentity(places);
@@ -184,13 +175,11 @@ describe("identity", () => {
   });
 
   it("refuses a damaged file", async () => {
-    await createIdentity(places, NEW);
     writeFileSync(file("log"), '{"crc":1,"body":"{}"}');
     await assert.rejects(readIdentity(places), { code: "CORRUPTION" });
   });
 
   it("notices that the directory of a running process was renamed away", async () => {
-    await createIdentity(places, NEW);
     const claimed = await claimIdentity(places);
     assert.equal(await verifyIdentity(places, claimed), undefined);
     renameSync(join(root, "data"), join(root, "elsewhere"));
@@ -198,7 +187,6 @@ describe("identity", () => {
   });
 
   it("makes no directory anew that was renamed away before the process took part in anything", async () => {
-    await createIdentity(places, NEW);
     const claimed = await claimIdentity(places);
     renameSync(join(root, "log"), join(root, "elsewhere"));
     await assert.rejects(noteTakingPart(places, claimed), { code: "DISK_FAILED" });
@@ -206,7 +194,6 @@ describe("identity", () => {
   });
 
   it("ends a process whose writes fail because its disk is gone by that, whoever finds it first", async () => {
-    await createIdentity(places, NEW);
     const claimed = await claimIdentity(places);
     const endedBy = async (error: RheaError): Promise<string> => {
       const ended = new Promise<RheaError>((resolve) => {
@@ -226,7 +213,6 @@ describe("identity", () => {
   });
 
   it("ends a process whose disk fails by that, also where the identity cannot be read either", async () => {
-    await createIdentity(places, NEW);
     const claimed = await claimIdentity(places);
     const eio = Object.assign(new Error("EIO: i/o error, read"), { code: "EIO", syscall: "read" });
     const failing = { ...places, disk: { ...places.disk, stat: () => Promise.reject(eio) } };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createRandom, settle, TestDisk } from "@rhea/testkit";
 import type { LogRecord, RaftLog } from "./api.js";
-import { created, dumpLog, entries, hardState, openTestLog } from "./testing/test-log.js";
+import { created, dumpLog, entries, hardState, openTestLog, truncate } from "./testing/test-log.js";
 
 const SEGMENT_BYTES = 8_000;
 const GROUPS = [1, 2, 3, 4, 5, 6, 7, 8];
@@ -27,7 +27,7 @@ function turn(log: RaftLog, next: (limit: number) => number, lagging: number): L
     if (next(4) === 0) records.push(hardState(groupId, lastIndex + 1, groupId, truncatedIndex));
     const keep = 5 + next(10);
     if (groupId !== lagging && lastIndex - truncatedIndex > keep && !isOverwriting) {
-      records.push({ kind: "truncate", groupId, index: lastIndex - keep, term: group.term(lastIndex - keep) });
+      records.push(truncate(groupId, lastIndex - keep, group.term(lastIndex - keep)));
     }
   }
   return records;

@@ -160,38 +160,25 @@ describe("frame codec", () => {
 
 describe("segment head codec", () => {
   it("gives the table back, and tells a damaged fixed part from a damaged table", () => {
+    const heads = record({
+      sequence: uint,
+      firstFrame: uint,
+      logId: record({ a: salt, b: salt }),
+      incarnation: uint,
+      framesOf: fc.constant(3),
+      isSynced: fc.boolean(),
+      groups: fc.array(summary, { maxLength: 5 }),
+    });
     fc.assert(
-      fc.property(
-        fc.array(summary, { maxLength: 5 }),
-        uint,
-        uint,
-        uint,
-        salt,
-        salt,
-        fc.nat(),
-        (groups, sequence, firstFrame, incarnation, a, b, place) => {
-          const head = {
-            sequence,
-            firstFrame,
-            logId: { a, b },
-            incarnation,
-            framesOf: 3,
-            isSynced: incarnation % 2 === 0,
-            groups,
-          };
-          const bytes = Buffer.from(encodeSegmentHead(head));
-          const reading = readSegmentHead(Buffer.concat([bytes, Buffer.from("frames")]), "x.wal");
-          assert.deepEqual(reading, {
-            state: "good",
-            head,
-            bytes: bytes.length,
-            salt: segmentSalt(head.logId, sequence),
-          });
-          const at = place % bytes.length;
-          bytes.writeUInt8(bytes.readUInt8(at) ^ 0x02, at);
-          assert.equal(readSegmentHead(bytes, "x.wal").state, at < 64 ? "bad" : "badTable");
-        },
-      ),
+      fc.property(heads, fc.nat(), (head, place) => {
+        const bytes = Buffer.from(encodeSegmentHead(head));
+        const reading = readSegmentHead(Buffer.concat([bytes, Buffer.from("frames")]), "x.wal");
+        const good = { state: "good", head, bytes: bytes.length, salt: segmentSalt(head.logId, head.sequence) };
+        assert.deepEqual(reading, good);
+        const at = place % bytes.length;
+        bytes.writeUInt8(bytes.readUInt8(at) ^ 0x02, at);
+        assert.equal(readSegmentHead(bytes, "x.wal").state, at < 64 ? "bad" : "badTable");
+      }),
     );
   });
 });

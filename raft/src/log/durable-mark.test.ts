@@ -8,7 +8,9 @@ import {
   entries,
   flipBit,
   forgetDurableSince,
+  newTestLog,
   openTestLog,
+  recoveredFrom,
   segmentFile,
 } from "./testing/test-log.js";
 
@@ -16,8 +18,7 @@ const MARK = markPath(DIRECTORY);
 
 /** A crashed log of one segment with four frames, all acknowledged. */
 async function crashedLog(): Promise<TestDisk> {
-  const disk = new TestDisk();
-  const { log } = await openTestLog(disk);
+  const { disk, log } = await newTestLog();
   await log.append([created(1)]);
   for (let index = 1; index <= 3; index++) await log.append([entries(1, index, index)]);
   await settle();
@@ -69,7 +70,7 @@ describe("the durable mark", () => {
 
   it("says nothing when it is absent, damaged or older than the log", async () => {
     const disk = await crashedLog();
-    const expected = dumpLog((await openTestLog(disk.clone())).log);
+    const expected = await recoveredFrom(disk);
     const old = new TestDisk();
     await openTestLog(old);
     for (const spoil of [
@@ -107,8 +108,7 @@ describe("the durable mark", () => {
   });
 
   it("is written behind the log's back: no append waits for it, and one write is under way at a time", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk);
+    const { disk, log } = await newTestLog();
     const writes: string[] = [];
     let release: (() => void) | undefined;
     disk.intercept = (call, path) => {
@@ -125,8 +125,7 @@ describe("the durable mark", () => {
   });
 
   it("is written for every eighth frame where one follows the other", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk);
+    const { disk, log } = await newTestLog();
     await log.append([created(1)]);
     await settle();
     let writes = 0;
@@ -147,9 +146,8 @@ describe("the durable mark", () => {
   it("stops the process when it cannot be written, as any file of the log", async () => {
     for (const failing of ["write", "datasync"] satisfies DiskCall[]) {
       let now = 0;
-      const disk = new TestDisk();
       const clock = { monotonicMs: () => (now += 500), wallMs: () => 1_000 };
-      const { log, failures } = await openTestLog(disk, { clock });
+      const { disk, log, failures } = await newTestLog({ clock });
       disk.intercept = (call, path) => {
         if (call === failing && path === MARK) throw new Error("EIO");
       };

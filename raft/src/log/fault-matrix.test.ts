@@ -20,7 +20,7 @@ import {
   type World,
 } from "./testing/fault-matrix.js";
 import { frameEnd } from "./frame-codec.js";
-import { dumpGroup, entries, openTestLog, segmentFile } from "./testing/test-log.js";
+import { dumpGroup, entries, openTestLog, segmentFile, truncate } from "./testing/test-log.js";
 
 const DOCUMENT = fileURLToPath(new URL("../../../docs/design/0005-log-faults.md", import.meta.url));
 const BEGIN = "<!-- matrix -->";
@@ -95,7 +95,7 @@ async function assertStaysCondemned(
     const last = log.group(busy)?.lastIndex ?? 0;
     await log.append([
       entries(busy, last + 1, last + 1, 1, SEGMENT_BYTES),
-      { kind: "truncate", groupId: busy, index: last, term: log.group(busy)?.term(last) ?? 0 },
+      truncate(busy, last, log.group(busy)?.term(last) ?? 0),
     ]);
   }
   check();
@@ -141,16 +141,8 @@ class Table {
 
 /** Where a segment stands, as the rows call it. */
 function placeOf(world: World, sequence: number): string {
-  const isNewest = sequence === world.segments.at(-1);
-  if (!isNewest) return "older segment";
-  switch (world.name) {
-    case "closed":
-      return "newest, closed";
-    case "crashed":
-      return "newest, crashed";
-    case "crashed twice":
-      return "newest, empty";
-  }
+  if (sequence !== world.segments.at(-1)) return "older segment";
+  return { closed: "newest, closed", crashed: "newest, crashed", "crashed twice": "newest, empty" }[world.name];
 }
 
 /** All groups with a record in the frames that a fault of `target` can reach. */
@@ -198,7 +190,9 @@ const bytesTable = once(async (): Promise<string> => {
   let count = 0;
   for (const { what, place, world, target, isInFlight } of tries) {
     for (const fault of FAULTS) {
-      for (const disk of fault.variants(world, target)) {
+      for (const damage of fault.variants(world, target)) {
+        const disk = world.disk.clone();
+        damage(disk);
         const label = `${world.name}, ${place}, ${what} at ${target.path} ${target.start}, ${fault.what}`;
         const row = `${place}: ${what}`;
         const isFirst = !table.has(row, fault.what, "groups refused");

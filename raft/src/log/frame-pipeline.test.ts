@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { settle, TestDisk } from "@rhea/testkit";
-import { created, entries, openTestLog } from "./testing/test-log.js";
+import { settle } from "@rhea/testkit";
+import { created, entries, newTestLog, segmentsOf } from "./testing/test-log.js";
 
 /** Holds fsyncs back until they are let go, one by one. */
 class Gate {
@@ -13,8 +13,7 @@ class Gate {
 
 /** A log with group 7, whose fsyncs wait at a gate from now on. */
 async function gatedLog() {
-  const disk = new TestDisk();
-  const { log, failures } = await openTestLog(disk);
+  const { disk, log, failures } = await newTestLog();
   await log.append([created(7)]);
   const gate = new Gate();
   disk.intercept = (call) => (call === "datasync" ? gate.wait() : undefined);
@@ -88,9 +87,8 @@ describe("FramePipeline", () => {
   });
 
   it("tells how long the oldest append has waited", async () => {
-    const disk = new TestDisk();
     let now = 10;
-    const { log } = await openTestLog(disk, { clock: { monotonicMs: () => now, wallMs: () => 0 } });
+    const { disk, log } = await newTestLog({ clock: { monotonicMs: () => now, wallMs: () => 0 } });
     const gate = new Gate();
     disk.intercept = (call) => (call === "datasync" ? gate.wait() : undefined);
     const done = log.append([created(7)]);
@@ -125,20 +123,18 @@ describe("FramePipeline", () => {
   }
 
   it("makes a new segment only when every frame of the old one is durable", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: 300 });
+    const { disk, log } = await newTestLog({ segmentBytes: 300 });
     const gate = new Gate();
-    const segments = (): number => [...disk.files.keys()].filter((path) => path.endsWith(".wal")).length;
     disk.intercept = (call) => (call === "datasync" ? gate.wait() : undefined);
     const first = log.append([created(7), entries(7, 1, 1, 1, 400)]);
     await settle();
     const second = log.append([entries(7, 2, 2)]);
     await settle();
-    assert.equal(segments(), 1);
+    assert.equal(segmentsOf(disk).length, 1);
     gate.held[0]?.release();
     await first;
     await settle();
-    assert.equal(segments(), 2);
+    assert.equal(segmentsOf(disk).length, 2);
     // The head, the durable mark, the frame.
     for (const i of [1, 2, 3]) {
       assert.equal(gate.held.length, i + 1);

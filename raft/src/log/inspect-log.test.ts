@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { TestDisk } from "@rhea/testkit";
+import type { TestDisk } from "@rhea/testkit";
 import { markPath } from "./durable-mark.js";
 import { inspectLog } from "./inspect-log.js";
 import { readLog, type ReadItem } from "./read-log.js";
-import { created, DIRECTORY, entries, flipBit, openTestLog, segmentFile } from "./testing/test-log.js";
+import { created, DIRECTORY, entries, flipBit, newTestLog, segmentFile } from "./testing/test-log.js";
 
 async function closedLog(): Promise<TestDisk> {
-  const disk = new TestDisk();
-  const { log } = await openTestLog(disk);
+  const { disk, log } = await newTestLog();
   await log.append([created(1), created(2)]);
   await log.append([entries(1, 1, 3)]);
   await log.append([entries(2, 1, 1)]);

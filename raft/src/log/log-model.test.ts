@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import fc from "fast-check";
 import { TestDisk } from "@rhea/testkit";
-import type { LogRecord, RaftLog } from "./api.js";
-import { dumpGroup, dumpLog, entries, hardState, openTestLog } from "./testing/test-log.js";
+import type { GroupLog, LogRecord, RaftLog } from "./api.js";
+import { dumpGroup, dumpLog, entries, hardState, newTestLog, openTestLog, truncate } from "./testing/test-log.js";
 
 const GROUPS = [1, 2, 3, 4];
 
@@ -22,15 +22,9 @@ interface Step {
 
 const step: fc.Arbitrary<Step> = fc.record({
   kind: fc.oneof(
-    { weight: 10, arbitrary: fc.constantFrom("entries" as const, "truncate" as const) },
-    {
-      weight: 4,
-      arbitrary: fc.constantFrom("overwrite" as const, "hardState" as const, "wait" as const, "tick" as const),
-    },
-    {
-      weight: 1,
-      arbitrary: fc.constantFrom("install" as const, "destroy" as const, "crash" as const, "close" as const),
-    },
+    { weight: 10, arbitrary: fc.constantFrom("entries", "truncate") },
+    { weight: 4, arbitrary: fc.constantFrom("overwrite", "hardState", "wait", "tick") },
+    { weight: 1, arbitrary: fc.constantFrom("install", "destroy", "crash", "close") },
   ),
   groupId: fc.constantFrom(...GROUPS),
   amount: fc.nat(20),
@@ -62,7 +56,7 @@ function recordsFor(log: RaftLog, { kind, groupId, amount, bytes }: Step): LogRe
     case "hardState":
       return [hardState(groupId, hard.term + 1, amount, truncatedIndex)];
     case "truncate":
-      return live === 0 ? [] : [{ kind: "truncate", groupId, index: inside, term: group.term(inside) }];
+      return live === 0 ? [] : [truncate(groupId, inside, group.term(inside))];
     case "install": {
       const confState = { voters: [1], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
       if (group.pendingInstall !== undefined) return [{ kind: "installed", groupId }];
@@ -187,8 +181,7 @@ describe("the log under random histories", () => {
         fc.nat(),
         async (steps, filePick, bytePick) => {
           const options = { segmentBytes: 3000 };
-          const disk = new TestDisk();
-          const { log } = await openTestLog(disk, options);
+          const { disk, log } = await newTestLog(options);
           for (const action of steps) await log.append(recordsFor(log, action));
           await log.close();
           const expected = new Map([...log.groups()].map((group) => [group.groupId, JSON.stringify(summaryOf(group))]));
@@ -218,12 +211,6 @@ describe("the log under random histories", () => {
   });
 });
 
-function summaryOf(group: {
-  lifecycle: unknown;
-  hardState: { term: number; vote: number };
-  truncatedIndex: number;
-  lastIndex: number;
-}): unknown {
-  const { lifecycle, hardState: hard, truncatedIndex, lastIndex } = group;
+function summaryOf({ lifecycle, hardState: hard, truncatedIndex, lastIndex }: GroupLog): unknown {
   return [lifecycle, hard.term, hard.vote, truncatedIndex, lastIndex];
 }

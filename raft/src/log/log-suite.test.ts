@@ -1,39 +1,27 @@
 import assert from "node:assert/strict";
 import { TestDisk } from "@rhea/testkit";
-import type { RaftLog } from "./api.js";
-import { describeRaftLog, type LogSuiteSubject } from "./log-suite.js";
+import type { LogOptions, RaftLog } from "./api.js";
+import { describeRaftLog, type OpenLog } from "./log-suite.js";
 import { openMemoryLog } from "./memory-log.js";
-import { openTestLog } from "./testing/test-log.js";
+import { newTestLog, openTestLog } from "./testing/test-log.js";
 
 /** Logs on a disk in memory; an open while one is open goes on from a copy of its files, as after a crash. */
-function fileLogs(overrides: {
-  cacheBytes?: number;
-  segmentBytes?: number;
-  sync?: boolean;
-}): () => Promise<LogSuiteSubject> {
-  return async () => {
-    let disk = new TestDisk();
-    return {
-      open: async (options) => {
-        disk = disk.clone();
-        return (await openTestLog(disk, { ...overrides, ...options })).log;
-      },
-      destroy: async () => undefined,
-    };
+function fileLogs(overrides: Partial<LogOptions>): OpenLog {
+  let disk = new TestDisk();
+  return async (options) => {
+    disk = disk.clone();
+    return (await openTestLog(disk, { ...overrides, ...options })).log;
   };
 }
 
-describeRaftLog("write-ahead log", fileLogs({}));
-describeRaftLog("write-ahead log, tiny segments and no cache", fileLogs({ segmentBytes: 500, cacheBytes: 0 }));
-describeRaftLog("write-ahead log, sync: false", fileLogs({ segmentBytes: 5000, sync: false }));
-describeRaftLog("memory", async () => {
+describeRaftLog("write-ahead log", () => fileLogs({}));
+describeRaftLog("write-ahead log, tiny segments and no cache", () => fileLogs({ segmentBytes: 500, cacheBytes: 0 }));
+describeRaftLog("write-ahead log, sync: false", () => fileLogs({ segmentBytes: 5000, sync: false }));
+describeRaftLog("memory", () => {
   let newest: RaftLog | undefined;
-  return {
-    open: async (options) => {
-      newest = openMemoryLog({ ...options, ...(newest === undefined ? {} : { earlier: newest }) });
-      return newest;
-    },
-    destroy: async () => undefined,
+  return async (options) => {
+    newest = openMemoryLog({ ...options, ...(newest === undefined ? {} : { earlier: newest }) });
+    return newest;
   };
 });
 
@@ -45,7 +33,7 @@ describe("openMemoryLog", () => {
   });
 
   it("goes on from a log in memory only, and ends that one", async () => {
-    const { log: file } = await openTestLog(new TestDisk());
+    const { log: file } = await newTestLog();
     assert.throws(() => openMemoryLog({ earlier: file }), { code: "INVALID_ARGUMENT" });
     const first = openMemoryLog();
     openMemoryLog({ earlier: first });

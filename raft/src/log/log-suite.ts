@@ -4,28 +4,23 @@ import fc from "fast-check";
 import { StorageCompactedError, StorageUnavailableError } from "../core/errors.js";
 import type { ConfState } from "../core/types.js";
 import type { GroupLog, LogRecord, RaftLog } from "./api.js";
-import { created, dumpLog, entries, entry, hardState } from "./testing/test-log.js";
+import { created, dumpLog, entries, entry, hardState, truncate } from "./testing/test-log.js";
 
-/** How the suite gets a log: a place that can be opened again, after a close or without one as after a crash of the process. */
-export interface LogSuiteSubject {
-  open(options?: { readonly incarnation?: number }): Promise<RaftLog>;
-  /** Removes the place; logs that are still open are abandoned. */
-  destroy(): Promise<void>;
-}
+/** Opens the log of one place again, after a close or without one as after a crash of the process. */
+export type OpenLog = (options?: { readonly incarnation?: number }) => Promise<RaftLog>;
 
 const CONF_STATE: ConfState = { voters: [1, 2], learners: [3], votersOutgoing: [], learnersNext: [], autoLeave: false };
 
-/** Declares the tests. `create` makes a subject with an empty place of its own. */
-export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubject>): void {
+/** Declares the tests. `create` makes an empty place. */
+export function describeRaftLog(name: string, create: () => OpenLog): void {
   describe(`raft log: ${name}`, () => {
-    let subject: LogSuiteSubject;
+    let open: OpenLog;
     let log: RaftLog;
 
     beforeEach(async () => {
-      subject = await create();
-      log = await subject.open();
+      open = create();
+      log = await open();
     });
-    afterEach(() => subject.destroy());
 
     const group = (groupId: number): GroupLog => {
       const found = log.group(groupId);
@@ -37,7 +32,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
       await log.append([]);
       const before = dumpLog(log);
       if (how === "close") await log.close();
-      log = await subject.open();
+      log = await open();
       assert.deepEqual(dumpLog(log), before);
       if (how === "close") assert.ok(log.wasClosedCleanly);
     };
@@ -79,7 +74,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
       const given = types.map((type, i) => ({ ...entry(i + 1), type, data: Buffer.from([i, 0, 255]) }));
       await log.append([created(7), { kind: "entries", groupId: 7, entries: given }, entries(7, 4, 4, 1, 300_000)]);
       await log.close();
-      log = await subject.open();
+      log = await open();
       const found = group(7).entries(1, 4, 1e6);
       assert.deepEqual(
         found.map((each) => [each.index, each.term, each.type, [...each.data]]),
@@ -100,7 +95,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
     });
 
     it("throws the core's storage errors outside of the live range", async () => {
-      await log.append([created(7), entries(7, 1, 10, 3), { kind: "truncate", groupId: 7, index: 4, term: 3 }]);
+      await log.append([created(7), entries(7, 1, 10, 3), truncate(7, 4, 3)]);
       assert.equal(group(7).term(4), 3);
       assert.throws(() => group(7).term(3), StorageCompactedError);
       assert.throws(() => group(7).entries(4, 6, 1), StorageCompactedError);
@@ -111,12 +106,12 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
     it("truncates from the front, and ignores a truncation that is behind", async () => {
       await log.append([created(7), entries(7, 1, 10, 3)]);
       const before = group(7).liveBytes;
-      await log.append([{ kind: "truncate", groupId: 7, index: 6, term: 3 }]);
-      await log.append([{ kind: "truncate", groupId: 7, index: 2, term: 3 }]);
+      await log.append([truncate(7, 6, 3)]);
+      await log.append([truncate(7, 2, 3)]);
       assert.deepEqual([group(7).truncatedIndex, group(7).truncatedTerm, group(7).lastIndex], [6, 3, 10]);
       assert.ok(group(7).liveBytes < before && group(7).liveBytes > 0);
       assert.ok(log.stats().liveBytes >= group(7).liveBytes);
-      await log.append([{ kind: "truncate", groupId: 7, index: 10, term: 3 }]);
+      await log.append([truncate(7, 10, 3)]);
       assert.equal(group(7).liveBytes, 0);
       assert.equal(group(7).lastIndex, 10);
       await log.append([entries(7, 11, 11, 4)]);
@@ -190,14 +185,14 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
     });
 
     it("refuses records that make no sense, without writing them", async () => {
-      await log.append([created(7), entries(7, 1, 5), { kind: "truncate", groupId: 7, index: 2, term: 1 }]);
+      await log.append([created(7), entries(7, 1, 5), truncate(7, 2)]);
       const before = dumpLog(log);
       const gap: LogRecord = { kind: "entries", groupId: 7, entries: [entry(6), entry(8)] };
       for (const [record, why] of [
         [entries(7, 7, 8), /first index 7 does not fit \(2, 6\]/],
         [entries(7, 2, 3), /first index 2 does not fit/],
         [gap, /index 8 where 7 was expected/],
-        [{ kind: "truncate", groupId: 7, index: 6, term: 1 }, /after the last index 5/],
+        [truncate(7, 6), /after the last index 5/],
         [hardState(9, 1, 1, 1), /group is absent/],
         [created(0), /group id must be/],
       ] satisfies [LogRecord, RegExp][]) {
@@ -209,17 +204,17 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
 
     it("takes a commit beyond the last index back at the next open", async () => {
       await log.append([created(7), entries(7, 1, 3), hardState(7, 1, 10, 8)]);
-      log = await subject.open();
+      log = await open();
       assert.equal(group(7).hardState.commit, 3);
     });
 
     it("tells whether and by which incarnation it was closed", async () => {
-      log = await subject.open({ incarnation: 4 });
+      log = await open({ incarnation: 4 });
       await log.append([created(7)]);
-      log = await subject.open({ incarnation: 5 });
+      log = await open({ incarnation: 5 });
       assert.deepEqual([log.wasClosedCleanly, log.newestIncarnation], [false, 4]);
       // Incarnation 5 writes nothing before it dies.
-      log = await subject.open({ incarnation: 6 });
+      log = await open({ incarnation: 6 });
       assert.equal(log.newestIncarnation, 4);
     });
 
@@ -231,7 +226,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
       await assert.rejects(log.append([entries(7, 2, 2)]), { code: "SHUTTING_DOWN" });
       await closing;
       assert.ok(isDurable);
-      log = await subject.open();
+      log = await open();
       assert.equal(group(7).lastIndex, 1);
     });
 
@@ -253,7 +248,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
             if (kind === "cut") {
               const index = Math.min(last, first - 1 + (at % (model.length + 1)));
               if (index < first) continue;
-              void log.append([{ kind: "truncate", groupId, index, term: group(groupId).term(index) }]);
+              void log.append([truncate(groupId, index, group(groupId).term(index))]);
               model = model.slice(index - first + 1);
               first = index + 1;
             } else {
@@ -278,7 +273,7 @@ export function describeRaftLog(name: string, create: () => Promise<LogSuiteSubj
           check();
           await log.append([]);
           await log.close();
-          log = await subject.open();
+          log = await open();
           check();
         }),
         { numRuns: 30 },

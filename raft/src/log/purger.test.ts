@@ -1,12 +1,21 @@
 import assert from "node:assert/strict";
 import { settle, TestDisk } from "@rhea/testkit";
-import type { LogRecord, RaftLog } from "./api.js";
+import type { RaftLog } from "./api.js";
 import { markPath } from "./durable-mark.js";
-import { created, dumpLog, entries, hardState, openTestLog, segmentFile } from "./testing/test-log.js";
+import {
+  created,
+  dumpLog,
+  entries,
+  hardState,
+  newTestLog,
+  openTestLog,
+  recoveredFrom,
+  segmentFile,
+  segmentsOf,
+  truncate,
+} from "./testing/test-log.js";
 
 const SEGMENT_BYTES = 4000;
-
-const truncate = (groupId: number, index: number): LogRecord => ({ kind: "truncate", groupId, index, term: 1 });
 
 /** Appends entries of a group one frame each, keeping the last `keep`. */
 async function churn(log: RaftLog, groupId: number, first: number, last: number, keep: number): Promise<void> {
@@ -18,14 +27,9 @@ async function churn(log: RaftLog, groupId: number, first: number, last: number,
   }
 }
 
-function segmentsOf(disk: TestDisk): string[] {
-  return [...disk.files.keys()].filter((name) => name.endsWith(".wal")).sort();
-}
-
 describe("Purger", () => {
   it("removes segments without live entries, keeping all other state", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES });
+    const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
     await log.append([
       created(1),
       created(2),
@@ -37,13 +41,11 @@ describe("Purger", () => {
     assert.ok(log.stats().removedSegments >= 8);
     assert.equal(log.stats().rewrittenBytes, 0);
     assert.ok(segmentsOf(disk).length <= 3);
-    const { log: again } = await openTestLog(disk.clone());
-    assert.deepEqual(dumpLog(again), dumpLog(log));
+    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
   });
 
   it("removes the oldest first and makes each removal durable before the next", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES });
+    const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
     await log.append([created(1)]);
     await churn(log, 1, 1, 60, 1000);
     const before = segmentsOf(disk);
@@ -57,8 +59,7 @@ describe("Purger", () => {
   });
 
   it("removes nothing before the truncation that allows it is durable", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES });
+    const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
     await log.append([created(1)]);
     await churn(log, 1, 1, 60, 1000);
     const before = segmentsOf(disk);
@@ -75,8 +76,7 @@ describe("Purger", () => {
   });
 
   it("rewrites the few entries that pin old segments, so that the log stays bounded", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES, cacheBytes: 0 });
+    const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES, cacheBytes: 0 });
     // Groups 2..6 write a little and then rest; group 1 goes on.
     for (let groupId = 2; groupId <= 6; groupId++) await log.append([created(groupId), entries(groupId, 1, 3)]);
     await log.append([created(1)]);
@@ -85,15 +85,13 @@ describe("Purger", () => {
     assert.ok(rewrittenBytes > 0);
     assert.ok(fileBytes < 2 * liveBytes + 8 * SEGMENT_BYTES, `${fileBytes} bytes for ${liveBytes} live ones`);
     assert.equal(disk.files.has(segmentFile(1)), false);
-    const { log: again } = await openTestLog(disk.clone());
-    assert.deepEqual(dumpLog(again), dumpLog(log));
+    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
     await log.append([entries(3, 2, 2, 9), truncate(4, 2)]);
-    assert.deepEqual(dumpLog((await openTestLog(disk.clone())).log), dumpLog(log));
+    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
   });
 
   it("does not lose a rewritten entry when the rewriting frame is torn", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES });
+    const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
     await log.append([created(1), created(2), entries(2, 1, 3)]);
     let states: { disk: TestDisk; expected: unknown }[] = [];
     for (let index = 1; index <= 120; index++) {
@@ -111,13 +109,11 @@ describe("Purger", () => {
         crashed.put(newest, bytes.subarray(0, bytes.length - cut));
         crashed.files.delete(markPath("wal"));
         const { log: recovered } = await openTestLog(crashed);
-        assert.deepEqual(
-          recovered
-            .group(2)
-            ?.entries(1, 4, 1e6)
-            .map(({ index }) => index),
-          [1, 2, 3],
-        );
+        const indexes = recovered
+          .group(2)
+          ?.entries(1, 4, 1e6)
+          .map(({ index }) => index);
+        assert.deepEqual(indexes, [1, 2, 3]);
       }
     }
   });
@@ -136,8 +132,7 @@ describe("Purger", () => {
   });
 
   it("keeps a segment with an unreadable entry instead of losing or retrying it", async () => {
-    const disk = new TestDisk();
-    const { log, failures } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES, cacheBytes: 0 });
+    const { disk, log, failures } = await newTestLog({ segmentBytes: SEGMENT_BYTES, cacheBytes: 0 });
     await log.append([created(1), created(2), entries(2, 1, 3)]);
     const bytes = disk.content(segmentFile(1));
     bytes.write("EN", bytes.indexOf("entry 2"));
@@ -150,8 +145,7 @@ describe("Purger", () => {
   });
 
   it("stops the log when a segment cannot be removed", async () => {
-    const disk = new TestDisk();
-    const { log, failures } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES });
+    const { disk, log, failures } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
     await log.append([created(1)]);
     disk.intercept = (call) => {
       if (call === "remove") throw new Error("EIO");

@@ -6,7 +6,7 @@ import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import type { LogOptions } from "./api.js";
 import { openLog } from "./open-log.js";
-import { created, dumpLog, entries } from "./testing/test-log.js";
+import { created, dumpLog, entries, truncate } from "./testing/test-log.js";
 
 describe("the log on a real disk", () => {
   let directory: string;
@@ -31,7 +31,7 @@ describe("the log on a real disk", () => {
     const groups = [1, 2, 3, 4, 5];
     await log.append(groups.map((groupId) => created(groupId)));
     for (let index = 1; index <= 200; index++) {
-      const truncated = groups.map((groupId) => ({ kind: "truncate" as const, groupId, index: index - 20, term: 1 }));
+      const truncated = groups.map((groupId) => truncate(groupId, index - 20));
       const done = log.append([
         ...groups.map((groupId) => entries(groupId, index, index, 1, 2000)),
         ...(index > 20 ? truncated : []),

@@ -9,9 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger, type Disk, type DiskFile, type RheaError } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
-import type { RaftLog } from "./api.js";
 import { openLog } from "./open-log.js";
-import { created, entries } from "./testing/test-log.js";
+import { created, entries, type TestLog } from "./testing/test-log.js";
 
 const MIB = 1024 * 1024;
 
@@ -19,10 +18,7 @@ function run(command: string, ...args: string[]): string {
   return execFileSync(command, args, { stdio: ["ignore", "pipe", "ignore"] }).toString();
 }
 
-interface Opened {
-  readonly log: RaftLog;
-  readonly failures: RheaError[];
-}
+type Opened = Omit<TestLog, "disk">;
 
 async function open(directory: string, disk: Disk = nodeDisk): Promise<Opened> {
   const failures: RheaError[] = [];

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { crc32 } from "node:zlib";
 import { TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { viewOf } from "./byte-io.js";
@@ -13,8 +14,12 @@ import {
   flipBit,
   forgetDurableSince,
   hardState,
+  newTestLog,
   openTestLog,
+  recoveredFrom,
   segmentFile,
+  segmentsOf,
+  truncate,
 } from "./testing/test-log.js";
 import { framesOf } from "./testing/fault-matrix.js";
 
@@ -43,8 +48,7 @@ function reasonOf(log: RaftLog, groupId: number): string {
  * (4: group 1, 5: group 2, 6: group 3). Each frame was durable before the next was written.
  */
 async function sixFrames(overrides: { segmentBytes?: number } = {}): Promise<TestDisk> {
-  const disk = new TestDisk();
-  const { log } = await openTestLog(disk, overrides);
+  const { disk, log } = await newTestLog(overrides);
   await log.append([created(1), created(2), created(3)]);
   await log.append([entries(1, 1, 2), entries(2, 1, 2), hardState(2, 5, 20, 1)]);
   await log.append([entries(3, 1, 3), hardState(3, 9, 30, 2)]);
@@ -54,8 +58,7 @@ async function sixFrames(overrides: { segmentBytes?: number } = {}): Promise<Tes
 
 describe("recovery after a crash", () => {
   it("keeps every acknowledged frame, wherever the last write broke off", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk);
+    const { disk, log } = await newTestLog();
     await log.append([created(1), entries(1, 1, 3), hardState(1, 2, 10, 1)]);
     const path = segmentFile(1);
     const acknowledged = dumpLog(log);
@@ -73,14 +76,12 @@ describe("recovery after a crash", () => {
       const kept = [...crashed.files.keys()].filter((name) => name.endsWith(".cut"));
       assert.equal(kept.length, length > start && length < end ? 1 : 0);
       await recovered.append([entries(1, recovered.group(1)!.lastIndex + 1, 9, 3)]);
-      const { log: again } = await openTestLog(crashed.clone());
-      assert.deepEqual(dumpLog(again), dumpLog(recovered));
+      assert.deepEqual(await recoveredFrom(crashed), dumpLog(recovered));
     }
   });
 
   it("cuts both frames that were in flight when the first of them is torn at any byte", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk);
+    const { disk, log } = await newTestLog();
     await log.append([created(1), entries(1, 1, 3)]);
     const acknowledged = dumpLog(log);
     const atAcknowledgement = disk.clone();
@@ -112,15 +113,14 @@ describe("recovery after a crash", () => {
 
   it("treats a tail of zeros as a torn write", async () => {
     const disk = await sixFrames();
-    const expected = dumpLog((await openTestLog(disk.clone())).log);
+    const expected = await recoveredFrom(disk);
     const path = segmentFile(1);
     disk.put(path, Buffer.concat([disk.content(path), Buffer.alloc(5000)]));
     assert.deepEqual(dumpLog((await openTestLog(disk)).log), expected);
   });
 
   it("takes back a commit beyond what is left of the entries", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk);
+    const { disk, log } = await newTestLog();
     await log.append([created(1), entries(1, 1, 3), hardState(1, 1, 10, 8)]);
     assert.equal((await openTestLog(disk.clone())).log.group(1)?.hardState.commit, 3);
   });
@@ -140,7 +140,7 @@ describe("recovery after a crash", () => {
     const before = disk.clone();
     await openTestLog(disk);
     const head = disk.content(segmentFile(2));
-    const expected = dumpLog((await openTestLog(disk.clone())).log);
+    const expected = await recoveredFrom(disk);
     for (let length = 0; length < head.length; length++) {
       const crashed = disk.clone();
       forgetDurableSince(crashed, before);
@@ -173,10 +173,7 @@ describe("recovery after a crash", () => {
       await log.append([hardState(1, round + 1, 10, 1)]);
       disk = disk.clone();
       forgetDurableSince(disk, before);
-      const newest = [...disk.files.keys()]
-        .filter((name) => name.endsWith(".wal"))
-        .sort()
-        .at(-1)!;
+      const newest = segmentsOf(disk).at(-1)!;
       cutFile(disk, newest, disk.content(newest).length - 1);
     }
     assert.equal([...disk.files.keys()].filter((name) => name.endsWith(".cut")).length, 8);
@@ -234,8 +231,7 @@ describe("recovery from damage", () => {
   });
 
   it("cuts nothing after a clean close", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk);
+    const { disk, log } = await newTestLog();
     await log.append([created(1)]);
     await log.append([entries(1, 1, 2)]);
     await log.close();
@@ -266,9 +262,8 @@ describe("recovery from damage", () => {
     let { log } = await openTestLog(disk, { segmentBytes: 500 });
     const reason = reasonOf(log, 3);
     await assert.rejects(log.append([hardState(3, 10, 31, 0)]), /condemned, not live/);
-    await log.append([1, 2].map((groupId) => ({ kind: "truncate" as const, groupId, index: 4, term: 1 })));
-    for (let index = 5; index < 30; index++)
-      await log.append([entries(1, index, index, 1, 50), { kind: "truncate", groupId: 1, index, term: 1 }]);
+    await log.append([1, 2].map((groupId) => truncate(groupId, 4)));
+    for (let index = 5; index < 30; index++) await log.append([entries(1, index, index, 1, 50), truncate(1, index)]);
     await log.close();
     assert.equal(disk.files.has(segmentFile(1)), false);
     for (let round = 0; round < 3; round++) {
@@ -340,8 +335,7 @@ describe("recovery from damage", () => {
     ["damaged in its head", (disk: TestDisk) => flipBit(disk, segmentFile(3), 70)],
   ] as const) {
     it(`refuses the store when a segment in the middle is ${what}`, async () => {
-      const disk = new TestDisk();
-      const { log } = await openTestLog(disk, { segmentBytes: 1500 });
+      const { disk, log } = await newTestLog({ segmentBytes: 1500 });
       await log.append([created(1)]);
       for (let index = 1; index <= 30; index++) await log.append([entries(1, index, index, 1, 300)]);
       const crashed = disk.clone();
@@ -356,9 +350,8 @@ describe("recovery from damage", () => {
 
   it("refuses a segment of another log, and a stale one of its own", async () => {
     const make = async (wallMs: number): Promise<TestDisk> => {
-      const disk = new TestDisk();
       const clock = { monotonicMs: () => 1, wallMs: () => wallMs };
-      const { log } = await openTestLog(disk, { clock, segmentBytes: 300 });
+      const { disk, log } = await newTestLog({ clock, segmentBytes: 300 });
       await log.append([created(1)]);
       for (let index = 1; index <= 10; index++) await log.append([entries(1, index, index)]);
       return disk.clone();
@@ -385,11 +378,9 @@ describe("recovery from damage", () => {
   });
 
   it("condemns a group whose entries are in no segment", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: 300 });
+    const { disk, log } = await newTestLog({ segmentBytes: 300 });
     await log.append([created(1), created(2), entries(1, 1, 3, 1, 5000)]);
-    for (let index = 1; index <= 20; index++)
-      await log.append([entries(2, index, index, 1, 40), { kind: "truncate", groupId: 2, index, term: 1 }]);
+    for (let index = 1; index <= 20; index++) await log.append([entries(2, index, index, 1, 40), truncate(2, index)]);
     const crashed = disk.clone();
     crashed.files.delete(segmentFile(1));
     const { log: recovered } = await openTestLog(crashed);
@@ -399,7 +390,6 @@ describe("recovery from damage", () => {
 
   it("refuses unknown versions and kinds instead of guessing", async () => {
     const disk = await sixFrames();
-    const { crc32 } = await import("node:zlib");
     const bytes = Buffer.from(disk.content(segmentFile(1)));
     const frame = frameAt(disk, 1, 3);
     bytes.writeUInt16LE(2, frame.offset + 4);

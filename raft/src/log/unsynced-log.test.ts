@@ -2,7 +2,16 @@ import assert from "node:assert/strict";
 import type { Logger } from "@rhea/common";
 import { settle, TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
-import { created, dumpLog, entries, openTestLog, segmentFile } from "./testing/test-log.js";
+import {
+  created,
+  dumpLog,
+  entries,
+  newTestLog,
+  openTestLog,
+  recoveredFrom,
+  segmentFile,
+  truncate,
+} from "./testing/test-log.js";
 
 /** A log that does not sync, with what its disk was asked to sync since it was opened. */
 async function unsyncedLog(disk: TestDisk, segmentBytes = 1 << 20): Promise<{ log: RaftLog; synced: string[] }> {
@@ -22,13 +31,13 @@ describe("a log with sync: false", () => {
       log: (level, message) => void lines.push(`${level} ${message}`),
       child: () => logger,
     };
-    const { log } = await openTestLog(new TestDisk(), { sync: false, logger });
+    const { log } = await newTestLog({ sync: false, logger });
     assert.match(
       lines[0] ?? "",
       /^warn log wal is opened with sync: false: .*votes .*may be lost.* remove its peers .* and add new ones/,
     );
     assert.equal(log.stats().isSync, false);
-    assert.equal((await openTestLog(new TestDisk())).log.stats().isSync, true);
+    assert.equal((await newTestLog()).log.stats().isSync, true);
   });
 
   it("acknowledges what is written, and syncs only full segments and at its close", async () => {
@@ -52,7 +61,7 @@ describe("a log with sync: false", () => {
     const disk = new TestDisk();
     const { log } = await unsyncedLog(disk);
     await log.append([created(1), entries(1, 1, 9)]);
-    assert.deepEqual(dumpLog((await openTestLog(disk.clone())).log), dumpLog(log));
+    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
   });
 
   it("goes on from the last whole state when the machine dies and any number of the last writes is lost, in any order", async () => {
@@ -83,7 +92,7 @@ describe("a log with sync: false", () => {
     await log.append([created(1)]);
     for (let index = 1; index <= 12; index++) await log.append([entries(1, index, index, 1, 500)]);
     assert.ok(disk.files.has(segmentFile(3)));
-    await log.append([{ kind: "truncate", groupId: 1, index: 12, term: 1 }]);
+    await log.append([truncate(1, 12)]);
     await settle();
     assert.ok(disk.files.has(segmentFile(1)));
     for (let index = 13; index <= 24; index++) await log.append([entries(1, index, index, 1, 500)]);

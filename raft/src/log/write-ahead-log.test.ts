@@ -1,18 +1,20 @@
 import assert from "node:assert/strict";
 import { TestDisk } from "@rhea/testkit";
-import { created, dumpLog, entries, entry, hardState, openTestLog, segmentFile } from "./testing/test-log.js";
-
-/** Asserts that what was written is what another process reads. */
-async function assertSurvives(disk: TestDisk, before: unknown): Promise<void> {
-  const { log } = await openTestLog(disk.clone());
-  assert.deepEqual(dumpLog(log), before);
-  await log.close();
-}
+import {
+  created,
+  dumpLog,
+  entries,
+  entry,
+  hardState,
+  newTestLog,
+  openTestLog,
+  recoveredFrom,
+  segmentFile,
+} from "./testing/test-log.js";
 
 describe("WriteAheadLog", () => {
   it("reads entries that are in no cache from frames in memory and from files", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { cacheBytes: 0 });
+    const { log } = await newTestLog({ cacheBytes: 0 });
     void log.append([
       created(7),
       entries(7, 1, 5),
@@ -26,8 +28,7 @@ describe("WriteAheadLog", () => {
   });
 
   it("stores entries larger than a frame, and splits what is too much for one", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { cacheBytes: 0 });
+    const { disk, log } = await newTestLog({ cacheBytes: 0 });
     await log.append([
       created(7),
       entries(7, 1, 2, 1, 3_000_000),
@@ -36,17 +37,16 @@ describe("WriteAheadLog", () => {
     ]);
     assert.deepEqual(log.group(7)?.entries(2, 4, 1e9), [entry(2, 1, 3_000_000), entry(3, 1, 100_000)]);
     assert.ok(log.stats().syncs >= 6, `${log.stats().syncs} frames`);
-    await assertSurvives(disk, dumpLog(log));
+    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
   });
 
   it("goes on in new segments, whose heads carry every group", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { segmentBytes: 2000 });
+    const { disk, log } = await newTestLog({ segmentBytes: 2000 });
     await log.append([created(7), created(8), hardState(8, 3, 80, 0)]);
     for (let index = 1; index <= 60; index++) await log.append([entries(7, index, index, 1, 100)]);
     assert.ok(log.stats().segments >= 4);
     assert.ok(disk.content(segmentFile(3)).length > 2000);
-    await assertSurvives(disk, dumpLog(log));
+    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
   });
 
   it("closes all of its files", async () => {
@@ -60,8 +60,7 @@ describe("WriteAheadLog", () => {
   });
 
   it("reports an entry that rotted in its file as corruption, with its place", async () => {
-    const disk = new TestDisk();
-    const { log } = await openTestLog(disk, { cacheBytes: 0 });
+    const { disk, log } = await newTestLog({ cacheBytes: 0 });
     await log.append([created(7), entries(7, 1, 3)]);
     const bytes = disk.content(segmentFile(1));
     const at = bytes.indexOf("entry 2");

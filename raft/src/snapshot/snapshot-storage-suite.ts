@@ -3,13 +3,6 @@ import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { SavedSnapshot, SnapshotStorage, StoredSnapshot } from "./api.js";
 import { snapshotFiles, snapshotWriter } from "./snapshot-files.js";
 
-export interface StorageUnderTest {
-  /** Makes a storage over what the last one left, as a process does that starts again. */
-  reopen(): SnapshotStorage;
-  /** Changes a byte of a file. */
-  damage(path: string): Promise<void>;
-}
-
 const OWNER = { groupId: 7, peerId: 11 };
 
 const CONF_STATE = { voters: [11, 12, 13], learners: [14], votersOutgoing: [], learnersNext: [], autoLeave: false };
@@ -37,16 +30,27 @@ export async function readSnapshot(
   return contents;
 }
 
-export function describeSnapshotStorage(name: string, make: () => StorageUnderTest): void {
+/** Changes a byte of a file. */
+async function damage({ disk }: SnapshotStorage, path: string): Promise<void> {
+  const file = await disk.open(path, { create: false });
+  const [byte = 0] = await file.read(0, 1);
+  await file.write(0, [Buffer.from([byte ^ 0x10])]);
+  await file.close();
+}
+
+/** Makes a storage over what the last one left, as a process does that starts again. */
+type Reopen = () => SnapshotStorage;
+
+export function describeSnapshotStorage(name: string, make: () => Reopen): void {
   describe(`snapshot storage: ${name}`, () => {
-    let subject: StorageUnderTest;
+    let reopen: Reopen;
     let storage: SnapshotStorage;
 
     const indexes = (list: readonly StoredSnapshot[]): number[] => list.map(({ saved }) => saved.index);
 
     beforeEach(async () => {
-      subject = make();
-      storage = subject.reopen();
+      reopen = make();
+      storage = reopen();
       deepEqual(await storage.open(OWNER), { snapshots: [], damaged: [] });
     });
 
@@ -55,7 +59,7 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
       const stored = await saveSnapshot(storage, 5, files);
       equal(stored.bytes, 600_003);
       await saveSnapshot(storage, 9, { a: "nine" });
-      storage = subject.reopen();
+      storage = reopen();
       const { snapshots, damaged } = await storage.open(OWNER);
       deepEqual([indexes(snapshots), damaged], [[9, 5], []]);
       const last = snapshots[1];
@@ -68,7 +72,7 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
     it("forgets what was begun and not committed", async () => {
       const directory = await storage.begin();
       await snapshotWriter(storage.disk, directory, { ...savedAt(4) }).write("a", Buffer.from("half"));
-      storage = subject.reopen();
+      storage = reopen();
       deepEqual(await storage.open(OWNER), { snapshots: [], damaged: [] });
       equal(await storage.disk.stat(`${directory}/a`), undefined);
     });
@@ -76,7 +80,7 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
     it("gives each one that is begun a directory of its own, also after a restart", async () => {
       const first = await saveSnapshot(storage, 5, { a: "1" });
       const [second, third] = await Promise.all([storage.begin(), storage.begin()]);
-      storage = subject.reopen();
+      storage = reopen();
       await storage.open(OWNER);
       const fourth = await storage.begin();
       equal(new Set([first.directory, second, third]).size, 3);
@@ -88,7 +92,7 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
       const kept = await saveSnapshot(storage, 6, { a: "2" });
       await storage.remove(stored.directory);
       await storage.remove(stored.directory);
-      storage = subject.reopen();
+      storage = reopen();
       deepEqual((await storage.open(OWNER)).snapshots, [kept]);
     });
 
@@ -96,7 +100,7 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
       const stored = await saveSnapshot(storage, 5, { a: "content", b: "more" });
       await storage.verify(stored);
       const path = `${stored.directory}/b`;
-      await subject.damage(path);
+      await damage(storage, path);
       await rejects(storage.verify(stored), { code: "CORRUPTION", details: { file: path } });
       const file = await storage.disk.open(path, { create: false });
       await file.truncate(2);
@@ -109,8 +113,8 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
     it("tells of a snapshot whose description is damaged, and has the others", async () => {
       const older = await saveSnapshot(storage, 5, { a: "1" });
       const newer = await saveSnapshot(storage, 6, { a: "2" });
-      await subject.damage(`${newer.directory}/.manifest`);
-      storage = subject.reopen();
+      await damage(storage, `${newer.directory}/.manifest`);
+      storage = reopen();
       const { snapshots, damaged } = await storage.open(OWNER);
       deepEqual(snapshots, [older]);
       deepEqual(
@@ -121,11 +125,11 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
 
     it("drops what an earlier peer of the group left, and refuses another group's", async () => {
       await saveSnapshot(storage, 5, { a: "1" });
-      storage = subject.reopen();
+      storage = reopen();
       await rejects(storage.open({ groupId: 8, peerId: 11 }), { code: "INVALID_ARGUMENT" });
-      storage = subject.reopen();
+      storage = reopen();
       deepEqual((await storage.open({ ...OWNER, peerId: 12 })).snapshots, []);
-      storage = subject.reopen();
+      storage = reopen();
       deepEqual((await storage.open(OWNER)).snapshots, []);
     });
 
@@ -134,7 +138,7 @@ export function describeSnapshotStorage(name: string, make: () => StorageUnderTe
       await rejects(storage.commit(directory, savedAt(5, ["ghost"])), { code: "NOT_FOUND" });
       await rejects(storage.commit(directory, savedAt(5, ["../a"])), { code: "INVALID_ARGUMENT" });
       await rejects(storage.commit(directory, savedAt(5, [".manifest"])), { code: "INVALID_ARGUMENT" });
-      storage = subject.reopen();
+      storage = reopen();
       deepEqual((await storage.open(OWNER)).snapshots, []);
     });
   });

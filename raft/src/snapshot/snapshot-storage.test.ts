@@ -7,24 +7,14 @@ import { describeSnapshotStorage, readSnapshot, saveSnapshot } from "./snapshot-
 
 const OWNER = { groupId: 7, peerId: 11 };
 
-const flip = async (disk: Disk, path: string): Promise<void> => {
-  const file = await disk.open(path, { create: false });
-  const [byte = 0] = await file.read(0, 1);
-  await file.write(0, [Buffer.from([byte ^ 0x10])]);
-  await file.close();
-};
-
 describeSnapshotStorage("files", () => {
   const disk = new TestDisk();
-  return {
-    reopen: () => fileSnapshotStorage({ disk, directory: "data/state" }),
-    damage: (path) => flip(disk, path),
-  };
+  return () => fileSnapshotStorage({ disk, directory: "data/state" });
 });
 
 describeSnapshotStorage("memory", () => {
   const storage = memorySnapshotStorage();
-  return { reopen: () => storage, damage: (path) => flip(storage.disk, path) };
+  return () => storage;
 });
 
 describe("snapshot storage: crashes", () => {

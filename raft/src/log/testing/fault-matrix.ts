@@ -3,14 +3,25 @@
  * file runs all of it; docs/design/0005-log-faults.md holds the outcomes.
  */
 import assert from "node:assert/strict";
-import { settle, TestDisk } from "@rhea/testkit";
+import { settle, type TestDisk } from "@rhea/testkit";
 import { viewOf } from "../byte-io.js";
 import { markPath } from "../durable-mark.js";
 import { findFrameHeaders, frameEnd, FRAME_HEADER_BYTES, readLists, type FrameHeader } from "../frame-codec.js";
 import { recordBytesAt } from "../record-codec.js";
 import { HEAD_BYTES, readSegmentHead } from "../segment-head.js";
 import { listSegments } from "../segment-files.js";
-import { created, DIRECTORY, dumpLog, entries, flipBit, hardState, openTestLog, segmentFile } from "./test-log.js";
+import {
+  created,
+  DIRECTORY,
+  dumpLog,
+  entries,
+  flipBit,
+  hardState,
+  newTestLog,
+  openTestLog,
+  segmentFile,
+  truncate,
+} from "./test-log.js";
 
 /** Groups of the log; none is in all frames. */
 export const GROUPS = [1, 2, 3, 4];
@@ -45,8 +56,7 @@ const ENTRY_DATA_BYTES = 96;
  * with two frames in flight, both written; `crashed twice`: the next process died before it wrote a frame.
  */
 export async function makeWorld(name: World["name"]): Promise<World> {
-  const disk = new TestDisk();
-  const { log } = await openTestLog(disk, { segmentBytes: SEGMENT_BYTES });
+  const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
   await log.append(GROUPS.map((groupId) => created(groupId)));
   let frame = 0;
   const append = (): Promise<void> => {
@@ -65,9 +75,7 @@ export async function makeWorld(name: World["name"]): Promise<World> {
   const segmentCount = async (): Promise<number> => (await listSegments(disk, DIRECTORY)).length;
   while ((await segmentCount()) < 2) await append();
   const purged = { sequence: 1, bytes: Buffer.from(disk.content(segmentFile(1))) };
-  await log.append(
-    GROUPS.map((groupId) => ({ kind: "truncate", groupId, index: log.group(groupId)?.lastIndex ?? 0, term: 1 })),
-  );
+  await log.append(GROUPS.map((groupId) => truncate(groupId, log.group(groupId)?.lastIndex ?? 0)));
   // The truncation lets the first one go.
   while (!disk.files.has(segmentFile(4))) await append();
   for (let i = 0; i < 3; i++) await append();
@@ -157,19 +165,11 @@ export function frameTargets(disk: TestDisk, path: string, frame: FrameHeader): 
   return targets;
 }
 
-/** What happens to a target. Returns undefined where it cannot happen there. */
+/** What happens to a target. */
 export interface Fault {
   readonly what: string;
-  /** Changes the disk, each variant a disk of its own. */
-  variants(world: World, target: Target): Generator<TestDisk>;
-}
-
-function* each(world: World, changes: readonly ((disk: TestDisk) => void)[]): Generator<TestDisk> {
-  for (const change of changes) {
-    const disk = world.disk.clone();
-    change(disk);
-    yield disk;
-  }
+  /** The ways in which it can happen, each for a copy of the world's disk. */
+  variants(world: World, target: Target): ((disk: TestDisk) => void)[];
 }
 
 /** Overwrites the blocks that hold a target by blocks of `from`, moved by `distance` bytes. */
@@ -182,77 +182,57 @@ function copyBlocks(disk: TestDisk, { path, start }: Target, from: Buffer, dista
   disk.put(path, bytes);
 }
 
+/** Overwrites bytes of a file by zeros, up to its end at most. */
+function zero(disk: TestDisk, path: string, from: number, to = Infinity): void {
+  const bytes = disk.content(path);
+  disk.put(path, Buffer.from(bytes).fill(0, from, Math.min(to, bytes.length)));
+}
+
 /** The faults of single places. */
 export const FAULTS: readonly Fault[] = [
   {
     what: "flip",
-    *variants(world, { path, start, end }) {
-      for (let at = start; at < end; at += Math.max(1, Math.floor((end - start) / 2))) {
-        yield* each(world, [(disk) => flipBit(disk, path, at)]);
-      }
+    variants(_world, { path, start, end }) {
+      const places: number[] = [];
+      for (let at = start; at < end; at += Math.max(1, Math.floor((end - start) / 2))) places.push(at);
+      return places.map((at) => (disk) => flipBit(disk, path, at));
     },
   },
   {
     what: "zero",
-    *variants(world, { path, start, end }) {
+    variants(_world, { path, start, end }) {
       const block = Math.floor(start / BLOCK_BYTES) * BLOCK_BYTES;
-      for (const [from, to] of [
-        [start, end],
-        [block, block + BLOCK_BYTES],
-      ] as const) {
-        yield* each(world, [
-          (disk) =>
-            disk.put(
-              path,
-              Buffer.from(disk.content(path)).fill(0, from, Math.min(to, world.disk.content(path).length)),
-            ),
-        ]);
-      }
+      return [(disk) => zero(disk, path, start, end), (disk) => zero(disk, path, block, block + BLOCK_BYTES)];
     },
   },
   {
     what: "truncate",
-    *variants(world, { path, start, end }) {
-      for (const at of [start, Math.floor((start + end) / 2)]) {
-        yield* each(world, [(disk) => disk.put(path, disk.content(path).subarray(0, at))]);
-      }
-    },
+    variants: (_world, { path, start, end }) =>
+      [start, Math.floor((start + end) / 2)].map((at) => (disk) => disk.put(path, disk.content(path).subarray(0, at))),
   },
-  {
-    what: "zero to the end",
-    *variants(world, { path, start }) {
-      yield* each(world, [(disk) => disk.put(path, Buffer.from(disk.content(path)).fill(0, start))]);
-    },
-  },
+  { what: "zero to the end", variants: (_world, { path, start }) => [(disk) => zero(disk, path, start)] },
   {
     what: "duplicate block",
-    *variants(world, target) {
+    variants(world, target) {
       const bytes = world.disk.content(target.path);
-      for (const blockBytes of [BLOCK_BYTES, 128]) {
-        for (const distance of [-2, -1, 1]) {
-          yield* each(world, [(disk) => copyBlocks(disk, target, bytes, distance * blockBytes, blockBytes)]);
-        }
-      }
-      // An entry's record over that of the next entry.
-      yield* each(world, [
-        (disk) => {
-          const copy = Buffer.from(bytes);
-          if (target.start + 256 > bytes.length) return;
-          bytes.copy(copy, target.start + 128, target.start, target.start + 128);
-          disk.put(target.path, copy);
-        },
-      ]);
+      const blocks = [BLOCK_BYTES, 128].flatMap((size) =>
+        [-2, -1, 1].map((distance) => (disk: TestDisk) => copyBlocks(disk, target, bytes, distance * size, size)),
+      );
+      const overNextEntry = (disk: TestDisk): void => {
+        const copy = Buffer.from(bytes);
+        if (target.start + 256 > bytes.length) return;
+        bytes.copy(copy, target.start + 128, target.start, target.start + 128);
+        disk.put(target.path, copy);
+      };
+      return [...blocks, overNextEntry];
     },
   },
   {
     what: "stale block",
-    *variants(world, target) {
-      const others = [...world.segments.map(segmentFile).filter((path) => path !== target.path)];
+    variants(world, target) {
+      const others = world.segments.map(segmentFile).filter((path) => path !== target.path);
       const contents = [...others.map((path) => world.disk.content(path)), world.purged.bytes];
-      yield* each(
-        world,
-        contents.map((from) => (disk: TestDisk) => copyBlocks(disk, target, from, 0, BLOCK_BYTES)),
-      );
+      return contents.map((from) => (disk) => copyBlocks(disk, target, from, 0, BLOCK_BYTES));
     },
   },
 ];
@@ -260,8 +240,16 @@ export const FAULTS: readonly Fault[] = [
 /** A fault of a whole file. */
 export interface FileFault {
   readonly what: string;
-  /** Undefined: it cannot happen to this file. */
   apply(world: World, disk: TestDisk, sequence: number): void;
+}
+
+/** A fault that makes a segment longer by some bytes. */
+function behindEnd(what: string, more: (world: World, own: Buffer) => Buffer): FileFault {
+  const apply: FileFault["apply"] = (world, disk, sequence) => {
+    const own = disk.content(segmentFile(sequence));
+    disk.put(segmentFile(sequence), Buffer.concat([own, more(world, own)]));
+  };
+  return { what, apply };
 }
 
 /** The faults of whole segments. */
@@ -289,27 +277,9 @@ export const SEGMENT_FAULTS: readonly FileFault[] = [
       disk.put(segmentFile(sequence), wasNewest ? world.earlier : bytes.subarray(0, middle));
     },
   },
-  {
-    what: "zeros behind its end",
-    apply: (_world, disk, sequence) => {
-      const path = segmentFile(sequence);
-      disk.put(path, Buffer.concat([disk.content(path), Buffer.alloc(5000)]));
-    },
-  },
-  {
-    what: "a stale block behind its end",
-    apply: (world, disk, sequence) => {
-      const path = segmentFile(sequence);
-      disk.put(path, Buffer.concat([disk.content(path), world.purged.bytes.subarray(-BLOCK_BYTES)]));
-    },
-  },
-  {
-    what: "its own last block once more behind its end",
-    apply: (_world, disk, sequence) => {
-      const path = segmentFile(sequence);
-      disk.put(path, Buffer.concat([disk.content(path), disk.content(path).subarray(-BLOCK_BYTES)]));
-    },
-  },
+  behindEnd("zeros behind its end", () => Buffer.alloc(5000)),
+  behindEnd("a stale block behind its end", (world) => world.purged.bytes.subarray(-BLOCK_BYTES)),
+  behindEnd("its own last block once more behind its end", (_world, own) => own.subarray(-BLOCK_BYTES)),
 ];
 
 /** The faults of the whole directory. */

@@ -1,7 +1,7 @@
 /** What the tests of this folder share: opening a log on a {@link TestDisk}, making records, and reading everything back. */
 import assert from "node:assert/strict";
 import { silentLogger, type RheaError } from "@rhea/common";
-import type { TestDisk } from "@rhea/testkit";
+import { TestDisk } from "@rhea/testkit";
 import type { Entry } from "../../core/types.js";
 import type { GroupLog, LogOptions, LogRecord, RaftLog } from "../api.js";
 import { openLog } from "../open-log.js";
@@ -11,8 +11,9 @@ import { segmentPath } from "../segment-files.js";
 /** Where test logs live. */
 export const DIRECTORY = "wal";
 
-/** An open log and the failures it reported. */
+/** An open log, its disk, and the failures it reported. */
 export interface TestLog {
+  readonly disk: TestDisk;
   readonly log: RaftLog;
   readonly failures: RheaError[];
 }
@@ -28,7 +29,17 @@ export async function openTestLog(disk: TestDisk, overrides: Partial<LogOptions>
     onFailed: (error) => failures.push(error),
     ...overrides,
   });
-  return { log, failures };
+  return { disk, log, failures };
+}
+
+/** Opens a log on an empty disk. */
+export function newTestLog(overrides: Partial<LogOptions> = {}): Promise<TestLog> {
+  return openTestLog(new TestDisk(), overrides);
+}
+
+/** What another process finds on a copy of a disk, as {@link dumpLog} shows it. */
+export async function recoveredFrom(disk: TestDisk): Promise<unknown[]> {
+  return dumpLog((await openTestLog(disk.clone())).log);
 }
 
 /** Makes an entry whose data tells index and term and is `bytes` long at least; every fourth is a membership change. */
@@ -52,6 +63,10 @@ export function hardState(groupId: number, term: number, vote: number, commit: n
   return { kind: "hardState", groupId, hardState: { term, vote, commit } };
 }
 
+export function truncate(groupId: number, index: number, term = 1): LogRecord {
+  return { kind: "truncate", groupId, index, term };
+}
+
 /** Everything a group's log shows, with all entries read, in a form that `deepEqual` compares. */
 export function dumpGroup(group: GroupLog): unknown {
   const { groupId, lifecycle, hardState, pendingInstall, truncatedIndex, truncatedTerm, lastIndex } = group;
@@ -73,6 +88,11 @@ export function dumpLog(log: RaftLog): unknown[] {
 /** Path of a segment of a test log. */
 export function segmentFile(sequence: number): string {
   return segmentPath(DIRECTORY, sequence);
+}
+
+/** Paths of the segments on a disk, oldest first. */
+export function segmentsOf(disk: TestDisk): string[] {
+  return [...disk.files.keys()].filter((name) => name.endsWith(".wal")).sort();
 }
 
 /** Makes a disk that of a crash before what came after `earlier` was known to be durable: gives it the durable mark of that time. */

@@ -3,12 +3,13 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { connect as connectHttp2 } from "node:http2";
+import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
 import { grpcNet } from "@rhea/common/env-node";
 import { Command, CommandKind, KvMethods, LIMITS, ReadKind, type KvOperationInit } from "@rhea/proto";
+import { until } from "../harness/process.js";
 import { floodWithFrames } from "./frames.js";
 import { framed } from "./messages.js";
 
@@ -59,13 +60,18 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
   },
   "40 calls, one get of 5 MiB each": async (target) => {
     const session = await openSession(target);
-    const get = framed(encode(target, [{ id: 1, read: { kind: ReadKind.READ_GET, key: LARGE_KEY } }]));
-    for (let i = 0; i < 40; i++) {
-      const call = session.request(CALL);
-      let bytes = 0;
-      call.write(get);
-      for await (const chunk of call) if ((bytes += (chunk as Buffer).length) > 5 * MIB) break;
+    for (let i = 0; i < 40; i++) await takeLargeValue(session, target);
+  },
+  "60 connections that stay open after one get of 5 MiB": async (target) => {
+    const sessions: ClientHttp2Session[] = [];
+    for (let i = 0; i < 60; i++) {
+      const session = await openSession(target);
+      sessions.push(session);
+      session.setLocalWindowSize(8 * MIB);
+      await new Promise((resolve) => session.settings({ initialWindowSize: 8 * MIB }, resolve));
+      await takeLargeValue(session, target);
     }
+    await until("the store ends the oldest", async () => sessions[0]?.destroyed === true || undefined, 60_000);
   },
   "2,000 putIfAbsent that each meet 5 MiB": (target) => {
     const command = Command.encode({
@@ -125,6 +131,14 @@ export const LOADS: Readonly<Record<string, (target: Target) => Promise<unknown>
 async function withClient(target: Target, call: (kv: RheaClient) => Promise<unknown>): Promise<void> {
   const kv = await connect({ pd: [target.pd], tls: target.tls, timeoutMs: 120_000 });
   await call(kv).finally(() => kv.close());
+}
+
+/** In a call of its own. */
+async function takeLargeValue(session: ClientHttp2Session, target: Target): Promise<void> {
+  const call = session.request(CALL);
+  let bytes = 0;
+  call.write(framed(encode(target, [{ id: 1, read: { kind: ReadKind.READ_GET, key: LARGE_KEY } }])));
+  for await (const chunk of call) if ((bytes += (chunk as Buffer).length) > 5 * MIB) break;
 }
 
 function encode({ region }: Target, operations: readonly KvOperationInit[]): Uint8Array {

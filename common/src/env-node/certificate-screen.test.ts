@@ -131,7 +131,7 @@ describe("the screening of a client's certificates", () => {
   }
 });
 
-describe("a client behind the screen that asks for new keys and reads nothing", () => {
+describe("a client behind the screen", () => {
   const [root, client] = [holder("root"), holder("client")];
   const own = { key: client.keys.privateKey.export({ type: "pkcs8", format: "pem" }), cert: certificate(client, root) };
 
@@ -154,12 +154,26 @@ describe("a client behind the screen that asks for new keys and reads nothing", 
     }
   }
 
-  it("loses its connection", async function () {
-    this.timeout(20_000);
-    const server = createServer({ ...own, ...SCREENED_TLS, requestCert: true, rejectUnauthorized: false });
+  let server: Server;
+  beforeEach(async () => {
+    const asked = { ...SCREENED_TLS, requestCert: true, rejectUnauthorized: false, allowHalfOpen: true };
+    server = createServer({ ...own, ...asked });
     const trusted = [new X509Certificate(certificate(root, root))];
     readInTurns(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
-    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    await once(server.listen(0, "127.0.0.1"), "listening");
+  });
+  afterEach(() => void server.close());
+
+  it("loses its connection after its close_notify", async () => {
+    const { port } = server.address() as AddressInfo;
+    const socket = connect({ ...own, port, host: "127.0.0.1", rejectUnauthorized: false });
+    socket.on("error", () => undefined);
+    const [secured] = (await once(server, "secureConnection")) as [Socket];
+    socket.end();
+    await once(secured.resume(), "close");
+  });
+
+  it("loses its connection if it asks for new keys and reads nothing", async () => {
     const accepted = once(server, "connection");
     const wire = connectTcp((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
     const socket = Duplex.from({ readable: wire, writable: wire }).on("error", () => undefined);
@@ -173,6 +187,5 @@ describe("a client behind the screen that asks for new keys and reads nothing", 
     secured.resume().write("unread");
     wire.write(Buffer.concat([...keyUpdates(Buffer.from(secret, "hex"), 4_000)]));
     await once(raw, "close");
-    server.close();
   });
 });

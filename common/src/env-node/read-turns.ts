@@ -7,7 +7,9 @@ import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { CertificateScreen } from "./certificate-screen.js";
+import { KeptBuffers } from "./kept-buffers.js";
 import { writesOf } from "./silence-watch.js";
+import { nodeClock, nodeScheduler } from "./time.js";
 
 const SLICE_BYTES = 16 << 10;
 /** Ms of a turn for all connections of one owner, and the most that is carried into later turns. */
@@ -17,12 +19,13 @@ const HANDSHAKE_BYTES = 64 << 10;
 /** What TLS may have to answer by itself, such as requests for a new key, to a peer that is not reading. HTTP/2 knows nothing of it. */
 const UNREAD_REPLY_BYTES = 64 << 10;
 
-/** The time of one owner. */
+/** The time and the buffers of one owner. */
 class Account {
   #spentMs = 0;
   #isScheduled = false;
   /** Connections with unread bytes, in order. */
   readonly line = new Set<MeteredSocket>();
+  readonly buffers = new KeptBuffers(nodeClock, nodeScheduler);
 
   get hasTime(): boolean {
     return this.#spentMs < TURN_MS;
@@ -125,6 +128,7 @@ class MeteredSocket extends Duplex {
     for (const [i, { chunk }] of chunks.entries())
       this.socket.write(chunk, i === chunks.length - 1 ? () => done() : undefined);
     this.socket.uncork();
+    this.#account?.buffers.onWrite(this, this.writableLength);
   }
 
   override _final(done: () => void): void {
@@ -134,6 +138,7 @@ class MeteredSocket extends Duplex {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.socket.destroy();
     this.#account?.line.delete(this);
+    this.#account?.buffers.forget(this);
     done(error);
   }
 }
@@ -172,8 +177,8 @@ export function readInTurns(server: Server, { trusted, ownerOf, onRefused }: Rea
     metered.chargeTo(accounts.get(owner), socket);
     const { remoteAddress, remotePort } = metered.socket;
     Object.defineProperties(socket, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });
-    // After an error TLS would keep all that still comes.
-    socket.on("error", () => metered.destroy());
+    // After an error TLS would keep all that still comes, and after the peer's goodbye read it for ever.
+    socket.on("error", () => metered.destroy()).on("end", () => metered.destroy());
   });
   server.on("unknownProtocol", (socket: TLSSocket) => socket.destroy());
 }

@@ -1,0 +1,62 @@
+/**
+ * Node's TLS keeps an output buffer as large as a connection's largest write, until the connection ends. So idle connections that each took one large
+ * answer would hold gigabytes. This counts those buffers for one owner, and ends the connections that used theirs longest ago. Clients connect again.
+ */
+import type { Clock, Scheduler, TimerHandle } from "../env.js";
+
+/** Smaller writes are not counted: every connection has about that much anyway. */
+const COUNTED_BYTES = 64 << 10;
+/** What an owner may keep for good, and what it may keep while it uses the buffers. */
+const KEPT_BYTES = { unused: 32 << 20, used: 256 << 20 } as const;
+const UNUSED_MS = 20_000;
+
+interface Connection {
+  destroy(): void;
+}
+
+/** The buffers of one owner's connections. */
+export class KeptBuffers {
+  readonly #clock: Clock;
+  readonly #scheduler: Scheduler;
+  /** The one that was used longest ago comes first. */
+  readonly #buffers = new Map<Connection, { readonly bytes: number; readonly usedMs: number }>();
+  #bytes = 0;
+  #timer: TimerHandle | undefined;
+
+  constructor(clock: Clock, scheduler: Scheduler) {
+    this.#clock = clock;
+    this.#scheduler = scheduler;
+  }
+
+  /** A connection writes so many bytes at once. It uses its buffer if that fills half of it. */
+  onWrite(connection: Connection, bytes: number): void {
+    if (bytes < COUNTED_BYTES) return;
+    const before = this.#buffers.get(connection)?.bytes ?? 0;
+    if (2 * bytes < before) return;
+    this.forget(connection);
+    this.#buffers.set(connection, { bytes: Math.max(before, bytes), usedMs: this.#clock.monotonicMs() });
+    this.#bytes += Math.max(before, bytes);
+    this.#trim();
+  }
+
+  /** A connection has ended. */
+  forget(connection: Connection): void {
+    this.#bytes -= this.#buffers.get(connection)?.bytes ?? 0;
+    this.#buffers.delete(connection);
+    if (this.#bytes === 0) this.#timer?.cancel();
+  }
+
+  #trim(): void {
+    this.#timer?.cancel();
+    for (const [connection, { usedMs }] of this.#buffers) {
+      if (this.#bytes <= KEPT_BYTES.unused) return;
+      const leftMs = usedMs + UNUSED_MS - this.#clock.monotonicMs();
+      if (leftMs > 0 && this.#bytes <= KEPT_BYTES.used) {
+        this.#timer = this.#scheduler.setTimer(leftMs, () => this.#trim());
+        return;
+      }
+      this.forget(connection);
+      connection.destroy();
+    }
+  }
+}

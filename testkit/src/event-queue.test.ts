@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { createEventQueue } from "./event-queue.js";
+import { EventQueue } from "./event-queue.js";
 import { createRandom } from "./random.js";
 
 describe("event queue", () => {
   it("runs by time, then by order of planning, and settles promises after each event", async () => {
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const seen: string[] = [];
     queue.plan(5, () => seen.push("c"));
     queue.plan(1, () => {
@@ -20,7 +20,7 @@ describe("event queue", () => {
 
   it("keeps order in a heap of random times", async () => {
     const random = createRandom(7);
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const seen: number[] = [];
     const times = Array.from({ length: 500 }, () => random.int(100));
     for (const time of times) queue.plan(time, () => seen.push(time));

@@ -109,7 +109,3 @@ export class EventQueue {
     heap[at] = last;
   }
 }
-
-export function createEventQueue(): EventQueue {
-  return new EventQueue();
-}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createEventQueue } from "./event-queue.js";
+import { EventQueue } from "./event-queue.js";
 import { createProcessTime, type Pace, type ProcessTime } from "./process-time.js";
 import { createRandom } from "./random.js";
 
@@ -8,11 +8,11 @@ const LONG_TURNS: Pace = { longTurnRatio: 1, turnMs: 2, stallRatio: 0, stallMs: 
 /** Runs `plan` with a process of each seed and gives what each did, as one word per seed. */
 async function outcomes(
   pace: Pace | undefined,
-  plan: (process: ProcessTime, queue: ReturnType<typeof createEventQueue>, say: (word: string) => () => void) => void,
+  plan: (process: ProcessTime, queue: EventQueue, say: (word: string) => () => void) => void,
 ): Promise<Set<string>> {
   const found = new Set<string>();
   for (let seed = 1; seed <= 60; seed++) {
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const process = createProcessTime(queue, createRandom(seed), {
       rate: 1,
       wallOffsetMs: 0,
@@ -28,7 +28,7 @@ async function outcomes(
 
 describe("the time of a process", () => {
   it("ends with it, and waits while it is paused", async () => {
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const random = createRandom(1);
     const seen: string[] = [];
     const dead = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });

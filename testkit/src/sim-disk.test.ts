@@ -1,32 +1,17 @@
 import assert from "node:assert/strict";
-import { createEventQueue } from "./event-queue.js";
 import { createRandom } from "./random.js";
 import { createSimDisk } from "./sim-disk.js";
+import { VirtualTime } from "./virtual-time.js";
+
+const run = <T>(time: VirtualTime, act: () => Promise<T>): Promise<T> => time.finish(act(), 1_000);
 
 describe("simulated disk", () => {
-  /** Runs `act` in virtual time. */
-  async function run<T>(queue: ReturnType<typeof createEventQueue>, act: () => Promise<T>): Promise<T> {
-    let result: { value: T } | undefined;
-    let failure: unknown;
-    act().then(
-      (value) => {
-        result = { value };
-      },
-      (error: unknown) => {
-        failure = error;
-      },
-    );
-    await queue.runUntil(queue.nowMs + 1000);
-    if (result === undefined) throw failure instanceof Error ? failure : new Error("did not finish");
-    return result.value;
-  }
-
   it("keeps what was synced over any crash, and tears only what was not", async () => {
     const outcomes = new Set<string>();
     for (let seed = 1; seed <= 60; seed++) {
-      const queue = createEventQueue();
-      const disk = createSimDisk(queue, createRandom(seed));
-      await run(queue, async () => {
+      const time = new VirtualTime();
+      const disk = createSimDisk(time, createRandom(seed));
+      await run(time, async () => {
         await disk.mkdir("/d");
         const file = await disk.open("/d/f", { create: true });
         await file.write(0, [Buffer.alloc(1024, "a")]);
@@ -35,7 +20,7 @@ describe("simulated disk", () => {
         await file.write(1024, [Buffer.alloc(1024, "b")]);
       });
       disk.crash();
-      const content = await run(queue, async () => (await disk.view().open("/d/f", { create: false })).read(0, 5000));
+      const content = await run(time, async () => (await disk.view().open("/d/f", { create: false })).read(0, 5000));
       assert(content.subarray(0, 1024).equals(Buffer.alloc(1024, "a")), "synced bytes");
       outcomes.add(String(content.length));
     }
@@ -45,9 +30,9 @@ describe("simulated disk", () => {
   it("may lose a file whose directory was not synced, and lies when told to", async () => {
     let lost = 0;
     for (let seed = 1; seed <= 40; seed++) {
-      const queue = createEventQueue();
-      const disk = createSimDisk(queue, createRandom(seed));
-      await run(queue, async () => {
+      const time = new VirtualTime();
+      const disk = createSimDisk(time, createRandom(seed));
+      await run(time, async () => {
         await disk.mkdir("/d");
         const file = await disk.open("/d/f", { create: true });
         await file.write(0, [Buffer.from("x")]);
@@ -60,9 +45,9 @@ describe("simulated disk", () => {
   });
 
   it("fails on demand, and a dead process never hears back", async () => {
-    const queue = createEventQueue();
-    const disk = createSimDisk(queue, createRandom(1));
-    await run(queue, async () => {
+    const time = new VirtualTime();
+    const disk = createSimDisk(time, createRandom(1));
+    await run(time, async () => {
       const file = await disk.open("/f", { create: true });
       disk.failNext("datasync", "EIO", 1);
       await assert.rejects(file.datasync(), /EIO/);
@@ -73,7 +58,7 @@ describe("simulated disk", () => {
       heard = true;
     });
     disk.crash();
-    await queue.runUntil(queue.nowMs + 100);
+    await time.advance(100);
     assert.equal(heard, false);
   });
 });

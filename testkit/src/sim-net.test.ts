@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, type RpcMethod } from "@rhea/common";
-import { createEventQueue } from "./event-queue.js";
+import { EventQueue } from "./event-queue.js";
 import { createRandom } from "./random.js";
 import { createSimNet } from "./sim-net.js";
 
@@ -15,7 +15,7 @@ const Talk: RpcMethod<string, string, string, string> = { path: "/t/Talk", kind:
 
 describe("simulated network", () => {
   it("carries calls and streams, and holds them back while blocked", async () => {
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const net = createSimNet(queue, createRandom(3));
     const a = net.processNet("a").net;
     const b = net.processNet("b").net;
@@ -61,7 +61,7 @@ describe("simulated network", () => {
   });
 
   it("resets the streams of a killed process", async () => {
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const net = createSimNet(queue, createRandom(4));
     const a = net.processNet("a").net;
     const b = net.processNet("b");
@@ -81,7 +81,7 @@ describe("simulated network", () => {
   });
 
   it("loses, doubles and reorders messages of unreliable methods only", async () => {
-    const queue = createEventQueue();
+    const queue = new EventQueue();
     const net = createSimNet(queue, createRandom(5));
     net.faults.unreliable = [Talk.path];
     Object.assign(net.faults, { lossRatio: 0.2, duplicateRatio: 0.2, reorderRatio: 0.3 });

@@ -4,7 +4,7 @@ import type { Logger, RheaError } from "@rhea/common";
 import type { RheaClusterSpec } from "@rhea/operator";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import { RaftMethods } from "@rhea/proto";
-import { createEventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
+import { EventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
 import type { SimNet, SimRandom } from "@rhea/testkit";
 import { ApiServer } from "../kubernetes/api-server/api-server.js";
 import { startControllers } from "../kubernetes/nodes/controllers.js";
@@ -23,7 +23,7 @@ import { launchProgram } from "./programs.js";
 export const PD = [`${CLUSTER.name}-pd.${NAMESPACE}.svc:7400`];
 
 export class World {
-  readonly queue = createEventQueue();
+  readonly queue = new EventQueue();
   readonly server = new ApiServer(() => timestampOf(this.queue.nowMs));
   readonly census = new Census();
   readonly safety = createConsensusChecker();

@@ -14,7 +14,7 @@ import {
 import { RaftMethods, type RaftBatchInit, type RaftBatchReplyInit } from "@rhea/proto";
 import type { ConfState, PeerInfo } from "@rhea/raft";
 import {
-  createEventQueue,
+  EventQueue,
   createProcessTime,
   createRandom,
   createSimNet,
@@ -73,7 +73,7 @@ export async function runRaftWorld(seed: number, options: RaftWorldOptions = {})
 class RaftWorld {
   readonly #seed: number;
   readonly #random: SimRandom;
-  readonly #queue = createEventQueue();
+  readonly #queue = new EventQueue();
   readonly #net: SimNet;
   readonly #checker = createConsensusChecker();
   readonly #shape: WorldShape;

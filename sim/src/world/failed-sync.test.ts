@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import { openLog, type LogRecord, type RaftLog } from "@rhea/raft";
 import { openMemoryKv, type KvEngine } from "@rhea/store";
-import { createEventQueue, createRandom, createSimDisk } from "@rhea/testkit";
+import { EventQueue, createRandom, createSimDisk } from "@rhea/testkit";
 
 const DIRECTORY = "/log";
 
@@ -14,7 +14,7 @@ const entry = (index: number): LogRecord => ({
 
 /** A simulated disk with a log, in virtual time. */
 function machine(seed: number) {
-  const queue = createEventQueue();
+  const queue = new EventQueue();
   const disk = createSimDisk(queue, createRandom(seed));
   const clock = { monotonicMs: () => queue.nowMs, wallMs: () => queue.nowMs };
   const run = async <T>(act: () => Promise<T>): Promise<T> => {

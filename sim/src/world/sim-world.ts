@@ -5,7 +5,7 @@
 import { createAdmin } from "@rhea/client";
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { RaftMethods, type RaftBatchInit } from "@rhea/proto";
-import { createEventQueue, createProcessTime, createRandom, createSimNet, type SimRandom } from "@rhea/testkit";
+import { EventQueue, createProcessTime, createRandom, createSimNet, type SimRandom } from "@rhea/testkit";
 import { createClients } from "./clients.js";
 import type { Focus } from "./focus.js";
 import { createNemesis } from "./nemesis.js";
@@ -54,7 +54,7 @@ const CHAOS_LIMIT_MS = 60_000;
 /** Runs one world to its end. Never throws for a finding: the report has it. */
 export async function runWorld(seed: number, options: WorldOptions = {}): Promise<WorldReport> {
   const random = createRandom(seed);
-  const queue = createEventQueue();
+  const queue = new EventQueue();
   const net = createSimNet(queue, random);
   net.faults.unreliable = [RaftMethods.Messages.path];
   const safety = createConsensusChecker();

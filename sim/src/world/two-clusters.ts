@@ -4,7 +4,7 @@
  */
 import { createAdmin } from "@rhea/client";
 import { InvariantError, type Logger } from "@rhea/common";
-import { createEventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
+import { EventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
 import { createClients, type Clients } from "./clients.js";
 import { createUntil } from "./progress.js";
 import { createConsensusChecker } from "./consensus-checker.js";
@@ -28,7 +28,7 @@ const LIMIT_MS = 60_000;
 /** Runs one world of this kind to its end. Never throws for a finding: the report has it. */
 export async function runTwoClusters(seed: number, logger?: Logger): Promise<WorldReport> {
   const random = createRandom(seed);
-  const queue = createEventQueue();
+  const queue = new EventQueue();
   const net = createSimNet(queue, random);
   const violations: Error[] = [];
   const faults: Record<string, number> = {};

@@ -1,5 +1,5 @@
 /** The client put together: calls on top, sender and router below, PD at the side. */
-import { RheaError, type Clock, type Net, type Rng, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Clock, type Net, type Rng, type Scheduler } from "@rhea/common";
 import type { Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
@@ -81,9 +81,7 @@ async function waitReady(
         );
       }
     }
-    await new Promise<void>((resolve) => {
-      env.scheduler.setTimer(READY_PAUSE_MS, resolve);
-    });
+    await sleep(env.scheduler, READY_PAUSE_MS);
   }
 }
 

@@ -24,6 +24,11 @@ export interface Scheduler {
   nextTurn(run: () => void): void;
 }
 
+/** Resolves after `delayMs`. Nothing cuts it short. */
+export function sleep(scheduler: Scheduler, delayMs: number): Promise<void> {
+  return new Promise((resolve) => scheduler.setTimer(delayMs, resolve));
+}
+
 export interface Rng {
   /** Returns a whole number in [0, bound). `bound` >= 1. */
   int(bound: number): number;

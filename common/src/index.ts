@@ -28,7 +28,7 @@ export type { Caller } from "./caller.js";
 export { withClosers } from "./closers.js";
 export type { Closers } from "./closers.js";
 export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
-export { readWholeFile, replaceFile } from "./env.js";
+export { readWholeFile, replaceFile, sleep } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Rng, Scheduler, TimerHandle } from "./env.js";
 export type {
   Net,

@@ -1,5 +1,5 @@
 /** Asks the store that leads a region to compare its replicas; looks for another leader while there is a reason to. */
-import { RheaError, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { PdMethods, plain, VerifyMethods } from "@rhea/proto";
 import type { PdClient } from "./pd-client.js";
 
@@ -56,7 +56,7 @@ export async function compareRegion(
       const mayPass = error.retryable || error.details.retryAfterMs !== undefined;
       if (!mayPass || attempt >= ATTEMPTS) throw error;
     }
-    await new Promise<void>((resolve) => scheduler.setTimer(PAUSE_MS, resolve));
+    await sleep(scheduler, PAUSE_MS);
   }
 }
 

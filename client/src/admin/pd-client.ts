@@ -5,6 +5,7 @@
 import {
   RheaError,
   isUnknownCall,
+  sleep,
   type Clock,
   type Net,
   type Rng,
@@ -100,7 +101,7 @@ export class PdClient {
         const leftMs = deadlineMs - clock.monotonicMs();
         const pauseMs = isHint && attempt < 4 ? 0 : this.#pauseMs(attempt);
         if (leftMs <= pauseMs) throw this.#outOfTime(method.path, options.timeoutMs, attempt, last);
-        if (pauseMs > 0) await this.#sleep(pauseMs);
+        if (pauseMs > 0) await sleep(this.#env.scheduler, pauseMs);
       }
     }
   }
@@ -179,12 +180,6 @@ export class PdClient {
   #pauseMs(attempt: number): number {
     const base = Math.min(MIN_BACKOFF_MS * 2 ** Math.min(attempt - 1, 10), MAX_BACKOFF_MS);
     return base / 2 + this.#env.rng.int(Math.ceil(base / 2) + 1);
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#env.scheduler.setTimer(ms, resolve);
-    });
   }
 
   #onlyStrangers(path: string, strangers: ReadonlyMap<string, RheaError>): RheaError {

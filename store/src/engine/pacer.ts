@@ -1,5 +1,5 @@
 /** Lets long work on the event loop step aside every few milliseconds. */
-import { ownTurn, type Clock, type Scheduler } from "@rhea/common";
+import { ownTurn, sleep, type Clock, type Scheduler } from "@rhea/common";
 
 /** Work may keep the loop this long. */
 export const SLICE_MS = 4;
@@ -59,7 +59,7 @@ export function createBackgroundPacer(clock: Clock, scheduler: Scheduler): () =>
     const workedMs = now - began;
     if (workedMs < SLICE_MS) return;
     const restMs = Math.min(MAX_REST_MS, Math.max(workedMs, REST_PER_DELAY * delayMs));
-    await new Promise<void>((resolve) => scheduler.setTimer(restMs, resolve));
+    await sleep(scheduler, restMs);
     began = clock.monotonicMs();
     // One quick turn does not make a loop idle.
     delayMs = Math.max(began - now - restMs - USUAL_DELAY_MS, 0.8 * delayMs);

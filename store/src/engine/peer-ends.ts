@@ -1,5 +1,5 @@
 /** How peers of this store end: who is asked before, and in which order their traces go (docs/design/0010-giving-up-data.md). */
-import { RheaError } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import type { RaftHost, RaftLog } from "@rhea/raft";
 import type { Epoch } from "../format/descriptor.js";
 import { applyStateKey, regionKey, sessionRange } from "../format/keys.js";
@@ -48,7 +48,7 @@ export class PeerEnds {
     if (this.#questioned.has(region)) return;
     this.#questioned.add(region);
     const { version } = region.descriptor.epoch;
-    await new Promise<void>((resolve) => this.#store.options.env.scheduler.setTimer(IN_THE_WAY_MS, resolve));
+    await sleep(this.#store.options.env.scheduler, IN_THE_WAY_MS);
     if (!this.#store.isClosing() && region.state !== "destroyed" && region.descriptor.epoch.version === version) {
       const { verdict } = await this.#store.givenUp.askOnce(region);
       if (verdict.kind === "removed") await this.#destroy(region, verdict.by.epoch);

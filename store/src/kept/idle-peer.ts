@@ -2,7 +2,7 @@
  * A peer that takes no part in its region: it has applied its own removal, or a message made it and nothing followed. It may have voted, and may be needed
  * for its vote, so it ends only when a quorum goes on without it.
  */
-import type { Clock, Scheduler } from "@rhea/common";
+import { sleep, type Clock, type Scheduler } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";
 import type { Membership } from "./proof.js";
 import type { DoubtfulPeer } from "./removal-inquiry.js";
@@ -36,7 +36,7 @@ export interface IdleWait {
 export async function untilItMayEnd(peer: DoubtfulPeer, wait: IdleWait): Promise<Epoch | undefined> {
   let sinceMs = wait.clock.monotonicMs();
   for (let pauseMs = peer.hasLeft ? FAREWELL_MS : DOUBT_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-    await new Promise<void>((resolve) => wait.scheduler.setTimer(pauseMs, resolve));
+    await sleep(wait.scheduler, pauseMs);
     if (!wait.isIdle()) return undefined;
     const { verdict, isListed } = await wait.ask();
     if (verdict.kind === "removed") return verdict.by.epoch;

@@ -2,7 +2,7 @@
  * Somebody says that a live peer of this store was removed from its region: PD, or a message for a newer peer. One mistaken or forged word must not
  * cost a replica, so the region's members are asked, and the peer ends only when a quorum of them agrees.
  */
-import type { Logger, Scheduler } from "@rhea/common";
+import { sleep, type Logger, type Scheduler } from "@rhea/common";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { OtherStores } from "./other-stores.js";
 import { removalOf } from "./proof.js";
@@ -91,7 +91,7 @@ export class RemovalInquiries {
           answers: holdings.size,
         });
       }
-      await new Promise<void>((resolve) => this.#scheduler.setTimer(pauseMs, resolve));
+      await sleep(this.#scheduler, pauseMs);
       if (this.#isOver(peer)) return undefined;
     }
   }

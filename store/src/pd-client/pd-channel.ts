@@ -2,6 +2,7 @@
 import {
   RheaError,
   isUnknownCall,
+  sleep,
   type Clock,
   type Logger,
   type Net,
@@ -92,7 +93,7 @@ export class PdChannel {
 
   /** Waits on the injected scheduler. */
   pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#options.scheduler.setTimer(ms, resolve));
+    return sleep(this.#options.scheduler, ms);
   }
 
   close(): void {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import { nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
 import { KvCaller } from "../env-node/kv-caller.js";
@@ -47,7 +47,7 @@ describe("three store processes with a fake PD", function () {
           last = error;
         }
       }
-      await new Promise<void>((resolve) => nodeScheduler.setTimer(50, resolve));
+      await sleep(nodeScheduler, 50);
     }
     throw last;
   };
@@ -116,7 +116,7 @@ describe("three store processes with a fake PD", function () {
     const raised = new RegExp(`^rhea_store_feature_level ${FEATURE_LEVEL}$`, "m");
     for (const store of stores.values()) {
       while (!raised.test(await store.metrics())) {
-        await new Promise<void>((resolve) => nodeScheduler.setTimer(50, resolve));
+        await sleep(nodeScheduler, 50);
       }
     }
   });

@@ -2,7 +2,7 @@
  * One comparison, run by the region's leader: an entry of the log fixes the state on every replica, their digests are gathered, and what a quorum
  * does not agree with is quarantined, by another entry.
  */
-import { RheaError, type Net, type RpcChannel } from "@rhea/common";
+import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
 import {
   CommandKind,
   DigestStatus,
@@ -131,7 +131,7 @@ async function gather(
         why = RheaError.from(error).message;
       }
       if (clock.monotonicMs() - movedMs >= PATIENCE_MS) return why;
-      await new Promise<void>((resolve) => scheduler.setTimer(pauseMs, resolve));
+      await sleep(scheduler, pauseMs);
     }
   } finally {
     other.close();

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { silentLogger, type RheaError, type RpcServer } from "@rhea/common";
+import { silentLogger, sleep, type RheaError, type RpcServer } from "@rhea/common";
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import type { InitialRegion, RegionHandle } from "../../engine/api.js";
@@ -106,7 +106,7 @@ export class TestCluster {
       } catch (error) {
         last = error;
       }
-      await new Promise<void>((resolve) => nodeScheduler.setTimer(20, resolve));
+      await sleep(nodeScheduler, 20);
     }
     throw new Error(`${what}: did not happen`, { cause: last });
   }

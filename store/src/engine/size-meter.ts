@@ -1,5 +1,6 @@
 /** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
+import { inSlices } from "../kv/engine.js";
 import type { Extent } from "../region/load.js";
 import type { Region } from "../region/region.js";
 import { createPacer } from "./pacer.js";
@@ -49,23 +50,19 @@ async function walk(
   let spacing = 1;
   let bytes = 0;
   let keys = 0;
-  try {
-    for (let rows = await iterator.next(SLICE_ROWS); rows.length > 0; rows = await iterator.next(SLICE_ROWS)) {
-      for (const { key, value } of rows) {
-        const userKey = key.slice(1);
-        // The region's own start would leave nothing on the left.
-        if (keys > 0 && keys % spacing === 0 && userKey > start) marks.push({ key: userKey, below: bytes });
-        if (marks.length > MAX_SAMPLES) {
-          marks = marks.filter((_, i) => i % 2 === 1);
-          spacing *= 2;
-        }
-        bytes += key.length + value.length;
-        keys++;
+  for await (const rows of inSlices(iterator, SLICE_ROWS)) {
+    for (const { key, value } of rows) {
+      const userKey = key.slice(1);
+      // The region's own start would leave nothing on the left.
+      if (keys > 0 && keys % spacing === 0 && userKey > start) marks.push({ key: userKey, below: bytes });
+      if (marks.length > MAX_SAMPLES) {
+        marks = marks.filter((_, i) => i % 2 === 1);
+        spacing *= 2;
       }
-      await pace();
+      bytes += key.length + value.length;
+      keys++;
     }
-  } finally {
-    await iterator.close();
+    await pace();
   }
   const samples = marks.map(({ key, below }, i) => ({ key, bytes: below - (marks[i - 1]?.below ?? 0) }));
   return { bytes, keys, samples };

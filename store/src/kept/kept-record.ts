@@ -4,7 +4,7 @@ import type { ConfState } from "@rhea/raft";
 import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
 import { KEPT_RANGE, sequenceOfKey } from "../format/keys.js";
 import { sealed, unsealed, type ApplyState } from "../format/region-record.js";
-import type { KvEngine } from "../kv/engine.js";
+import { inSlices, type KvEngine } from "../kv/engine.js";
 
 /** Data that no region of this store owns any more. */
 export interface KeptRecord {
@@ -39,13 +39,8 @@ function decodeKeptRecord(bytes: Buffer): KeptRecord {
 /** Reads all records of an engine. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export async function loadKept(kv: KvEngine): Promise<{ readonly id: number; readonly record: KeptRecord }[]> {
   const kept: { id: number; record: KeptRecord }[] = [];
-  const iterator = kv.iterate(KEPT_RANGE);
-  try {
-    for (let rows = await iterator.next(100); rows.length > 0; rows = await iterator.next(100)) {
-      for (const { key, value } of rows) kept.push({ id: sequenceOfKey(key), record: decodeKeptRecord(value) });
-    }
-  } finally {
-    await iterator.close();
+  for await (const rows of inSlices(kv.iterate(KEPT_RANGE), 100)) {
+    for (const { key, value } of rows) kept.push({ id: sequenceOfKey(key), record: decodeKeptRecord(value) });
   }
   return kept;
 }

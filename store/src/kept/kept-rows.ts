@@ -2,7 +2,7 @@
 import { fromLatin1, readWholeFile, type Disk } from "@rhea/common";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
-import type { KvEntry, KvSnapshot } from "../kv/engine.js";
+import { inSlices, type KvEntry, type KvSnapshot } from "../kv/engine.js";
 import { decodeSequence } from "../region/commands/decision.js";
 import { SNAPSHOT_FILES, decodeManifest } from "../region/snapshot-format.js";
 import { readRows } from "../region/snapshot-load.js";
@@ -24,12 +24,8 @@ export async function* rowsInEngine(snapshot: KvSnapshot, range: KeyRange): Asyn
   try {
     for (const namespace of [DATA, SEQUENCES]) {
       const iterator = snapshot.iterate(namespaceRange(namespace, range.start, range.end));
-      try {
-        for (let rows = await iterator.next(SLICE_ROWS); rows.length > 0; rows = await iterator.next(SLICE_ROWS)) {
-          for (const slice of cut(rows)) yield slice.flatMap(({ key, value }) => decodeRow(key, value));
-        }
-      } finally {
-        await iterator.close();
+      for await (const rows of inSlices(iterator, SLICE_ROWS)) {
+        for (const slice of cut(rows)) yield slice.flatMap(({ key, value }) => decodeRow(key, value));
       }
     }
   } finally {

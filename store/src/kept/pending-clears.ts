@@ -12,7 +12,7 @@ import {
   sequenceOfKey,
 } from "../format/keys.js";
 import { sealed, unsealed } from "../format/region-record.js";
-import type { KvEngine } from "../kv/engine.js";
+import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 
 /** A range of user keys, Latin-1; an empty end is the end of the keyspace. */
@@ -59,15 +59,13 @@ export class PendingClears {
 
   /** Takes up what an earlier process left. */
   async load(): Promise<void> {
-    const iterator = this.#options.kv.iterate(PENDING_CLEAR_RANGE);
-    for (let rows = await iterator.next(100); rows.length > 0; rows = await iterator.next(100)) {
+    for await (const rows of inSlices(this.#options.kv.iterate(PENDING_CLEAR_RANGE), 100)) {
       for (const { key, value } of rows) {
         const range = JSON.parse(unsealed(value, "pending clear").toString()) as { start: string; end: string };
         this.#sequence = Math.max(this.#sequence, sequenceOfKey(key));
         this.#clears.push(makeClear(sequenceOfKey(key), range));
       }
     }
-    await iterator.close();
   }
 
   /** Begins to work the list off. Not before all regions of the store are known: what nobody owns would be judged without them. */

@@ -1,7 +1,7 @@
 /** The suite that every key-value engine must pass. Called by a mocha test of the engine; not a test by itself. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import type { KvEngine, KvEntry, KvIterator, KvRange } from "./engine.js";
+import { inSlices, type KvEngine, type KvEntry, type KvIterator, type KvRange } from "./engine.js";
 
 /** How the suite gets an engine: `open` opens the same place again after a close. */
 export interface EngineSuiteSubject {
@@ -170,8 +170,7 @@ function modelRows(model: ReadonlyMap<string, string>, range: KvRange): string[]
 
 async function allOf(iterator: KvIterator): Promise<KvEntry[]> {
   const rows: KvEntry[] = [];
-  for (let slice = await iterator.next(3); slice.length > 0; slice = await iterator.next(3)) rows.push(...slice);
-  await iterator.close();
+  for await (const slice of inSlices(iterator, 3)) rows.push(...slice);
   return rows;
 }
 

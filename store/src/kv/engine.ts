@@ -29,6 +29,15 @@ export interface KvIterator {
   close(): Promise<void>;
 }
 
+/** Gives an iterator's entries in slices of up to `max`, and closes it however the walk ends. */
+export async function* inSlices(iterator: KvIterator, max: number): AsyncGenerator<KvEntry[]> {
+  try {
+    for (let rows = await iterator.next(max); rows.length > 0; rows = await iterator.next(max)) yield rows;
+  } finally {
+    await iterator.close();
+  }
+}
+
 /** A consistent state of the engine at the moment it was taken. */
 export interface KvSnapshot {
   get(key: string): Buffer | undefined;

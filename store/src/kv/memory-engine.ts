@@ -3,7 +3,15 @@
  * (the whole map) once it is mostly dead. A batch counts only when its frame is fsynced, so the guarantees are those of the interface.
  */
 import { createOrderedMap, RheaError, type Disk, type DiskFile, type OrderedMap } from "@rhea/common";
-import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange, KvSnapshot } from "./engine.js";
+import {
+  inSlices,
+  type KvBatch,
+  type KvEngine,
+  type KvEntry,
+  type KvIterator,
+  type KvRange,
+  type KvSnapshot,
+} from "./engine.js";
 import { decodeFrame, encodeFrame, hasFrameAfter, type JournalOperation } from "./journal.js";
 
 type Tree = OrderedMap<Buffer>;
@@ -122,7 +130,7 @@ class MemoryKv implements KvEngine {
 
   async clearRange(start: string, end: string): Promise<void> {
     const iterator = this.iterate({ start, end });
-    for (let slice = await iterator.next(SLICE); slice.length > 0; slice = await iterator.next(SLICE)) {
+    for await (const slice of inSlices(iterator, SLICE)) {
       const batch = this.batch();
       for (const { key } of slice) batch.delete(key);
       await this.write(batch);
@@ -137,7 +145,7 @@ class MemoryKv implements KvEngine {
   async approximateSize(start: string, end: string): Promise<number> {
     const iterator = this.iterate({ start, end });
     let bytes = 0;
-    for (let slice = await iterator.next(SLICE); slice.length > 0; slice = await iterator.next(SLICE)) {
+    for await (const slice of inSlices(iterator, SLICE)) {
       for (const { key, value } of slice) bytes += key.length + value.length;
     }
     return bytes;
@@ -198,7 +206,7 @@ class MemoryKv implements KvEngine {
     let bytes = 0;
     let sequence = 0;
     const iterator = iterateTree(this.#tree.clone(), { start: "", end: "" });
-    for (let slice = await iterator.next(SLICE); slice.length > 0; slice = await iterator.next(SLICE)) {
+    for await (const slice of inSlices(iterator, SLICE)) {
       const frame = encodeFrame(++sequence, slice);
       await file.write(bytes, [frame]);
       bytes += frame.length;

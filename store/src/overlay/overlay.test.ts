@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { RheaError } from "@rhea/common";
+import { inSlices } from "../kv/engine.js";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import { Overlay } from "./overlay.js";
 import { TurnMarkers, openTurnMarkers } from "./turn-markers.js";
@@ -22,10 +23,9 @@ function open(kv: FakeKv, maxBytes = 1 << 20): { overlay: Overlay; failures: Rhe
 async function rows(overlay: Overlay, range: { start: string; end: string; reverse?: boolean }): Promise<string[]> {
   const iterator = overlay.iterate(range);
   const found: string[] = [];
-  for (let slice = await iterator.next(2); slice.length > 0; slice = await iterator.next(2)) {
+  for await (const slice of inSlices(iterator, 2)) {
     found.push(...slice.map(({ key, value }) => `${key}=${value.toString()}`));
   }
-  await iterator.close();
   return found;
 }
 
@@ -114,10 +114,8 @@ describe("overlay", () => {
     };
     const { overlay } = open(kv);
     for (const key of ["d4", "d5", "d6"]) overlay.put(key, Buffer.alloc(200_000));
-    const walk = overlay.iterate(ALL);
     const slices: string[] = [];
-    for (let rows = await walk.next(256); rows.length > 0; rows = await walk.next(256))
-      slices.push(rows.map(({ key }) => key).join());
+    for await (const rows of inSlices(overlay.iterate(ALL), 256)) slices.push(rows.map(({ key }) => key).join());
     assert.deepEqual(slices, ["d1", "d2", "d3", "d4,d5", "d6"]);
   });
 

@@ -3,7 +3,7 @@
  * gathering every turn that came meanwhile. The engine's durable state is therefore always a whole prefix of turns.
  */
 import { RheaError } from "@rhea/common";
-import type { KvBatch, KvEngine, KvIterator, KvRange, KvSnapshot } from "../kv/engine.js";
+import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "../kv/engine.js";
 import { Layer, joinLayers } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { TurnMarkers } from "./turn-markers.js";
@@ -119,21 +119,16 @@ export class Overlay {
 
   /** Deletes a region's rows in a range, a slice at a time; durable when resolved. */
   async clearRange(regionId: number, range: KvRange): Promise<void> {
-    const iterator = this.iterate(range);
     let deleted = 0;
-    try {
-      for (let rows = await iterator.next(CLEAR_SLICE); rows.length > 0; rows = await iterator.next(CLEAR_SLICE)) {
-        for (const { key } of rows) this.put(key, undefined);
-        this.blame(regionId);
-        deleted += rows.length;
-        if (deleted < CLEAR_SLICE) continue;
-        await this.flush();
-        deleted = 0;
-      }
+    for await (const rows of inSlices(this.iterate(range), CLEAR_SLICE)) {
+      for (const { key } of rows) this.put(key, undefined);
+      this.blame(regionId);
+      deleted += rows.length;
+      if (deleted < CLEAR_SLICE) continue;
       await this.flush();
-    } finally {
-      await iterator.close();
+      deleted = 0;
     }
+    await this.flush();
   }
 
   /** Forgets a participant that is gone: its records are not written any more. */

@@ -5,7 +5,7 @@
 import { RheaError } from "@rhea/common";
 import { TURN_MARKER_RANGE, sequenceOfKey, turnMarkerKey } from "../format/keys.js";
 import { sealed, unsealed } from "../format/region-record.js";
-import type { KvBatch, KvEngine, KvRange } from "../kv/engine.js";
+import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
 
 /** A marker proves nothing any more after this many bytes of later batches: the engine's own log never holds as much. */
 const KEPT_BYTES = 128 << 20;
@@ -151,16 +151,11 @@ interface FoundMarker {
 }
 
 async function* read(kv: KvEngine, range: KvRange, slice: number): AsyncGenerator<FoundMarker> {
-  const iterator = kv.iterate(range);
-  try {
-    for (let rows = await iterator.next(slice); rows.length > 0; rows = await iterator.next(slice)) {
-      for (const { key, value } of rows) {
-        const sequence = sequenceOfKey(key);
-        yield { sequence, marker: JSON.parse(unsealed(value, `marker ${sequence}`).toString()) as Marker };
-      }
+  for await (const rows of inSlices(kv.iterate(range), slice)) {
+    for (const { key, value } of rows) {
+      const sequence = sequenceOfKey(key);
+      yield { sequence, marker: JSON.parse(unsealed(value, `marker ${sequence}`).toString()) as Marker };
     }
-  } finally {
-    await iterator.close();
   }
 }
 

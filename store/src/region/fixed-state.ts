@@ -4,7 +4,7 @@ import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionRange } from "../format/keys.js";
 import { decodeApplyState, decodeRegionRecord, type ApplyState } from "../format/region-record.js";
-import type { KvEngine, KvEntry, KvRange, KvSnapshot } from "../kv/engine.js";
+import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
 
 /** Rows asked of the engine at a time. */
 const SLICE_ROWS = 512;
@@ -62,13 +62,6 @@ export async function* slicesOf(
 ): AsyncGenerator<RowSlice> {
   const places = USER_NAMESPACES.map((place) => ({ place, range: namespaceRange(place, start, end) }));
   for (const { place, range } of [...places, { place: "sessions" as const, range: sessions }]) {
-    const iterator = snapshot.iterate(range);
-    try {
-      for (let rows = await iterator.next(SLICE_ROWS); rows.length > 0; rows = await iterator.next(SLICE_ROWS)) {
-        yield { place, rows };
-      }
-    } finally {
-      await iterator.close();
-    }
+    for await (const rows of inSlices(snapshot.iterate(range), SLICE_ROWS)) yield { place, rows };
   }
 }

@@ -67,7 +67,6 @@ async function refuseOrphanedTables(directory: string): Promise<void> {
 
 class LevelBatch implements KvBatch {
   readonly chained: ChainedBatch<Db, Buffer, Buffer>;
-  length = 0;
 
   constructor(chained: ChainedBatch<Db, Buffer, Buffer>) {
     this.chained = chained;
@@ -75,12 +74,10 @@ class LevelBatch implements KvBatch {
 
   put(key: string, value: Uint8Array): void {
     this.chained.put(fromLatin1(key), asBuffer(value));
-    this.length++;
   }
 
   delete(key: string): void {
     this.chained.del(fromLatin1(key));
-    this.length++;
   }
 }
 
@@ -150,10 +147,6 @@ class LevelKv implements KvEngine {
     }
   }
 
-  async approximateSize(start: string, end: string): Promise<number> {
-    return this.#db.approximateSize(fromLatin1(start), lastOf(end));
-  }
-
   async close(): Promise<void> {
     await this.#db.close();
   }
@@ -202,7 +195,7 @@ class LevelKv implements KvEngine {
   }
 }
 
-/** For calls that need an end: keys are shorter than any key of this many 0xff. */
+/** For a compaction, which needs an end: keys are shorter than any key of this many 0xff. */
 const lastOf = (end: string): Buffer => (end === "" ? Buffer.alloc(16, 0xff) : fromLatin1(end));
 
 function bounds(range: KvRange): { gte: Buffer; lt?: Buffer } {

@@ -137,21 +137,7 @@ async function openKv(config: StoreConfig, directory: string): Promise<KvEngine>
   }
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
   const lock = await openLevelKv({ directory: `${directory}-lock`, cacheBytes: 0, writeBufferBytes: 65_536 });
-  const engine = await openMemoryKv({ disk: nodeDisk, directory });
-  return {
-    get: (key) => engine.get(key),
-    batch: () => engine.batch(),
-    write: (batch) => engine.write(batch),
-    iterate: (range) => engine.iterate(range),
-    snapshot: () => engine.snapshot(),
-    clearRange: (start, end) => engine.clearRange(start, end),
-    reclaim: (start, end) => engine.reclaim(start, end),
-    approximateSize: (start, end) => engine.approximateSize(start, end),
-    close: async () => {
-      await engine.close();
-      await lock.close();
-    },
-  };
+  return openMemoryKv({ disk: nodeDisk, directory, lock });
 }
 
 function stop(logger: Logger, context: MainContext, error: RheaError): never {

@@ -18,8 +18,6 @@ export interface KvRange {
 export interface KvBatch {
   put(key: string, value: Uint8Array): void;
   delete(key: string): void;
-  /** Records so far. */
-  readonly length: number;
 }
 
 /** Walks a range of one consistent state, in slices that the caller bounds. */
@@ -63,8 +61,6 @@ export interface KvEngine {
   clearRange(start: string, end: string): Promise<void>;
   /** Gives the disk space of what was deleted in [start, end) back now, in the background; without it that comes with later writes, or not at all. */
   reclaim(start: string, end: string): Promise<void>;
-  /** Estimates the bytes stored in [start, end); recent writes may be missing. */
-  approximateSize(start: string, end: string): Promise<number>;
   /** Releases files; pending writes are finished. Idempotent. */
   close(): Promise<void>;
 }

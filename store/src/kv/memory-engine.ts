@@ -22,6 +22,8 @@ export interface MemoryKvOptions {
   readonly directory: string;
   /** The journal is rewritten when it is over this and over twice the live bytes; default 64 MiB. */
   readonly rewriteBytes?: number;
+  /** What keeps other processes out of the directory; closed after the engine. */
+  readonly lock?: { close(): Promise<void> };
 }
 
 /** Keys per batch of a range clear, and per frame of a base. */
@@ -44,10 +46,6 @@ export async function openMemoryKv(options: MemoryKvOptions): Promise<KvEngine> 
 class MemoryBatch implements KvBatch {
   readonly operations: JournalOperation[] = [];
 
-  get length(): number {
-    return this.operations.length;
-  }
-
   put(key: string, value: Uint8Array): void {
     this.operations.push({ key, value: Buffer.from(value) });
   }
@@ -61,6 +59,7 @@ class MemoryKv implements KvEngine {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #rewriteBytes: number;
+  readonly #lock: MemoryKvOptions["lock"];
   readonly #tree: Tree = createOrderedMap<Buffer>();
   #liveBytes = 0;
   #file: DiskFile | undefined;
@@ -75,6 +74,7 @@ class MemoryKv implements KvEngine {
     this.#disk = options.disk;
     this.#directory = options.directory;
     this.#rewriteBytes = options.rewriteBytes ?? 64 << 20;
+    this.#lock = options.lock;
   }
 
   async open(): Promise<void> {
@@ -142,19 +142,11 @@ class MemoryKv implements KvEngine {
     await this.#tail;
   }
 
-  async approximateSize(start: string, end: string): Promise<number> {
-    const iterator = this.iterate({ start, end });
-    let bytes = 0;
-    for await (const slice of inSlices(iterator, SLICE)) {
-      for (const { key, value } of slice) bytes += key.length + value.length;
-    }
-    return bytes;
-  }
-
   async close(): Promise<void> {
     await this.#tail;
     this.#failure ??= new RheaError("SHUTTING_DOWN", `${this.#directory}: the engine is closed`);
     await this.#file?.close();
+    await this.#lock?.close();
   }
 
   #path(generation: number): string {

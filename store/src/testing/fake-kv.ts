@@ -36,9 +36,6 @@ export function createFakeKv(contents: Readonly<Record<string, string>>): FakeKv
         operations.push(() => map.set(key, copy));
       },
       delete: (key) => operations.push(() => map.delete(key)),
-      get length() {
-        return operations.length;
-      },
     };
   };
   return {
@@ -61,7 +58,6 @@ export function createFakeKv(contents: Readonly<Record<string, string>>): FakeKv
       for (const key of [...map.keys()]) if (key >= start && (end === "" || key < end)) map.delete(key);
     },
     reclaim: async () => undefined,
-    approximateSize: async () => 0,
     close: async () => undefined,
     hold: () => {
       held ??= [];

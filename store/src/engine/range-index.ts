@@ -1,5 +1,5 @@
 /** The ranges that this store's regions hold or claim, by key. Invariant: no two overlap. */
-import { overlaps, type RegionDescriptor } from "../format/descriptor.js";
+import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 
 /** Something with a range: a region. */
 export interface RangeHolder {
@@ -59,7 +59,7 @@ export class RangeIndex<T extends RangeHolder> {
   }
 
   /** All holders that share a key with the range. */
-  overlapping(range: { readonly start: string; readonly end: string }): T[] {
+  overlapping(range: KeyRange): T[] {
     return this.sorted().filter((holder) => overlaps(holder.descriptor, range));
   }
 }

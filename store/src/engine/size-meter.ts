@@ -1,4 +1,5 @@
 /** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
+import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { inSlices } from "../kv/engine.js";
 import type { Extent } from "../region/load.js";
@@ -42,7 +43,7 @@ export async function measureRegion(region: Region): Promise<Measurement> {
 async function walk(
   { context }: Region,
   namespace: string,
-  { start, end }: { readonly start: string; readonly end: string },
+  { start, end }: KeyRange,
 ): Promise<Extent & { readonly samples: readonly Sample[] }> {
   const pace = createPacer(context.env.clock, context.env.scheduler);
   const iterator = context.overlay.iterate(namespaceRange(namespace, start, end));

@@ -2,7 +2,7 @@
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { CommandKind, PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
-import type { RegionDescriptor } from "../format/descriptor.js";
+import { raftPeersOf, type RegionDescriptor } from "../format/descriptor.js";
 import { regionKey } from "../format/keys.js";
 import { GivenUp } from "../kept/given-up.js";
 import type { KeptData } from "../kept/kept-data.js";
@@ -426,18 +426,12 @@ export class StoreEngineCore implements StoreEngine {
       applied: region.appliedIndex,
       appliedTerm: region.appliedTerm,
       confState: region.confState,
-      peers: region.descriptor.peers
-        .filter(() => region.state === "live")
-        .map(({ peerId, storeId, role }) => ({
-          peerId,
-          storeId,
-          role: role === PeerRole.LEARNER ? ("learner" as const) : ("voter" as const),
-        })),
+      peers: region.state === "live" ? raftPeersOf(region.descriptor) : [],
       campaignAtOnce,
     };
     const start = startsLog ? { index: FIRST_INDEX, term: FIRST_TERM } : undefined;
     try {
-      region.node = start === undefined ? this.host.createGroup(options) : this.host.createGroup(options, start);
+      region.node = this.host.createGroup(options, start);
     } catch (error) {
       region.reportFault(RheaError.from(error));
     }

@@ -1,6 +1,7 @@
 /** A region as this store knows it, in memory. The wire form is `Region` of meta.proto. */
 import { RheaError, fromLatin1, toLatin1, type RegionDetail } from "@rhea/common";
-import type { Peer, PeerRole, Region } from "@rhea/proto";
+import { PeerRole, Region, type Peer } from "@rhea/proto";
+import type { PeerInfo } from "@rhea/raft";
 
 /** +1 `confVer` per membership change, +1 `version` per split. */
 export interface Epoch {
@@ -11,6 +12,12 @@ export interface Epoch {
 /** What a reset by force adds to `confVer`: more than the history that it gives up can have come to unseen. */
 export const FORCED_CONF_VERSIONS = 1_000;
 
+/** A range of user keys, Latin-1; an empty end is the end of the keyspace. */
+export interface KeyRange {
+  readonly start: string;
+  readonly end: string;
+}
+
 /** A member of a region. */
 export interface PeerDescriptor {
   readonly peerId: number;
@@ -19,17 +26,14 @@ export interface PeerDescriptor {
 }
 
 /** A region's range, epoch and members. Immutable: a change makes a new one. */
-export interface RegionDescriptor {
+export interface RegionDescriptor extends KeyRange {
   readonly regionId: number;
-  /** Latin-1. */
-  readonly start: string;
-  /** Latin-1; empty: the end of the keyspace. */
-  readonly end: string;
   readonly epoch: Epoch;
   readonly peers: readonly PeerDescriptor[];
 }
 
-export function descriptorToProto(descriptor: RegionDescriptor): Region {
+/** For messages, and for the details of errors. */
+export function descriptorToProto(descriptor: RegionDescriptor): Region & RegionDetail {
   return {
     regionId: descriptor.regionId,
     startKey: fromLatin1(descriptor.start),
@@ -53,21 +57,25 @@ export function descriptorFromProto(region: Region): RegionDescriptor {
   };
 }
 
-/** Makes the form that error details carry. */
-export function descriptorToDetail(descriptor: RegionDescriptor): RegionDetail {
-  return {
-    regionId: descriptor.regionId,
-    startKey: fromLatin1(descriptor.start),
-    endKey: fromLatin1(descriptor.end),
-    epoch: descriptor.epoch,
-    peers: descriptor.peers,
-  };
+/** The form in which JSON records hold it. */
+export function descriptorToBase64(descriptor: RegionDescriptor): string {
+  return Buffer.from(Region.encode(descriptorToProto(descriptor)).finish()).toString("base64");
 }
 
-/** Whether two ranges share a key; an empty end is the end of the keyspace. */
-export function overlaps(
-  a: { readonly start: string; readonly end: string },
-  b: { readonly start: string; readonly end: string },
-): boolean {
+export function descriptorFromBase64(text: string): RegionDescriptor {
+  return descriptorFromProto(Region.decode(Buffer.from(text, "base64")));
+}
+
+/** The members as the raft host names them. */
+export function raftPeersOf({ peers }: RegionDescriptor): PeerInfo[] {
+  return peers.map(({ peerId, storeId, role }) => ({
+    peerId,
+    storeId,
+    role: role === PeerRole.LEARNER ? "learner" : "voter",
+  }));
+}
+
+/** Whether two ranges share a key. */
+export function overlaps(a: KeyRange, b: KeyRange): boolean {
   return (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 }

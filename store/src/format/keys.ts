@@ -2,6 +2,7 @@
  * Where things lie in the engine (docs/design/0001-formats.md). One byte of namespace, then the raw key: data, locks and sequences of a
  * region lie in the same user-key order and carry no region id, so a split moves nothing. Local keys use big-endian ids.
  */
+import type { KeyRange } from "./descriptor.js";
 
 /** The store's own records. */
 const LOCAL = "L";
@@ -52,7 +53,7 @@ function prefixEnd(prefix: string): string {
 }
 
 /** A user range [start, end) within a namespace; an empty `end` is the end of the namespace. */
-export function namespaceRange(namespace: string, start: string, end: string): { start: string; end: string } {
+export function namespaceRange(namespace: string, start: string, end: string): KeyRange {
   return { start: namespace + start, end: end === "" ? prefixEnd(namespace) : namespace + end };
 }
 
@@ -82,10 +83,10 @@ export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDIN
 /** All records of kept data. */
 export const KEPT_RANGE = { start: KEPT, end: prefixEnd(KEPT) } as const;
 /** All sessions that are kept with data number `id`. */
-export function keptSessionRange(id: number): { start: string; end: string } {
+export function keptSessionRange(id: number): KeyRange {
   return { start: KEPT_SESSION + bigEndian(id), end: KEPT_SESSION + bigEndian(id + 1) };
 }
-export function sessionRange(regionId: number): { start: string; end: string } {
+export function sessionRange(regionId: number): KeyRange {
   return { start: SESSION + bigEndian(regionId), end: SESSION + bigEndian(regionId + 1) };
 }
 

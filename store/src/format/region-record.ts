@@ -1,8 +1,7 @@
 /** A region's two records: what it is (changes rarely, JSON) and how far it has applied (changes with every batch, binary). */
 import { RheaError, crc32 } from "@rhea/common";
-import { Region } from "@rhea/proto";
 import type { ConfState } from "@rhea/raft";
-import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./descriptor.js";
+import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "./descriptor.js";
 
 const VERSION = 1;
 
@@ -33,21 +32,16 @@ export interface ApplyState {
   readonly approximateKeys: number;
 }
 
-export function encodeRegionRecord(record: RegionRecord): Buffer {
-  const region = Buffer.from(Region.encode(descriptorToProto(record.descriptor)).finish());
-  const { descriptor: _, ...rest } = record;
-  return sealed(Buffer.from(JSON.stringify({ region: region.toString("base64"), ...rest })));
+export function encodeRegionRecord({ descriptor, ...rest }: RegionRecord): Buffer {
+  return sealedJson({ region: descriptorToBase64(descriptor), ...rest });
 }
 
 /** Decodes a region's record. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeRegionRecord(bytes: Buffer): RegionRecord {
-  const { region, ...rest } = JSON.parse(unsealed(bytes, "region record").toString()) as Omit<
-    RegionRecord,
-    "descriptor"
-  > & {
+  const { region, ...rest } = unsealedJson(bytes, "region record") as Omit<RegionRecord, "descriptor"> & {
     region: string;
   };
-  return { ...rest, descriptor: descriptorFromProto(Region.decode(Buffer.from(region, "base64"))) };
+  return { ...rest, descriptor: descriptorFromBase64(region) };
 }
 
 export function encodeApplyState(state: ApplyState): Buffer {
@@ -90,4 +84,12 @@ export function unsealed(record: Buffer, what: string, version = VERSION): Buffe
   const bytes = record.subarray(5);
   if (crc32(bytes) !== record.readUInt32LE(1)) throw new RheaError("CORRUPTION", `${what}: checksum does not match`);
   return bytes;
+}
+
+export function sealedJson(value: unknown): Buffer {
+  return sealed(Buffer.from(JSON.stringify(value)));
+}
+
+export function unsealedJson(record: Buffer, what: string): unknown {
+  return JSON.parse(unsealed(record, what).toString());
 }

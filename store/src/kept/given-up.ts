@@ -5,13 +5,13 @@
 import type { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
-import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
+import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { Hearsay } from "./idle-peer.js";
 import { KeptData } from "./kept-data.js";
 import { OtherStores } from "./other-stores.js";
-import { PendingClears, type KeyRange } from "./pending-clears.js";
+import { PendingClears } from "./pending-clears.js";
 import { isHeldBySuccessors, removalOf, type Holdings } from "./proof.js";
 import { RemovalInquiries, type DoubtfulPeer } from "./removal-inquiry.js";
 

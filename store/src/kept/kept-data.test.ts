@@ -6,6 +6,7 @@ import { fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { DiskRoom } from "../engine/disk-room.js";
 import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
+import type { KeyRange } from "../format/descriptor.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
@@ -14,7 +15,7 @@ import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
 import type { StoredRegion } from "../region/region.js";
 import { KeptData } from "./kept-data.js";
-import { PendingClears, type KeyRange } from "./pending-clears.js";
+import { PendingClears } from "./pending-clears.js";
 
 const KEEP_MS = 600_000;
 const peers = [{ peerId: 11, storeId: 1, role: 0 as const }];

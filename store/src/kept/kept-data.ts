@@ -6,10 +6,10 @@
 import { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
-import type { KeyRange, PendingClears } from "./pending-clears.js";
-import { overlaps, type RegionDescriptor } from "../format/descriptor.js";
+import type { PendingClears } from "./pending-clears.js";
+import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 import { RUNNING_TIME_KEY, keptKey, keptSessionKey, keptSessionRange } from "../format/keys.js";
-import { sealed, unsealed } from "../format/region-record.js";
+import { sealedJson, unsealedJson } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { StoredRegion } from "../region/region.js";
@@ -88,7 +88,7 @@ export class KeptData {
     const { kv } = this.#options;
     const stored = kv.get(RUNNING_TIME_KEY);
     if (stored !== undefined) {
-      const { runningMs, lastId } = JSON.parse(unsealed(stored, "running time").toString()) as Record<string, number>;
+      const { runningMs, lastId } = unsealedJson(stored, "running time") as Record<string, number>;
       this.#time.resume(runningMs ?? 0);
       this.#lastId = lastId ?? 0;
     }
@@ -216,7 +216,7 @@ export class KeptData {
 
   #encodeTime(): Buffer {
     this.#timeSavedMs = this.#time.now();
-    return sealed(Buffer.from(JSON.stringify({ runningMs: this.#timeSavedMs, lastId: this.#lastId })));
+    return sealedJson({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
   }
 
   async #retireDue(): Promise<void> {

@@ -1,9 +1,8 @@
 /** What is on record of data that ended with their region's peer here: docs/design/0001-formats.md. */
-import { Region } from "@rhea/proto";
 import type { ConfState } from "@rhea/raft";
-import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
+import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import { KEPT_RANGE, sequenceOfKey } from "../format/keys.js";
-import { sealed, unsealed, type ApplyState } from "../format/region-record.js";
+import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 
 /** Data that no region of this store owns any more. */
@@ -25,15 +24,12 @@ export interface KeptRecord {
 }
 
 export function encodeKeptRecord(record: KeptRecord): Buffer {
-  const region = Buffer.from(Region.encode(descriptorToProto(record.descriptor)).finish()).toString("base64");
-  return sealed(Buffer.from(JSON.stringify({ ...record, descriptor: region })));
+  return sealedJson({ ...record, descriptor: descriptorToBase64(record.descriptor) });
 }
 
 function decodeKeptRecord(bytes: Buffer): KeptRecord {
-  const json = JSON.parse(unsealed(bytes, "record of kept data").toString()) as Omit<KeptRecord, "descriptor"> & {
-    descriptor: string;
-  };
-  return { ...json, descriptor: descriptorFromProto(Region.decode(Buffer.from(json.descriptor, "base64"))) };
+  const json = unsealedJson(bytes, "record of kept data") as Omit<KeptRecord, "descriptor"> & { descriptor: string };
+  return { ...json, descriptor: descriptorFromBase64(json.descriptor) };
 }
 
 /** Reads all records of an engine. Throws CORRUPTION, VERSION_UNSUPPORTED. */

@@ -1,12 +1,12 @@
 /** The rows of kept data as people need them: values and sequences by user key, whether they still lie in the engine or in files. */
 import { fromLatin1, readWholeFile, type Disk } from "@rhea/common";
+import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvSnapshot } from "../kv/engine.js";
 import { decodeSequence } from "../region/commands/decision.js";
 import { SNAPSHOT_FILES, decodeManifest } from "../region/snapshot-format.js";
 import { readRows } from "../region/snapshot-load.js";
-import type { KeyRange } from "./pending-clears.js";
 
 const SLICE_ROWS = 512;
 /** Bytes of a slice at most, or one row: it has to fit into a message. */

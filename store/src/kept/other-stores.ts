@@ -1,8 +1,7 @@
 /** Asks other stores which regions they hold. Every answer is taken for what it is: silence and errors are none. */
 import { fromLatin1, type Net, type RpcChannel, type Scheduler } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
-import type { KeyRange } from "./pending-clears.js";
-import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
+import { descriptorFromProto, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 import type { Holdings } from "./proof.js";
 import { whoAnswers } from "./who-answers.js";
 

@@ -3,7 +3,7 @@
  * time in the background, and finished before a snapshot may land on them (keys carry no region id).
  */
 import { RheaError, type Logger } from "@rhea/common";
-import { overlaps } from "../format/descriptor.js";
+import { overlaps, type KeyRange } from "../format/descriptor.js";
 import {
   PENDING_CLEAR_RANGE,
   USER_NAMESPACES,
@@ -11,15 +11,9 @@ import {
   pendingClearKey,
   sequenceOfKey,
 } from "../format/keys.js";
-import { sealed, unsealed } from "../format/region-record.js";
+import { sealedJson, unsealedJson } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
-
-/** A range of user keys, Latin-1; an empty end is the end of the keyspace. */
-export interface KeyRange {
-  readonly start: string;
-  readonly end: string;
-}
 
 interface Clear extends KeyRange {
   readonly sequence: number;
@@ -61,7 +55,7 @@ export class PendingClears {
   async load(): Promise<void> {
     for await (const rows of inSlices(this.#options.kv.iterate(PENDING_CLEAR_RANGE), 100)) {
       for (const { key, value } of rows) {
-        const range = JSON.parse(unsealed(value, "pending clear").toString()) as { start: string; end: string };
+        const range = unsealedJson(value, "pending clear") as KeyRange;
         this.#sequence = Math.max(this.#sequence, sequenceOfKey(key));
         this.#clears.push(makeClear(sequenceOfKey(key), range));
       }
@@ -78,7 +72,7 @@ export class PendingClears {
   add(range: KeyRange): void {
     const { start, end } = range;
     const sequence = ++this.#sequence;
-    this.#options.overlay.put(pendingClearKey(sequence), sealed(Buffer.from(JSON.stringify({ start, end }))));
+    this.#options.overlay.put(pendingClearKey(sequence), sealedJson({ start, end }));
     this.#clears.push(makeClear(sequence, range));
     this.#run();
   }

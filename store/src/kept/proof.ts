@@ -3,8 +3,8 @@
  * memberships are in it; a store that is silent proves nothing. Pure.
  */
 import { PeerRole } from "@rhea/proto";
-import { subtractRanges, type KeyRange } from "./pending-clears.js";
-import { FORCED_CONF_VERSIONS, type RegionDescriptor } from "../format/descriptor.js";
+import { subtractRanges } from "./pending-clears.js";
+import { FORCED_CONF_VERSIONS, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 
 /** Regions that stores hold live, by store. */
 export type Holdings = ReadonlyMap<number, readonly RegionDescriptor[]>;

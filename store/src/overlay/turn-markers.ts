@@ -4,7 +4,7 @@
  */
 import { RheaError } from "@rhea/common";
 import { TURN_MARKER_RANGE, sequenceOfKey, turnMarkerKey } from "../format/keys.js";
-import { sealed, unsealed } from "../format/region-record.js";
+import { sealedJson, unsealedJson } from "../format/region-record.js";
 import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
 
 /** A marker proves nothing any more after this many bytes of later batches: the engine's own log never holds as much. */
@@ -73,7 +73,7 @@ export class TurnMarkers {
     const splits = this.#splits.length === 0 ? {} : { splits: this.#splits };
     const marker: Marker = { own: regions, previous: this.#previous, ...splits, bytes, first };
     this.#splits = [];
-    batch.put(turnMarkerKey(sequence), sealed(Buffer.from(JSON.stringify(marker))));
+    batch.put(turnMarkerKey(sequence), sealedJson(marker));
     this.#previous = regions;
     return () => this.#onDurable(sequence, first, bytes);
   }
@@ -154,7 +154,7 @@ async function* read(kv: KvEngine, range: KvRange, slice: number): AsyncGenerato
   for await (const rows of inSlices(kv.iterate(range), slice)) {
     for (const { key, value } of rows) {
       const sequence = sequenceOfKey(key);
-      yield { sequence, marker: JSON.parse(unsealed(value, `marker ${sequence}`).toString()) as Marker };
+      yield { sequence, marker: unsealedJson(value, `marker ${sequence}`) as Marker };
     }
   }
 }

@@ -1,6 +1,6 @@
 /** The errors of a request that speaks of a region as it no longer is; they carry the regions as they are. */
-import { RheaError, fromLatin1 } from "@rhea/common";
-import { descriptorToDetail, type Epoch } from "../format/descriptor.js";
+import { RheaError, fromLatin1, type RegionDetail } from "@rhea/common";
+import { descriptorToProto, type Epoch } from "../format/descriptor.js";
 import type { RegionView } from "./view.js";
 
 /** Holders of keys that an error names, at most: each may take 8 KiB. The client asks again for the rest. */
@@ -70,7 +70,7 @@ function withHint(region: RegionView, failure: RheaError): RheaError {
   return new RheaError("NOT_LEADER", failure.message, { details, cause: failure });
 }
 
-function currentRegions(region: RegionView, keys: readonly string[]): ReturnType<typeof descriptorToDetail>[] {
+function currentRegions(region: RegionView, keys: readonly string[]): RegionDetail[] {
   const found = new Set<RegionView>([region]);
   for (const key of keys) {
     const holder = region.context.ranges.find(key);
@@ -81,5 +81,5 @@ function currentRegions(region: RegionView, keys: readonly string[]): ReturnType
     const next = region.context.ranges.find(region.descriptor.end);
     if (next?.state === "live") found.add(next);
   }
-  return [...found].map((holder) => descriptorToDetail(holder.descriptor));
+  return [...found].map((holder) => descriptorToProto(holder.descriptor));
 }

@@ -3,7 +3,7 @@ import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/c
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer, eachInSlices } from "../engine/pacer.js";
 import type { TurnTask } from "../engine/turn-queue.js";
-import type { Epoch } from "../format/descriptor.js";
+import type { Epoch, KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";
@@ -222,9 +222,7 @@ async function scan(region: RegionView, read: Read, sink: ReplySink): Promise<Re
 }
 
 /** What a page holds at most, and of which range (Latin-1; cut to the region's). */
-export interface PageRequest {
-  readonly start: string;
-  readonly end: string;
+export interface PageRequest extends KeyRange {
   readonly isReverse: boolean;
   readonly maxRows: number;
   readonly maxBytes: number;
@@ -264,10 +262,7 @@ export async function scanPage(
   }
 }
 
-function cutToRegion(
-  region: RegionView,
-  range: { readonly start: string; readonly end: string },
-): { start: string; end: string } {
+function cutToRegion(region: RegionView, range: KeyRange): KeyRange {
   const { descriptor } = region;
   const start = range.start > descriptor.start ? range.start : descriptor.start;
   const end = range.end === "" || (descriptor.end !== "" && descriptor.end < range.end) ? descriptor.end : range.end;

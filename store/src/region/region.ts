@@ -4,7 +4,7 @@ import type { ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import type { RegionState } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
 import type { RangeIndex } from "../engine/range-index.js";
-import type { RegionDescriptor } from "../format/descriptor.js";
+import type { KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type ApplyState, type RegionRecord } from "../format/region-record.js";
@@ -49,7 +49,7 @@ export interface RegionContext extends StoreView {
   /** Keeps data that no region here owns any more, for a while; recorded with the next batch. `reason`: a clause. */
   keep(stored: StoredRegion, reason: string): void;
   /** Resolves when nothing of former regions is left in the range: before anyone puts data there. */
-  vacate(range: { readonly start: string; readonly end: string }): Promise<void>;
+  vacate(range: KeyRange): Promise<void>;
   /** This peer is no member any more: destroys it once the members can do without its vote. */
   destroyRemoved(region: Region): void;
   onLeadership(region: Region, isLeader: boolean, term: number): void;

@@ -3,10 +3,9 @@
  * under `S` + client id). See docs/design/0001-formats.md.
  */
 import { RheaError } from "@rhea/common";
-import { Region } from "@rhea/proto";
 import type { ConfState } from "@rhea/raft";
-import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
-import { sealed, unsealed, type ApplyState } from "../format/region-record.js";
+import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
+import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
 
 /** Names of the files, as they travel. */
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
@@ -27,16 +26,15 @@ export interface SnapshotManifest {
 }
 
 export function encodeManifest(manifest: SnapshotManifest): Buffer {
-  const region = Buffer.from(Region.encode(descriptorToProto(manifest.descriptor)).finish()).toString("base64");
-  return sealed(Buffer.from(JSON.stringify({ ...manifest, descriptor: region })));
+  return sealedJson({ ...manifest, descriptor: descriptorToBase64(manifest.descriptor) });
 }
 
 /** Decodes a manifest. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeManifest(bytes: Buffer): SnapshotManifest {
-  const json = JSON.parse(unsealed(bytes, "snapshot manifest").toString()) as Omit<SnapshotManifest, "descriptor"> & {
+  const json = unsealedJson(bytes, "snapshot manifest") as Omit<SnapshotManifest, "descriptor"> & {
     descriptor: string;
   };
-  return { ...json, descriptor: descriptorFromProto(Region.decode(Buffer.from(json.descriptor, "base64"))) };
+  return { ...json, descriptor: descriptorFromBase64(json.descriptor) };
 }
 
 /** The error of a snapshot whose files do not hold what its manifest says. */

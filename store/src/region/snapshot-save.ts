@@ -1,10 +1,10 @@
 /** Writes a region's state as a snapshot: all of it read from one engine snapshot, without the overlay. */
 import { RheaError, crc32, type Disk, type DiskFile } from "@rhea/common";
-import { PeerRole } from "@rhea/proto";
 import type { SavedSnapshot } from "@rhea/raft";
 import type { StoreEnvironment } from "../engine/api.js";
 import { leastFreeBytes } from "../engine/disk-space.js";
 import { createPacer } from "../engine/pacer.js";
+import { raftPeersOf } from "../format/descriptor.js";
 import { clientIdOfKey } from "../format/keys.js";
 import type { KvEntry, KvSnapshot } from "../kv/engine.js";
 import { encodeFrame } from "../kv/journal.js";
@@ -39,11 +39,7 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
       index: applied.index,
       term: applied.term,
       confState,
-      peers: descriptor.peers.map(({ peerId, storeId, role }) => ({
-        peerId,
-        storeId,
-        role: role === PeerRole.LEARNER ? "learner" : "voter",
-      })),
+      peers: raftPeersOf(descriptor),
       names: [SNAPSHOT_FILES.manifest, SNAPSHOT_FILES.data],
     };
   } finally {

@@ -1,18 +1,13 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
 import { isInRange, toLatin1 } from "@rhea/common";
 import { ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+import type { KeyRange } from "../format/descriptor.js";
 import { ruleOf } from "../region/commands/table.js";
-
-/** [start, end), Latin-1; an empty end is the end of the keyspace. */
-interface Span {
-  readonly start: string;
-  readonly end: string;
-}
 
 /** The keys that one user may read and write. Invariant: in each list no two spans touch. */
 export interface Reach {
-  readonly readable: readonly Span[];
-  readonly writable: readonly Span[];
+  readonly readable: readonly KeyRange[];
+  readonly writable: readonly KeyRange[];
 }
 
 /** Works out what grants come to. Writing includes reading: several commands answer with the value of before. */
@@ -53,17 +48,17 @@ export function mayRead({ readable }: Reach, read: Read): boolean {
   }
 }
 
-function hasKey(spans: readonly Span[], key: Uint8Array): boolean {
+function hasKey(spans: readonly KeyRange[], key: Uint8Array): boolean {
   const text = toLatin1(key);
   return spans.some(({ start, end }) => isInRange(text, start, end));
 }
 
-function hasRange(spans: readonly Span[], { key, endKey }: Pick<Read, "key" | "endKey">): boolean {
+function hasRange(spans: readonly KeyRange[], { key, endKey }: Pick<Read, "key" | "endKey">): boolean {
   const [from, to] = [toLatin1(key), toLatin1(endKey)];
   return spans.some(({ start, end }) => isInRange(from, start, end) && (end === "" || (to !== "" && to <= end)));
 }
 
-function spansOf(grants: readonly Grant[]): readonly Span[] {
+function spansOf(grants: readonly Grant[]): readonly KeyRange[] {
   const spans: { start: string; end: string }[] = [];
   for (const start of grants.map(({ prefix }) => toLatin1(Buffer.from(prefix))).sort()) {
     if (start === "") return [{ start, end: "" }];

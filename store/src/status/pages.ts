@@ -1,6 +1,6 @@
 /** The status pages of a store process. */
 import type { Clock, Disk } from "@rhea/common";
-import { PeerRole } from "@rhea/proto";
+import { raftPeersOf } from "../format/descriptor.js";
 import type { RunningStore } from "../process/start-store.js";
 import { createStoreMetrics } from "./metrics.js";
 
@@ -99,11 +99,7 @@ function describeRegions({ engine }: RunningStore): unknown[] {
       state: region.fault === undefined ? region.state : "error",
       error: region.fault?.message,
       epoch: descriptor.epoch,
-      peers: descriptor.peers.map(({ peerId, storeId, role }) => ({
-        peerId,
-        storeId,
-        role: role === PeerRole.LEARNER ? "learner" : "voter",
-      })),
+      peers: raftPeersOf(descriptor),
       raft: status === undefined ? undefined : { ...status, error: status.error?.message },
       appliedIndex: region.appliedIndex,
       durableIndex: region.durableIndex,

@@ -1,19 +1,14 @@
 /** Which keys a command touches, and whether a region owns them all. The same on every replica: it looks at nothing but its arguments. */
 import { toLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
+import type { KeyRange } from "../../format/descriptor.js";
 import { ruleOf } from "./table.js";
-
-/** A region's range: Latin-1, an empty end is the end of the keyspace. */
-export interface OwnedRange {
-  readonly start: string;
-  readonly end: string;
-}
 
 /**
  * Finds a key of the command that lies outside of the range; undefined if the range holds them all. For deleteRange both bounds count. A
  * split is judged by `planSplit`. Runs twice for every command, so it makes no strings.
  */
-export function strayKey(command: Command, range: OwnedRange): Uint8Array | undefined {
+export function strayKey(command: Command, range: KeyRange): Uint8Array | undefined {
   switch (ruleOf(command).keys) {
     case "key":
       return owns(range, command.key) ? undefined : command.key;
@@ -34,12 +29,12 @@ export function touchedKeys(command: Command): string[] {
   return entries.length > 0 ? entries.map(({ key }) => toLatin1(key)) : [toLatin1(command.key)];
 }
 
-function owns({ start, end }: OwnedRange, key: Uint8Array): boolean {
+function owns({ start, end }: KeyRange, key: Uint8Array): boolean {
   return (start === "" || compare(key, start) >= 0) && (end === "" || compare(key, end) < 0);
 }
 
 /** Whether a range that ends before `endKey` (empty: at the end of the keyspace) ends in this one. */
-function endsWithin({ end }: OwnedRange, endKey: Uint8Array): boolean {
+function endsWithin({ end }: KeyRange, endKey: Uint8Array): boolean {
   return end === "" || (endKey.length > 0 && compare(endKey, end) <= 0);
 }
 

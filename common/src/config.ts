@@ -58,7 +58,7 @@ export function flagName(key: string): string {
 }
 
 /** `raft.tickMs` -> `RHEA_RAFT_TICK_MS`. */
-export function envName(key: string): string {
+function envName(key: string): string {
   return `RHEA_${key.replace(/[A-Z]/g, "_$&").replaceAll(".", "_").toUpperCase()}`;
 }
 

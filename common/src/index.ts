@@ -12,7 +12,7 @@ export {
   isErrorCode,
   isUnknownCall,
 } from "./errors.js";
-export type { ErrorCode, ErrorCodeRow, ErrorDetails, RegionDetail } from "./errors.js";
+export type { ErrorCode, ErrorDetails, RegionDetail } from "./errors.js";
 export {
   EMPTY_BYTES,
   asBuffer,
@@ -23,36 +23,24 @@ export {
   isInRange,
   toLatin1,
 } from "./bytes.js";
-export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName } from "./caller.js";
+export { SAME_ROLE, callerUri, requireOwnName } from "./caller.js";
 export type { Caller } from "./caller.js";
 export { withClosers } from "./closers.js";
 export type { Closers } from "./closers.js";
 export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Rng, Scheduler, TimerHandle } from "./env.js";
-export type {
-  Net,
-  RpcChannel,
-  RpcContext,
-  RpcMethod,
-  RpcServer,
-  RpcStream,
-  ServerRules,
-  StreamListener,
-  TlsFiles,
-} from "./net.js";
+export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream, StreamListener, TlsFiles } from "./net.js";
 export { MEMBER_ENVIRONMENT } from "./member-environment.js";
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
-export type { MemberPorts, MemberServices, PortsConfig } from "./member-ports.js";
+export type { MemberPorts, PortsConfig } from "./member-ports.js";
 export { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 export { tlsFiles } from "./tls-files.js";
 export { silentLogger } from "./logger.js";
 export { seldomLogger } from "./seldom-logger.js";
 export { writeError } from "./write-error.js";
 export type { LogLevel, Logger } from "./logger.js";
-export { errorFromJson, errorToJson } from "./error-json.js";
 export { errorFromWire, errorToWire } from "./error-wire.js";
-export type { WireError } from "./error-wire.js";
-export { envName, flagName, loadConfig } from "./config.js";
-export type { ConfigKey, ConfigOf, ConfigSchema, ConfigSources, ConfigValue } from "./config.js";
+export { flagName, loadConfig } from "./config.js";
+export type { ConfigKey, ConfigOf, ConfigSchema } from "./config.js";
 export { LONG_STEP_BYTES, inOwnTurn, ownTurn } from "./own-turn.js";

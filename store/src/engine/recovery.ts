@@ -3,8 +3,9 @@ import { RheaError } from "@rhea/common";
 import { Command, CommandKind } from "@rhea/proto";
 import type { GroupLog } from "@rhea/raft";
 import { decodeEntry } from "../format/entry.js";
-import { lostBatchError, type MarkerCheck } from "../overlay/turn-markers.js";
+import type { MarkerCheck } from "../overlay/turn-markers.js";
 import type { Region, StoredRegion } from "../region/region.js";
+import type { RegionFault } from "./api.js";
 
 /** What to do with one group. */
 export type Recovery =
@@ -27,16 +28,9 @@ export type Recovery =
   | {
       readonly kind: "fault";
       readonly stored: StoredRegion | undefined;
-      readonly group: FaultyGroup;
+      readonly group: RegionFault;
       readonly condemn: boolean;
     };
-
-/** A peer that does not run, and why. */
-export interface FaultyGroup {
-  readonly regionId: number;
-  readonly peerId: number;
-  readonly error: RheaError;
-}
 
 /** The error of a peer that may not go on. */
 export function peerFault(regionId: number, reason: string): RheaError {
@@ -65,30 +59,33 @@ export function planRecovery(
   return plan;
 }
 
+function faultOf(regionId: number, peerId: number, stored: StoredRegion | undefined) {
+  return (reason: string, condemn: boolean): Recovery => ({
+    kind: "fault",
+    stored,
+    group: { regionId, peerId, error: peerFault(regionId, reason) },
+    condemn,
+  });
+}
+
 function judgeStored(stored: StoredRegion, log: GroupLog | undefined, markers: MarkerCheck): Recovery {
   const { record } = stored;
   const { regionId } = record.descriptor;
-  const fault = (error: RheaError, condemn: boolean): Recovery => ({
-    kind: "fault",
-    stored,
-    group: { regionId, peerId: record.peerId, error },
-    condemn,
-  });
-  const corrupt = (what: string): RheaError => peerFault(regionId, what);
+  const fault = faultOf(regionId, record.peerId, stored);
   if (log === undefined || (log.lifecycle.state === "destroyed" && log.lifecycle.peerId < record.peerId)) {
     if (record.awaitingSnapshot) return { kind: "drop", stored };
     if (!record.logStarted) return { kind: "startAnew", stored };
-    return fault(corrupt("its data is here, but the log has no record of it"), false);
+    return fault("its data is here, but the log has no record of it", false);
   }
   const { lifecycle } = log;
   if (lifecycle.state === "destroyed") return { kind: "finishDestroy", stored };
-  if (lifecycle.state === "condemned") return fault(corrupt(lifecycle.reason), false);
+  if (lifecycle.state === "condemned") return fault(lifecycle.reason, false);
   if (lifecycle.peerId !== record.peerId) {
-    return fault(corrupt(`the log belongs to peer ${lifecycle.peerId}, the data to peer ${record.peerId}`), true);
+    return fault(`the log belongs to peer ${lifecycle.peerId}, the data to peer ${record.peerId}`, true);
   }
   if (record.awaitingSnapshot) return { kind: "await", regionId, peerId: record.peerId, stored };
   if (markers.kind === "lostAny" || (markers.kind === "lost" && markers.regions.has(regionId))) {
-    return fault(lostBatchError(regionId, markers.sequence), true);
+    return fault(`the key-value engine lost batch ${markers.sequence}, which may have held writes of it`, true);
   }
   return { kind: "start", stored, unfinished: unfinishedWork(stored.applied.index, log) };
 }
@@ -114,16 +111,7 @@ function deletesRange(entry: Uint8Array, index: number): boolean {
 function judgeUnknown(group: GroupLog): Recovery | undefined {
   const { groupId, lifecycle } = group;
   if (lifecycle.state === "destroyed") return undefined;
-  const fault = (reason: string, condemn: boolean): Recovery => ({
-    kind: "fault",
-    stored: undefined,
-    group: {
-      regionId: groupId,
-      peerId: lifecycle.peerId,
-      error: peerFault(groupId, reason),
-    },
-    condemn,
-  });
+  const fault = faultOf(groupId, lifecycle.peerId, undefined);
   if (lifecycle.state === "condemned") return fault(lifecycle.reason, false);
   const isEmpty = group.truncatedIndex === 0 && group.lastIndex === 0;
   if (isEmpty || group.pendingInstall !== undefined) {

@@ -19,14 +19,14 @@ import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
 import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
-import type { EngineCounters } from "./counters.js";
+import { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
 import type { LevelInForce } from "./feature-level.js";
 import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
-import { peerFault, type FaultyGroup, type Recovery } from "./recovery.js";
+import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle, execute } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { listHeldPeers, sumLoads, type HeldPeer, type LoadTotals } from "./summaries.js";
@@ -41,7 +41,6 @@ export interface EngineParts {
   readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
   readonly level: LevelInForce;
-  readonly counters: EngineCounters;
   /** Replies leave once per turn through this queue. */
   readonly replies: TurnQueue;
   readonly fatal: (error: RheaError) => void;
@@ -58,13 +57,13 @@ export class StoreEngineCore implements StoreEngine {
   readonly #regions = new Map<number, Region>();
   readonly #handles = new WeakMap<Region, RegionHandle>();
   /** Groups that do not run and have no records here. */
-  readonly #orphans = new Map<number, FaultyGroup>();
+  readonly #orphans = new Map<number, RegionFault>();
   readonly #ranges = new RangeIndex<Region>();
-  readonly #turns: TurnQueue;
   readonly #room: DiskRoom;
   readonly #space: SpaceWatch;
   readonly #givenUp: GivenUp;
   readonly #ends: PeerEnds;
+  readonly counters = new EngineCounters();
   readonly meter = new SizeMeter();
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
@@ -79,7 +78,6 @@ export class StoreEngineCore implements StoreEngine {
     const { options, overlay, limits, fatal } = parts;
     this.#parts = parts;
     this.logEnd = this.durableFrame() + 1;
-    this.#turns = new TurnQueue(options.env.scheduler);
     this.#room = new DiskRoom(options.env.disk);
     this.#givenUp = new GivenUp({
       env: options.env,
@@ -151,10 +149,6 @@ export class StoreEngineCore implements StoreEngine {
 
   get overlayBytes(): number {
     return this.#parts.overlay.bytes;
-  }
-
-  get counters(): EngineCounters {
-    return this.#parts.counters;
   }
 
   get isClosing(): boolean {
@@ -449,7 +443,7 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   #createContext(): RegionContext {
-    const { options, limits, overlay, counters } = this.#parts;
+    const { options, limits, overlay } = this.#parts;
     // eslint-disable-next-line @typescript-eslint/no-this-alias -- the context's getter outlives the constructor
     const engine = this;
     return {
@@ -459,7 +453,7 @@ export class StoreEngineCore implements StoreEngine {
       kv: options.kv,
       overlay,
       ranges: this.#ranges,
-      turns: this.#turns,
+      turns: new TurnQueue(options.env.scheduler),
       room: this.#room,
       fixedStates: this.#fixedStates,
       largeResults: new LargeResults(options.env.clock),
@@ -497,8 +491,8 @@ export class StoreEngineCore implements StoreEngine {
       condemn: (region, reason) => this.#condemn(region, reason),
       onWriteElsewhere: (user) => this.writers.set(user, options.env.clock.monotonicMs()),
       onApplied: (commands) => {
-        counters.entriesApplied++;
-        counters.commandsApplied += commands;
+        this.counters.entriesApplied++;
+        this.counters.commandsApplied += commands;
       },
     };
   }

@@ -1,13 +1,10 @@
 /** What a store says of all its regions together. */
+import type { LoadCounts } from "../region/load.js";
 import type { Region } from "../region/region.js";
-import type { FaultyGroup } from "./recovery.js";
+import type { RegionFault } from "./api.js";
 
 /** Sums since the start; the size, in bytes, is of now. */
-export interface LoadTotals {
-  readonly bytesRead: number;
-  readonly keysRead: number;
-  readonly bytesWritten: number;
-  readonly keysWritten: number;
+export interface LoadTotals extends LoadCounts {
   readonly approximateSize: number;
 }
 
@@ -34,7 +31,7 @@ export interface HeldPeer {
 }
 
 /** Lists the peers that have not ended, whatever their role or state. `orphans`: those without records. */
-export function listHeldPeers(regions: Iterable<Region>, orphans: Iterable<FaultyGroup>): HeldPeer[] {
+export function listHeldPeers(regions: Iterable<Region>, orphans: Iterable<RegionFault>): HeldPeer[] {
   const held = [...orphans].map(({ regionId, peerId }) => ({ regionId, peerId, confVer: 0 }));
   for (const { regionId, peerId, state, descriptor } of regions) {
     if (state === "destroyed") continue;

@@ -3,4 +3,3 @@
  * and packages that embed the engine on Node.
  */
 export { openLevelKv } from "./leveldb-engine.js";
-export type { LevelKvOptions } from "./leveldb-engine.js";

@@ -1,6 +1,6 @@
 /** The store process on Node: configuration, status pages, signals. */
 import { readFileSync } from "node:fs";
-import { RheaError, loadConfig, type LogLevel, type Logger } from "@rhea/common";
+import { RheaError, loadConfig, type LogLevel } from "@rhea/common";
 import {
   createLogger,
   memberNet,
@@ -65,8 +65,12 @@ export async function storeMain(context: MainContext): Promise<void> {
       onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
       onPhase,
       onFatal: (error) => {
-        if (error.code === "STALE_IDENTITY" && config.fakePd === undefined) refuse(error);
-        else stop(logger, context, error);
+        if (error.code === "STALE_IDENTITY" && config.fakePd === undefined) {
+          refuse(error);
+          return;
+        }
+        logger.log("error", error.message, { code: error.code });
+        context.fail(error);
       },
     });
     const store = await Promise.race([starting, context.shutdown.then(() => undefined)]);
@@ -138,9 +142,4 @@ async function openKv(config: StoreConfig, directory: string): Promise<KvEngine>
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
   const lock = await openLevelKv({ directory: `${directory}-lock`, cacheBytes: 0, writeBufferBytes: 65_536 });
   return openMemoryKv({ disk: nodeDisk, directory, lock });
-}
-
-function stop(logger: Logger, context: MainContext, error: RheaError): never {
-  logger.log("error", error.message, { code: error.code });
-  return context.fail(error);
 }

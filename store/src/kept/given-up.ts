@@ -2,41 +2,22 @@
  * All that happens to data when a peer of this store ends: whether it may end at all, what is kept of it, and when that is cleared. The engine calls it;
  * docs/design/0010-giving-up-data.md lists every way in which a store gives up data.
  */
-import type { RheaError } from "@rhea/common";
-import type { StoreEnvironment } from "../engine/api.js";
-import type { DiskRoom } from "../engine/disk-room.js";
 import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
-import type { KvEngine } from "../kv/engine.js";
-import type { Overlay } from "../overlay/overlay.js";
 import type { Hearsay } from "./idle-peer.js";
-import { KeptData } from "./kept-data.js";
-import { OtherStores } from "./other-stores.js";
+import { KeptData, type KeptDataOptions } from "./kept-data.js";
+import { OtherStores, type OtherStoresOptions } from "./other-stores.js";
 import { PendingClears } from "./pending-clears.js";
 import { isHeldBySuccessors, removalOf, type Holdings } from "./proof.js";
 import { RemovalInquiries, type DoubtfulPeer } from "./removal-inquiry.js";
 
 /** What it needs of the store. */
-export interface GivenUpOptions {
-  readonly env: StoreEnvironment;
-  readonly clusterId: number;
-  readonly storeId: number;
-  readonly kv: KvEngine;
-  readonly overlay: Overlay;
-  /** For the files of kept data. */
-  readonly directory: string;
-  /** For how long data are kept, ms. */
-  readonly keepMs: number;
-  readonly room: DiskRoom;
-  /** Free bytes that files of kept data leave on the disk. */
-  readonly reserveBytes: number;
+export interface GivenUpOptions extends Omit<KeptDataOptions, "clears" | "isHeldElsewhere">, OtherStoresOptions {
   /** Regions that hold data here and share a key with a range. */
   readonly liveRegions: (range: KeyRange) => readonly RegionDescriptor[];
   /** Regions of these that prove nothing: damaged, or held back until it is sure that this disk is no older image. */
   readonly unsureRegions: () => readonly number[];
-  readonly resolveStore: (storeId: number) => string | undefined;
   /** All stores as far as known. */
   readonly allStores: () => readonly number[];
-  readonly onFailed: (error: RheaError) => void;
 }
 
 /** What a store gave up or is about to. */
@@ -48,25 +29,14 @@ export class GivenUp {
   readonly #inquiries: RemovalInquiries;
 
   constructor(options: GivenUpOptions) {
-    const { env, kv, overlay, directory, keepMs, room, reserveBytes, clusterId, storeId, resolveStore } = options;
-    const { liveRegions, onFailed } = options;
+    const { env, kv, overlay, liveRegions, onFailed } = options;
     this.#options = options;
-    this.#others = new OtherStores({ net: env.net, scheduler: env.scheduler, clusterId, storeId, resolveStore });
+    this.#others = new OtherStores(options);
     this.#inquiries = new RemovalInquiries(this.#others, env.scheduler, env.logger);
     const kept = (range: KeyRange): KeyRange[] => this.kept.inEngine(range);
     this.clears = new PendingClears({ kv, overlay, owned: liveRegions, kept, logger: env.logger, onFailed });
-    this.kept = new KeptData({
-      env,
-      kv,
-      overlay,
-      clears: this.clears,
-      directory,
-      keepMs,
-      room,
-      reserveBytes,
-      onFailed,
-      isHeldElsewhere: (region) => this.#isHeldElsewhere(region),
-    });
+    const isHeldElsewhere = (region: RegionDescriptor) => this.#isHeldElsewhere(region);
+    this.kept = new KeptData({ ...options, clears: this.clears, isHeldElsewhere });
   }
 
   /** Takes up what an earlier process left, before any region is started. */

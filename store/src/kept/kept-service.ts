@@ -1,74 +1,48 @@
 /** Administration of kept data over the network: for `rheactl kept`, also while PD is away. */
-import { RheaError, errorToWire, type RpcServer, type RpcStream, type StreamListener } from "@rhea/common";
+import { RheaError, errorToWire, type RpcServer, type RpcStream } from "@rhea/common";
 import { KvMethods, type KeptRangeInit, type KeptRowInit, type KeptRowsInit, type KeptRowsRequest } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import { descriptorToProto } from "../format/descriptor.js";
-import { clusterMismatch } from "../service/routes.js";
+import { requireCluster } from "../service/routes.js";
 import type { KeptData, KeptInfo } from "./kept-data.js";
 import type { KeptRow } from "./kept-rows.js";
 
-export function addKeptService(
-  server: RpcServer,
-  kept: KeptData,
-  own: Pick<StoreEngineOptions, "clusterId" | "storeId">,
-): void {
+type Own = Pick<StoreEngineOptions, "clusterId" | "storeId">;
+
+export function addKeptService(server: RpcServer, kept: KeptData, own: Own): void {
   server.unary(KvMethods.Kept, async ({ id, drop, keepMs, clusterId }) => {
-    const mismatch = clusterMismatch(clusterId, own);
-    if (mismatch !== undefined) throw mismatch;
+    requireCluster(clusterId, own);
     if (drop) await kept.drop(id);
     else if (id !== 0) await kept.keepFor(id, keepMs);
     return { kept: kept.list().map(toWire) };
   });
-  server.stream(KvMethods.KeptRows, (stream) => stream.listen(new RowSender(stream, kept, own)));
+  server.stream(KvMethods.KeptRows, (stream) => serveRows(stream, kept, own));
 }
 
 /** Sends all rows of one request and then `end`; an error is the last message instead. */
-class RowSender implements StreamListener<KeptRowsRequest> {
-  readonly #stream: RpcStream<KeptRowsRequest, KeptRowsInit>;
-  readonly #kept: KeptData;
-  readonly #own: Pick<StoreEngineOptions, "clusterId" | "storeId">;
-  #onRoom: (() => void) | undefined;
-  #isClosed = false;
-
-  constructor(
-    stream: RpcStream<KeptRowsRequest, KeptRowsInit>,
-    kept: KeptData,
-    own: Pick<StoreEngineOptions, "clusterId" | "storeId">,
-  ) {
-    this.#stream = stream;
-    this.#kept = kept;
-    this.#own = own;
-  }
-
-  onMessage(request: KeptRowsRequest): void {
-    this.#send(request).then(
-      () => this.#stream.close(),
-      (error: unknown) => {
-        this.#stream.send({ error: errorToWire(RheaError.from(error)) });
-        this.#stream.close();
-      },
-    );
-  }
-
-  onDrain(): void {
-    this.#onRoom?.();
-  }
-
-  onClose(): void {
-    this.#isClosed = true;
-    this.#onRoom?.();
-  }
-
-  async #send({ id, clusterId }: KeptRowsRequest): Promise<void> {
-    const mismatch = clusterMismatch(clusterId, this.#own);
-    if (mismatch !== undefined) throw mismatch;
-    for await (const rows of this.#kept.rows(id)) {
-      if (this.#isClosed) return;
-      if (this.#stream.send({ rows: rows.map(rowToWire) })) continue;
-      await new Promise<void>((resolve) => (this.#onRoom = resolve));
+function serveRows(stream: RpcStream<KeptRowsRequest, KeptRowsInit>, kept: KeptData, own: Own): void {
+  let onRoom = (): void => undefined;
+  let isClosed = false;
+  const send = async ({ id, clusterId }: KeptRowsRequest): Promise<void> => {
+    requireCluster(clusterId, own);
+    for await (const rows of kept.rows(id)) {
+      if (isClosed) return;
+      if (!stream.send({ rows: rows.map(rowToWire) })) await new Promise<void>((resolve) => (onRoom = resolve));
     }
-    this.#stream.send({ end: true });
-  }
+    stream.send({ end: true });
+  };
+  stream.listen({
+    onMessage: (request) => {
+      void send(request)
+        .catch((error: unknown) => stream.send({ error: errorToWire(RheaError.from(error)) }))
+        .then(() => stream.close());
+    },
+    onDrain: () => onRoom(),
+    onClose: () => {
+      isClosed = true;
+      onRoom();
+    },
+  });
 }
 
 function toWire(info: KeptInfo): KeptRangeInit {

@@ -9,10 +9,8 @@ describe("the other stores of a cluster", () => {
   it("answer for themselves only: one that took over the address of a dead one is not two", async () => {
     const peers = [2, 3, 4].map((storeId) => ({ peerId: storeId * 10, storeId, role: PeerRole.VOTER }));
     const region: RegionDescriptor = { regionId: 10, start: "", end: "", epoch: { confVer: 3, version: 1 }, peers };
-    const { scheduler } = createVirtualEnv();
     const others = new OtherStores({
-      scheduler,
-      net: storesThatHold(new Map([[3, [region]]])),
+      env: createVirtualEnv(undefined, storesThatHold(new Map([[3, [region]]]))),
       clusterId: 1,
       storeId: 1,
       resolveStore: (storeId) => `store-${storeId === 2 ? 3 : storeId}:1`,

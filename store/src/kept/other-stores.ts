@@ -1,6 +1,7 @@
 /** Asks other stores which regions they hold. Every answer is taken for what it is: silence and errors are none. */
-import { fromLatin1, type Net, type RpcChannel, type Scheduler } from "@rhea/common";
+import { fromLatin1, type RpcChannel } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
+import type { StoreEnvironment } from "../engine/api.js";
 import { descriptorFromProto, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 import type { Holdings } from "./proof.js";
 import { whoAnswers } from "./who-answers.js";
@@ -10,8 +11,7 @@ const ANSWER_MS = 2_000;
 const MAX_ROUNDS = 4;
 
 export interface OtherStoresOptions {
-  readonly net: Net;
-  readonly scheduler: Scheduler;
+  readonly env: StoreEnvironment;
   readonly clusterId: number;
   readonly storeId: number;
   /** `host:port` of a store. */
@@ -115,9 +115,9 @@ export class OtherStores {
   #connect(address: string): Connection {
     let connection = this.#channels.get(address);
     if (connection === undefined) {
-      const { net, clusterId, scheduler } = this.#options;
-      const channel = net.connect(address);
-      const storeId = whoAnswers(channel, clusterId, { scheduler, timeoutMs: ANSWER_MS });
+      const { env, clusterId } = this.#options;
+      const channel = env.net.connect(address);
+      const storeId = whoAnswers(channel, clusterId, { scheduler: env.scheduler, timeoutMs: ANSWER_MS });
       storeId.catch(() => undefined); // nobody may be waiting
       this.#channels.set(address, (connection = { channel, storeId }));
     }

@@ -16,13 +16,7 @@ function region(confVer: number, stores: readonly number[]): RegionDescriptor {
 function inquire(toldOf: readonly number[], others: Parameters<typeof storesThatHold>[1] = {}) {
   const answers = new Map<number, RegionDescriptor[]>();
   const env = createVirtualEnv(undefined, storesThatHold(answers, others));
-  const stores = new OtherStores({
-    net: env.net,
-    scheduler: env.scheduler,
-    clusterId: 1,
-    storeId: 1,
-    resolveStore: (storeId) => `store-${storeId}:1`,
-  });
+  const stores = new OtherStores({ env, clusterId: 1, storeId: 1, resolveStore: (storeId) => `store-${storeId}:1` });
   const inquiries = new RemovalInquiries(stores, env.scheduler, silentLogger);
   const peer = { regionId: 7, peerId: 10, descriptor: region(3, [1, 2, 3]), hasLeft: false, state: "live" };
   const result: { confVer?: number | "stays" } = {};

@@ -6,8 +6,7 @@ import { crc32, toLatin1 } from "@rhea/common";
 
 const MAGIC = 0x4a4b4852;
 /** Bytes before a frame's payload. */
-export const JOURNAL_HEADER_BYTES = 16;
-const HEADER_BYTES = JOURNAL_HEADER_BYTES;
+export const HEADER_BYTES = 16;
 const OP_PUT = 1;
 const OP_DELETE = 2;
 

@@ -2,7 +2,6 @@
  * Marks of the engine's batches. Batch n carries a marker that lists the regions of batches n and n - 1, so that a batch which the engine
  * lost without an error shows as a gap at open, with the regions that may have lost writes.
  */
-import { RheaError } from "@rhea/common";
 import { TURN_MARKER_RANGE, sequenceOfKey, turnMarkerKey } from "../format/keys.js";
 import { sealedJson, unsealedJson } from "../format/region-record.js";
 import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
@@ -157,13 +156,4 @@ async function* read(kv: KvEngine, range: KvRange, slice: number): AsyncGenerato
       yield { sequence, marker: unsealedJson(value, `marker ${sequence}`) as Marker };
     }
   }
-}
-
-/** The error of a region that {@link MarkerCheck} does not prove whole. */
-export function lostBatchError(regionId: number, sequence: number): RheaError {
-  return new RheaError(
-    "CORRUPTION",
-    `region ${regionId}: the key-value engine lost batch ${sequence}, which may have held writes of it; remove this peer and add it again`,
-    { details: { regionId } },
-  );
 }

@@ -10,7 +10,7 @@ import { over } from "../env-node/testing/crash-states.js";
 import { createFakeKv } from "../testing/fake-kv.js";
 import { FakeRaft } from "../testing/fake-raft.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
-import { openEngineWith } from "../engine/open-engine-with.js";
+import { openEngine } from "../engine/open-engine.js";
 import { enlist, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
 
 /** A PD that knows `stores` and gives the first region to whoever asks first, or to nobody. */
@@ -92,7 +92,7 @@ describe("registration", () => {
     await nodeDisk.mkdir(join(root, "data"));
     const env = createVirtualEnv();
     const raft = new FakeRaft(env.scheduler);
-    const engine = await openEngineWith(
+    const engine = await openEngine(
       {
         env,
         clusterId: 1,

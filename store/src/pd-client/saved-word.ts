@@ -1,7 +1,6 @@
 /** A file with something that PD said last, so that a restart while PD is away goes on from there. Nothing waits for it to be written. */
 import { readWholeFile, replaceFile, type Disk, type Logger } from "@rhea/common";
 
-/** One such file. */
 export class SavedWord {
   readonly #disk: Disk;
   readonly #directory: string;

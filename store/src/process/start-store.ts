@@ -3,7 +3,7 @@
  * it. Closes in reverse order.
  */
 import { RheaError, openMemberPorts, seldomLogger, withClosers, type Disk } from "@rhea/common";
-import { FEATURE_LEVEL, StoreState, type ClusterConfig, type StoreInit } from "@rhea/proto";
+import { FEATURE_LEVEL, Store, plain, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -18,7 +18,7 @@ import {
   type IdentityDirectories,
 } from "@rhea/raft";
 import type { InitialRegion, StoreEngineOptions, StoreEnvironment } from "../engine/api.js";
-import { openEngine } from "../engine/open-store-engine.js";
+import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { REGION_RANGE } from "../format/keys.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -210,7 +210,7 @@ async function claim(
 async function loadBooks({ env: { disk, logger }, fakePd }: StoreDependencies, dataDirectory: string): Promise<Books> {
   const addresses = new AddressBook(disk, dataDirectory, logger);
   await addresses.load();
-  addresses.update((fakePd?.stores ?? []).map((store) => fullStore({ ...store, state: StoreState.STORE_UP })));
+  addresses.update((fakePd?.stores ?? []).map(fullStore));
   const users = new UserBook(disk, dataDirectory, logger);
   await users.load();
   return { addresses, users };
@@ -365,20 +365,7 @@ function initialRegions(fakePd: FakePd | undefined, storeId: number): InitialReg
   return (fakePd?.regions ?? []).filter(({ voters }) => voters.some((voter) => voter.storeId === storeId));
 }
 
-function fullStore(store: StoreInit): Parameters<AddressBook["update"]>[0][number] {
-  return {
-    diskLost: false,
-    storeId: store.storeId ?? 0,
-    name: store.name ?? "",
-    address: store.address ?? "",
-    statusAddress: store.statusAddress ?? "",
-    uuid: store.uuid ?? new Uint8Array(0),
-    incarnation: store.incarnation ?? 0,
-    bootNonce: store.bootNonce ?? new Uint8Array(0),
-    state: store.state ?? StoreState.STORE_UP,
-    labels: { ...store.labels },
-    version: store.version ?? "",
-    featureLevel: store.featureLevel ?? 0,
-    raftAddress: store.raftAddress ?? "",
-  };
+/** With every field, as PD would tell of it. */
+function fullStore(store: StoreInit): Store {
+  return plain(Store.decode(Store.encode(store).finish()));
 }

@@ -25,21 +25,20 @@ export function keyError(region: RegionView, key: string): RheaError {
   );
 }
 
+/** REGION_NOT_FOUND of a peer that is here, but has not begun or has left. */
+export function notServedError({ regionId, context }: RegionView): RheaError {
+  const message = `region ${regionId} is not served by store ${context.storeId}`;
+  return new RheaError("REGION_NOT_FOUND", message, { details: { regionId } });
+}
+
 /** NOT_LEADER with the leader as far as known. */
 export function notLeaderError(region: RegionView): RheaError {
   // A peer in error may still think that it leads: it is no hint for its clients.
   const leader = region.leader?.peerId === region.peerId ? undefined : region.leader;
-  const address = leader === undefined ? undefined : region.context.clientAddress(leader.storeId);
-  return new RheaError(
-    "NOT_LEADER",
-    `region ${region.regionId}: the peer on store ${region.context.storeId} is not the leader`,
-    {
-      details: {
-        regionId: region.regionId,
-        ...(leader === undefined ? {} : { leader: { ...leader, ...(address === undefined ? {} : { address }) } }),
-      },
-    },
-  );
+  const { regionId, context } = region;
+  return new RheaError("NOT_LEADER", `region ${regionId}: the peer on store ${context.storeId} is not the leader`, {
+    details: { regionId, ...(leader && { leader: hintTo(region, leader) }) },
+  });
 }
 
 /**
@@ -64,10 +63,14 @@ export function peerError(region: RegionView, failure: RheaError): RheaError {
 function withHint(region: RegionView, failure: RheaError): RheaError {
   const { leader = notLeaderError(region).details.leader } = failure.details;
   if (leader === undefined) return failure;
-  const { peerId, storeId } = leader;
-  const address = region.context.clientAddress(storeId);
-  const details = { ...failure.details, leader: { peerId, storeId, ...(address === undefined ? {} : { address }) } };
+  const details = { ...failure.details, leader: hintTo(region, leader) };
   return new RheaError("NOT_LEADER", failure.message, { details, cause: failure });
+}
+
+/** A leader with the address at which clients reach it, if that is known. */
+function hintTo({ context }: RegionView, { peerId, storeId }: NonNullable<RegionView["leader"]>) {
+  const address = context.clientAddress(storeId);
+  return { peerId, storeId, ...(address === undefined ? {} : { address }) };
 }
 
 function currentRegions(region: RegionView, keys: readonly string[]): RegionDetail[] {

@@ -9,7 +9,7 @@ import { decodeEnvelope } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { decodeSequence } from "./commands/decision.js";
-import { epochError, keyError, notLeaderError, peerError } from "./epoch-errors.js";
+import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
@@ -105,15 +105,7 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
 }
 
 function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
-  if (region.state !== "live" || region.hasLeft) {
-    throw new RheaError(
-      "REGION_NOT_FOUND",
-      `region ${region.regionId} is not served by store ${region.context.storeId}`,
-      {
-        details: { regionId: region.regionId },
-      },
-    );
-  }
+  if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isIncomplete) {
     const why = `store ${region.context.storeId} is still replacing or deleting its data`;

@@ -2,7 +2,7 @@
 import { InvariantError, RheaError } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { CommittedConfChange, ConfState, PeerInfo, StateMachine } from "@rhea/raft";
-import { FORCED_CONF_VERSIONS, type PeerDescriptor } from "../format/descriptor.js";
+import { FORCED_CONF_VERSIONS } from "../format/descriptor.js";
 import { applyEntries } from "./apply.js";
 import { notLeaderError, peerError } from "./epoch-errors.js";
 import type { Region } from "./region.js";
@@ -72,7 +72,7 @@ function takeConfiguration(region: Region, confState: ConfState, peers: readonly
   const { descriptor } = region;
   const { version } = descriptor.epoch;
   const confVer = descriptor.epoch.confVer + (change.isForced ? FORCED_CONF_VERSIONS : 1);
-  const members = peers.map((peer): PeerDescriptor => ({ ...identity(peer), role: roleOf(confState, peer.peerId) }));
+  const members = peers.map(({ peerId, storeId }) => ({ peerId, storeId, role: roleOf(confState, peerId) }));
   members.sort((a, b) => a.peerId - b.peerId);
   region.setDescriptor({ ...descriptor, epoch: { confVer, version }, peers: members }, confState);
   region.membersSinceMs = region.context.env.clock.monotonicMs();
@@ -80,11 +80,6 @@ function takeConfiguration(region: Region, confState: ConfState, peers: readonly
   region.context.onChanged(region);
   if (!members.some(({ peerId }) => peerId === region.peerId)) region.context.destroyRemoved(region);
 }
-
-const identity = (peer: PeerInfo): { peerId: number; storeId: number } => ({
-  peerId: peer.peerId,
-  storeId: peer.storeId,
-});
 
 function roleOf(confState: ConfState, peerId: number): PeerRole {
   const isVoter = confState.voters.includes(peerId);

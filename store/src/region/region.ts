@@ -1,5 +1,5 @@
 /** One region's peer on this store: its state in memory, its queues, and the records that ride with its writes. */
-import { InvariantError, RheaError } from "@rhea/common";
+import { InvariantError, type RheaError } from "@rhea/common";
 import type { ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import type { RegionState } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
@@ -9,10 +9,10 @@ import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type ApplyState, type RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
-import type { OverlayParticipant } from "../overlay/overlay.js";
-import type { LocalRecord } from "../overlay/overlay.js";
+import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
 import type { SessionTable } from "../sessions/session-table.js";
 import type { FixedStates } from "../verify/fixed-states.js";
+import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
@@ -171,9 +171,7 @@ export class Region implements RegionView, OverlayParticipant {
   /** The group's node. Throws REGION_NOT_FOUND before it has started and after it has gone. */
   requireNode(): RaftNode {
     if (this.node !== undefined && this.state !== "destroyed" && !this.hasLeft) return this.node;
-    throw new RheaError("REGION_NOT_FOUND", `region ${this.regionId} is not served by store ${this.context.storeId}`, {
-      details: { regionId: this.regionId },
-    });
+    throw notServedError(this);
   }
 
   /** Counts an entry as applied. Throws InvariantError if it is not the next one. */

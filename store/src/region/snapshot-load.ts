@@ -6,7 +6,7 @@ import type { RegionDescriptor } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionKey, sessionRange } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";
-import { JOURNAL_HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
+import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
 import { subtractRanges } from "../kept/pending-clears.js";
 import type { Region } from "./region.js";
 import { SessionTable } from "../sessions/session-table.js";
@@ -150,7 +150,7 @@ export async function* readRows(
 ): AsyncGenerator<JournalOperation[]> {
   let at = 0;
   for (let n = 1; n <= frames; n++) {
-    const header = await file.read(at, JOURNAL_HEADER_BYTES);
+    const header = await file.read(at, HEADER_BYTES);
     const length = frameLength(header);
     const frame = length === undefined ? undefined : decodeFrame(await file.read(at, length), 0);
     if (frame?.sequence !== n)

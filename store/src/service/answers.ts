@@ -1,7 +1,7 @@
 /** The way back to one client: its answers leave once per turn, and only so many bytes wait for it. */
 import { LONG_STEP_BYTES, RheaError, errorToWire, inOwnTurn, type RpcStream, type Scheduler } from "@rhea/common";
 import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
-import { countError, type EngineCounters } from "../engine/counters.js";
+import type { EngineCounters } from "../engine/counters.js";
 import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
 import type { UserShare } from "./user-share.js";
 
@@ -61,7 +61,7 @@ export class Answers implements TurnTask {
   }
 
   error(id: number, error: RheaError): void {
-    countError(this.#counters, error.code);
+    this.#counters.countError(error.code);
     const wire = errorToWire(error);
     let bytes = 0;
     for (const { startKey, endKey, peers } of error.details.currentRegions ?? [])

@@ -20,14 +20,19 @@ export function clusterMismatch(
   );
 }
 
+/** Throws what {@link clusterMismatch} finds. */
+export function requireCluster(named: number, own: Pick<StoreEngineOptions, "clusterId" | "storeId">): void {
+  const mismatch = clusterMismatch(named, own);
+  if (mismatch !== undefined) throw mismatch;
+}
+
 /** Lists the live regions here that overlap the range, by start key, and the address book. */
 export function listRoutes(
   engine: ServedEngine,
   options: StoreEngineOptions,
   request: StoreRoutesRequest,
 ): StoreRoutesResponseInit {
-  const mismatch = clusterMismatch(request.clusterId, options);
-  if (mismatch !== undefined) throw mismatch;
+  requireCluster(request.clusterId, options);
   const range = { start: toLatin1(request.startKey), end: toLatin1(request.endKey) };
   const limit = request.limit === 0 ? MAX_ROUTES : Math.min(request.limit, MAX_ROUTES);
   const routes = engine

@@ -27,7 +27,10 @@ export function createPages(
     body: `${JSON.stringify(value, undefined, 2)}\n`,
   });
   const startedMs = env.clock.monotonicMs();
-  const starting: Page = { status: 503, body: "starting\n" };
+  const onceServing = (page: (running: RunningStore) => Page | Promise<Page>) => async (): Promise<Page> => {
+    const running = store();
+    return running === undefined ? { status: 503, body: "starting\n" } : page(running);
+  };
   let measured: { readonly store: RunningStore; readonly metrics: ReturnType<typeof createStoreMetrics> } | undefined;
   return {
     "/livez": async () => ({ status: 200, body: "ok\n" }),
@@ -40,9 +43,7 @@ export function createPages(
       const verdict = isReady ? "ok\n" : "not ready\n";
       return { status: isReady ? 200 : 503, body: query.has("verbose") || !isReady ? lines + verdict : verdict };
     },
-    "/metrics": async () => {
-      const running = store();
-      if (running === undefined) return starting;
+    "/metrics": onceServing(async (running) => {
       if (measured?.store !== running) {
         const metrics = createStoreMetrics(running.engine, env.clock, startedMs, refusals, () =>
           env.disk.space(running.dataDirectory),
@@ -51,15 +52,9 @@ export function createPages(
       }
       const { metrics } = measured;
       return { status: 200, contentType: metrics.contentType, body: await metrics.metrics() };
-    },
-    "/debug/regions": async () => {
-      const running = store();
-      return running === undefined ? starting : json(describeRegions(running));
-    },
-    "/debug/describe": async () => {
-      const running = store();
-      return running === undefined ? starting : json(describeStore(running));
-    },
+    }),
+    "/debug/regions": onceServing((running) => json(describeRegions(running))),
+    "/debug/describe": onceServing((running) => json(describeStore(running))),
   };
 }
 

@@ -15,7 +15,8 @@ import type {
   RaftLog,
   RaftNode,
 } from "@rhea/raft";
-import type { RaftConstructors } from "../engine/open-engine-with.js";
+import { NO_MEMBERS } from "../engine/initial-region.js";
+import type { RaftConstructors } from "../engine/open-engine.js";
 
 interface FakeEntry {
   readonly data: Uint8Array;
@@ -35,7 +36,6 @@ interface FakeGroup {
 }
 
 const TERM = 6;
-const NO_MEMBERS = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 
 /** One per store, kept over reopens. */
 export class FakeRaft implements RaftConstructors {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { RheaError, type Disk, type ErrorCode } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import type { RegionHandle } from "../engine/api.js";
-import { openEngineWith } from "../engine/open-engine-with.js";
+import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { createFakeKv, type FakeKv } from "./fake-kv.js";
 import { FakeRaft } from "./fake-raft.js";
@@ -39,7 +39,7 @@ export async function open(
 ): Promise<Subject> {
   const engine = await settled(
     env,
-    openEngineWith(
+    openEngine(
       {
         env,
         clusterId: 1,

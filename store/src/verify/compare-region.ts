@@ -2,7 +2,7 @@
  * One comparison, run by the region's leader: an entry of the log fixes the state on every replica, their digests are gathered, and what a quorum
  * does not agree with is quarantined, by another entry.
  */
-import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
+import { RheaError, sleep, type RpcChannel } from "@rhea/common";
 import {
   CommandKind,
   DigestStatus,
@@ -15,7 +15,7 @@ import type { StoreEnvironment } from "../engine/api.js";
 import type { PeerDescriptor } from "../format/descriptor.js";
 import { digestFromProto, type RegionDigest } from "./digest.js";
 import type { FixedPlace } from "./fixed-states.js";
-import { judge, type Answer, type JudgedReplica, type Judgement } from "./judge.js";
+import { isOdd, judge, type Answer, type JudgedReplica, type Judgement } from "./judge.js";
 
 /** A replica that says nothing new for so long is left out. */
 const PATIENCE_MS = 5_000;
@@ -49,11 +49,7 @@ export interface Comparison {
   readonly replicas: readonly JudgedReplica[];
 }
 
-interface Round extends Judgement {
-  readonly place: FixedPlace;
-  readonly rows: number;
-  readonly bytes: number;
-}
+type Round = Judgement & Pick<Comparison, "place" | "rows" | "bytes">;
 
 /** Compares a region that is led here. Rejects with NOT_LEADER and what else ends a command; then nothing was found. */
 export async function compareRegion(store: ComparingStore, regionId: number): Promise<Comparison> {
@@ -75,8 +71,6 @@ export async function compareRegion(store: ComparingStore, regionId: number): Pr
   }
   return { ...second, regionId, verdict: "replaced" };
 }
-
-const isOdd = ({ state }: JudgedReplica): boolean => state === "differs" || state === "damaged";
 
 async function compareOnce(store: ComparingStore, regionId: number): Promise<Round> {
   const comparisonId = 1 + store.env.rng.int(MAX_COMPARISON_ID);
@@ -112,8 +106,8 @@ async function gather(
   { storeId }: PeerDescriptor,
   request: DigestRequest,
 ): Promise<RegionDigest | string> {
-  const { clock, scheduler, net } = store.env;
-  const other = asker(store, net, storeId, request);
+  const { clock, scheduler } = store.env;
+  const other = asker(store, storeId, request);
   let applied = 0;
   let movedMs = clock.monotonicMs();
   try {
@@ -141,7 +135,6 @@ async function gather(
 /** The way to ask a store: itself directly, others over a channel of their own. */
 function asker(
   store: ComparingStore,
-  net: Net,
   storeId: number,
   request: DigestRequest,
 ): { ask(): Promise<DigestResponse>; close(): void } {
@@ -152,7 +145,7 @@ function asker(
       if (channel === undefined) {
         const address = store.resolveStore(storeId);
         if (address === undefined) throw new RheaError("UNAVAILABLE", `the address of store ${storeId} is unknown`);
-        channel = net.connect(address);
+        channel = store.env.net.connect(address);
       }
       return channel.unary(VerifyMethods.Digest, request, { timeoutMs: ASK_TIMEOUT_MS });
     },

@@ -6,6 +6,7 @@ import type { Region } from "../region/region.js";
 import { compareRegion, type ComparingStore, type Comparison } from "./compare-region.js";
 import { digestToProto } from "./digest.js";
 import type { FixedStates } from "./fixed-states.js";
+import { isOdd } from "./judge.js";
 import { CompareSchedule } from "./schedule.js";
 
 /** What is needed of the store. */
@@ -141,7 +142,7 @@ export class Comparisons {
     const isComplete = verdict === "equal" && replicas.every(({ state }) => state === "equal");
     this.#schedule.done(regionId, isComplete ? "complete" : "open", place.index, clock.monotonicMs());
     this.counts.compared++;
-    const odd = replicas.filter(({ state }) => state === "differs" || state === "damaged");
+    const odd = replicas.filter(isOdd);
     this.counts.odd += odd.length;
     if (verdict !== "disputed") this.#disputes.delete(regionId);
     if (odd.length === 0) return;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError, silentLogger, type Logger } from "@rhea/common";
 import { CommandKind, DigestStatus, FEATURE_LEVEL } from "@rhea/proto";
 import type { RegionHandle } from "../engine/api.js";
-import { openEngineWith } from "../engine/open-engine-with.js";
+import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import { FakeRaft } from "../testing/fake-raft.js";
@@ -40,7 +40,7 @@ describe("states fixed for comparisons", () => {
     const logger: Logger = { ...silentLogger, log: (level, message) => void logged.push(`${level} ${message}`) };
     const raft = new FakeRaft(env.scheduler);
     const voters = [{ peerId: PEER, storeId: 1 }];
-    const opened = openEngineWith(
+    const opened = openEngine(
       {
         env: { ...env, logger },
         clusterId: CLUSTER,

@@ -2,8 +2,9 @@
  * The states that this store's peers fixed for comparisons. They are read one after the other, when somebody asks: what is replayed after a
  * restart costs nothing. What nobody asks for is forgotten.
  */
-import { RheaError, type Clock, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, type TimerHandle } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
+import type { StoreEnvironment } from "../engine/api.js";
 import { createBackgroundPacer } from "../engine/pacer.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -52,18 +53,14 @@ interface ComparedRegion {
 
 /** One store's fixed states, the newest of each region. */
 export class FixedStates {
-  readonly #clock: Clock;
-  readonly #scheduler: Scheduler;
-  readonly #logger: Logger;
+  readonly #env: StoreEnvironment;
   readonly #entries = new Map<number, Entry>();
   /** Resolves when nothing is read any more. */
   #reading: Promise<void> = Promise.resolve();
   #isClosed = false;
 
-  constructor(env: { readonly clock: Clock; readonly scheduler: Scheduler; readonly logger: Logger }) {
-    this.#clock = env.clock;
-    this.#scheduler = env.scheduler;
-    this.#logger = env.logger;
+  constructor(env: StoreEnvironment) {
+    this.#env = env;
   }
 
   /** Fixes what a region has applied; its next entries wait for as long as a flush takes. */
@@ -126,7 +123,7 @@ export class FixedStates {
     this.#reading = this.#reading.then(async () => {
       const { state } = entry;
       if (state === undefined || entry.end.signal.aborted) return;
-      const rest = createBackgroundPacer(this.#clock, this.#scheduler);
+      const rest = createBackgroundPacer(this.#env.clock, this.#env.scheduler);
       const ended = new Promise<never>((_resolve, reject) => {
         const why = new RheaError("CANCELLED", "it is no longer needed");
         entry.end.signal.addEventListener("abort", () => reject(why));
@@ -147,12 +144,12 @@ export class FixedStates {
   /** The others only hear that this replica was not compared, as if it were away. */
   #logUnreadable({ descriptor: { regionId } }: Entry, why: string): void {
     const what = `region ${regionId}: its data here could not be read for a comparison: ${why}: check the disk`;
-    this.#logger.log("error", what, { regionId });
+    this.#env.logger.log("error", what, { regionId });
   }
 
   #forgetLater(regionId: number, entry: Entry): void {
     entry.timer?.cancel();
-    entry.timer = this.#scheduler.setTimer(FORGET_MS, () => {
+    entry.timer = this.#env.scheduler.setTimer(FORGET_MS, () => {
       if (this.#entries.get(regionId) === entry) this.#forget(regionId);
     });
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { ConfState } from "@rhea/raft";
+import { NO_MEMBERS } from "../engine/initial-region.js";
 import { PARTS, type RegionDigest } from "./digest.js";
 import { judge, type Answer, type Judgement } from "./judge.js";
 
@@ -17,14 +18,7 @@ const digest = (state: string): RegionDigest => ({
   bytes: 1,
   damage: state === "!" ? "value of key 61: checksum" : undefined,
 });
-const members = (voters: number[], more: Partial<ConfState> = {}): ConfState => ({
-  voters,
-  learners: [],
-  votersOutgoing: [],
-  learnersNext: [],
-  autoLeave: false,
-  ...more,
-});
+const members = (voters: number[], more: Partial<ConfState> = {}): ConfState => ({ ...NO_MEMBERS, voters, ...more });
 
 describe("the judgement of a comparison", () => {
   const ONE = members([1]);

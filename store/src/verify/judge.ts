@@ -18,6 +18,8 @@ export interface JudgedReplica {
   readonly message: string;
 }
 
+export const isOdd = ({ state }: JudgedReplica): boolean => state === "differs" || state === "damaged";
+
 /** What a comparison comes to. */
 export interface Judgement {
   /**
@@ -39,7 +41,7 @@ export function judge(configuration: ConfState, answers: readonly Answer[]): Jud
   const right = groups.find(isRight);
   const measure = right ?? groups.toSorted((a, b) => b.length - a.length)[0];
   const replicas = answers.map((answer) => describe(answer, measure?.[0]));
-  const isFine = replicas.every(({ state }) => state === "equal" || state === "silent");
+  const isFine = !replicas.some(isOdd);
   return { verdict: isFine ? "equal" : right === undefined ? "disputed" : "odd", replicas };
 }
 

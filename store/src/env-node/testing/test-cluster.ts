@@ -6,7 +6,7 @@ import { silentLogger, sleep, type RheaError, type RpcServer } from "@rhea/commo
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import type { InitialRegion, RegionHandle } from "../../engine/api.js";
-import { openEngine } from "../../engine/open-store-engine.js";
+import { openEngine } from "../../engine/open-engine.js";
 import type { StoreEngineCore } from "../../engine/store-engine.js";
 import type { KvEngine } from "../../kv/engine.js";
 import { openMemoryKv } from "../../kv/memory-engine.js";

@@ -1,11 +1,10 @@
-/** Opens a store engine on a given raft: markers checked, regions loaded, log reconciled, groups started. */
+/** Opens a store engine: markers checked, regions loaded, log reconciled, groups started. */
 import { RheaError, fromLatin1, ownTurn } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
-import { LifeBook, type LogOptions, type RaftHost, type RaftHostOptions, type RaftLog } from "@rhea/raft";
+import { LifeBook, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
-import type { StoreEngineOptions, StoreLimits } from "./api.js";
-import { createCounters } from "./counters.js";
+import type { StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
 import { LevelInForce, readFeatureLevel } from "./feature-level.js";
 import { loadRegions } from "./load-regions.js";
 import { planRecovery } from "./recovery.js";
@@ -24,12 +23,22 @@ const DEFAULT_LIMITS: StoreLimits = {
 
 /** Where log and host come from: `@rhea/raft`, or a test's. */
 export interface RaftConstructors {
-  openLog(options: LogOptions): Promise<RaftLog>;
-  createRaftHost(options: RaftHostOptions): RaftHost;
+  readonly openLog: (options: LogOptions) => Promise<RaftLog>;
+  readonly createRaftHost: typeof createRaftHost;
 }
 
-/** Does the work of `openStoreEngine`. */
-export async function openEngineWith(options: StoreEngineOptions, raft: RaftConstructors): Promise<StoreEngineCore> {
+/**
+ * Opens the engine and starts its groups; the services answer once the owner listens. Throws CORRUPTION when the store as a whole
+ * cannot be trusted, DISK_LOST when log and data do not belong together; regions that alone cannot be trusted are listed by
+ * {@link StoreEngine.faults}.
+ */
+export const openStoreEngine: (options: StoreEngineOptions) => Promise<StoreEngine> = openEngine;
+
+/** The same for this package, which sees more of the engine. */
+export async function openEngine(
+  options: StoreEngineOptions,
+  raft: RaftConstructors = { openLog, createRaftHost },
+): Promise<StoreEngineCore> {
   const { env, kv } = options;
   let isFailed = false;
   const fatal = (error: RheaError): void => {
@@ -51,8 +60,7 @@ export async function openEngineWith(options: StoreEngineOptions, raft: RaftCons
   });
   const replies = new TurnQueue(env.scheduler);
   const level = new LevelInForce(keptLevel, overlay);
-  const counters = createCounters();
-  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
+  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, replies, fatal });
   const host = raft.createRaftHost({
     clusterId: options.clusterId,
     storeId: options.storeId,

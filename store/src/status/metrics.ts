@@ -12,25 +12,12 @@ export function createStoreMetrics(
   dataSpace: () => Promise<{ freeBytes: number }>,
 ): Registry {
   const registry = new Registry();
-  const { gauge, counter, counters } = instruments(registry);
+  const gauge = declareIn(registry, Gauge);
+  const counter = declareIn(registry, Counter);
   const host = () => engine.host.stats();
-  const regions = new Gauge({
-    name: "rhea_store_regions",
-    help: "Peers on this store by state",
-    labelNames: ["state"],
-    registers: [registry],
-    collect() {
-      const states = { live: 0, awaiting: 0, error: 0 };
-      for (const region of engine.internals()) {
-        if (region.fault !== undefined) states.error++;
-        else if (region.state === "live" || region.state === "awaiting") states[region.state]++;
-      }
-      for (const [state, count] of Object.entries(states)) this.set({ state }, count);
-    },
-  });
-  regions.reset();
-  counters("errors_total", "Operations answered with an error, by code", "code", engine.counters.errors);
-  counters("refused_calls_total", "Calls refused as unauthorized, by method", "method", refusals);
+  gauge("regions", "Peers on this store by state", () => peersByState(engine), "state");
+  counter("errors_total", "Operations answered with an error, by code", () => engine.counters.errors, "code");
+  counter("refused_calls_total", "Calls refused as unauthorized, by method", () => refusals, "method");
   gauge("uptime_seconds", "Time since the start", () => (clock.monotonicMs() - startedMs) / 1_000);
   gauge("feature_level", "Feature level in force, as this store knows it", () => engine.featureLevel);
   gauge("leaders", "Regions led by this store", () => host().leaders);
@@ -69,42 +56,28 @@ export function createStoreMetrics(
   return registry;
 }
 
-function instruments(registry: Registry) {
-  const registers = [registry];
-  const gauge = (name: string, help: string, read: () => number | Promise<number>): void => {
-    new Gauge({
-      name: `rhea_store_${name}`,
-      help,
-      registers,
-      async collect() {
-        this.set(await read());
-      },
-    });
+function peersByState(engine: StoreEngineCore): Reading {
+  const states = { live: 0, awaiting: 0, error: 0 };
+  for (const region of engine.internals()) {
+    if (region.fault !== undefined) states.error++;
+    else if (region.state === "live" || region.state === "awaiting") states[region.state]++;
+  }
+  return Object.entries(states);
+}
+
+/** A figure; of a metric with a label, one for each of its values. */
+type Reading = number | Iterable<readonly [string, number]>;
+
+/** Makes the function that declares metrics of one kind. `read` is called at each scrape. */
+function declareIn(registry: Registry, Kind: typeof Counter | typeof Gauge) {
+  return (name: string, help: string, read: () => Reading | Promise<Reading>, label = ""): void => {
+    const collect = async (): Promise<void> => {
+      const reading = await read();
+      metric.reset();
+      if (typeof reading === "number") metric.inc(reading);
+      else for (const [value, count] of reading) metric.inc({ [label]: value }, count);
+    };
+    const labelNames = label === "" ? [] : [label];
+    const metric = new Kind({ name: `rhea_store_${name}`, help, labelNames, registers: [registry], collect });
   };
-  const counter = (name: string, help: string, read: () => number): void => {
-    let last = 0;
-    new Counter({
-      name: `rhea_store_${name}`,
-      help,
-      registers,
-      collect() {
-        const now = read();
-        this.inc(Math.max(0, now - last));
-        last = now;
-      },
-    });
-  };
-  const counters = (name: string, help: string, label: string, counts: ReadonlyMap<string, number>): void => {
-    new Counter({
-      name: `rhea_store_${name}`,
-      help,
-      labelNames: [label],
-      registers,
-      collect() {
-        this.reset();
-        for (const [value, count] of counts) this.inc({ [label]: value }, count);
-      },
-    });
-  };
-  return { gauge, counter, counters };
 }

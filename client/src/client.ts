@@ -1,5 +1,5 @@
 /** The client put together: calls on top, sender and router below, PD at the side. */
-import { RheaError, sleep, type Clock, type Net, type Rng, type Scheduler } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import type { Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
@@ -8,19 +8,12 @@ import type { Kit } from "./calls/kit.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
+import type { ClientEnvironment } from "./environment.js";
 import { KnownCluster } from "./known-cluster.js";
 import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from "./options.js";
 import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
 import { Sender } from "./sending/sender.js";
-
-/** What a client takes from outside. */
-export interface ClientEnvironment {
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-}
 
 /** Counters since the client was made. */
 export interface ClientStats {

@@ -4,7 +4,8 @@
  * data and decides nothing about placement. `@rhea/client/env-node` has `connect` for Node; here is what works in any environment.
  */
 export { createAdmin, createClient } from "./client.js";
-export type { ClientEnvironment, ClientStats, RheaClient } from "./client.js";
+export type { ClientStats, RheaClient } from "./client.js";
+export type { ClientEnvironment } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions } from "./options.js";
 export type { Key, Value } from "./keys.js";
 export type { Sequence, SingleKeyCalls } from "./calls/single-key.js";

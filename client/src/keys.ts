@@ -1,5 +1,5 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
-import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
 /** A key: a string is taken as its UTF-8 bytes, so it must be well-formed. 1 to 4,096 bytes. */
@@ -7,7 +7,8 @@ export type Key = string | Uint8Array;
 /** A value: a string is taken as its UTF-8 bytes, so it must be well-formed. Up to 6 MiB, may be empty. */
 export type Value = string | Uint8Array;
 
-function describe(bytes: Uint8Array): string {
+/** The beginning of a key, for messages. */
+export function quoteKey(bytes: Uint8Array): string {
   return JSON.stringify(Buffer.from(bytes.subarray(0, 40)).toString()) + (bytes.length > 40 ? "..." : "");
 }
 
@@ -38,7 +39,7 @@ export function encodeKey(key: Key): Buffer {
   if (bytes.length > LIMITS.keyBytes) {
     throw new RheaError(
       "KEY_TOO_LARGE",
-      `key ${describe(bytes)}: ${bytes.length} bytes, ${LIMITS.keyBytes} are allowed: shorten it or store a digest`,
+      `key ${quoteKey(bytes)}: ${bytes.length} bytes, ${LIMITS.keyBytes} are allowed: shorten it or store a digest`,
     );
   }
   return bytes;
@@ -63,14 +64,12 @@ export function encodeBound(bound: Key | undefined): Buffer {
   return bytes.length === 0 ? EMPTY_BYTES : encodeKey(bytes);
 }
 
-/** Throws unless start < end (Latin-1; an empty end is the end of the keyspace). */
-export function checkRange(start: string, end: string): void {
-  if (end === "" || start < end) return;
-  const [from, to] = [start, end].map((bound) => describe(Buffer.from(bound, "latin1")));
-  throw new RheaError(
-    "INVALID_ARGUMENT",
-    `range: start ${String(from)} is not below end ${String(to)} (the end is exclusive)`,
-  );
+/** Encodes a range as Latin-1; an empty end is the end of the keyspace. Throws INVALID_ARGUMENT unless start < end. */
+export function encodeRange(from: Key | undefined, to: Key | undefined): { start: string; end: string } {
+  const [start, end] = [encodeBound(from), encodeBound(to)];
+  if (end.length === 0 || start.compare(end) < 0) return { start: toLatin1(start), end: toLatin1(end) };
+  const message = `range: start ${quoteKey(start)} is not below end ${quoteKey(end)} (the end is exclusive)`;
+  throw new RheaError("INVALID_ARGUMENT", message);
 }
 
 /**

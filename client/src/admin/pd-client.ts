@@ -2,18 +2,9 @@
  * Unary calls to PD: finds the member that leads, follows its hints and repeats within a deadline what can be repeated. Callers are the
  * administration, and the router for routes.
  */
-import {
-  RheaError,
-  isUnknownCall,
-  sleep,
-  type Clock,
-  type Net,
-  type Rng,
-  type RpcChannel,
-  type RpcMethod,
-  type Scheduler,
-} from "@rhea/common";
+import { RheaError, isUnknownCall, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
+import { OPENING_MS, backoffMs, type ClientEnvironment } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { CallOptions } from "../options.js";
 
@@ -21,21 +12,11 @@ import type { CallOptions } from "../options.js";
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 300;
-/** A new channel may take so long until its first answer; the network itself gives up sooner where nobody is. */
-const OPENING_MS = 8_000;
-
-/** What PD calls need from outside. */
-export interface PdEnvironment {
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-}
 
 export class PdClient {
   /** For every request: names the cluster as soon as it is known. */
   readonly header: KnownCluster;
-  readonly #env: PdEnvironment;
+  readonly #env: ClientEnvironment;
   /** Configured members first, then those learned from hints. */
   readonly #addresses: string[];
   readonly #channels = new Map<string, RpcChannel>();
@@ -44,7 +25,7 @@ export class PdClient {
   #leader = 0;
   #isClosed = false;
 
-  constructor(env: PdEnvironment, addresses: readonly string[], cluster: KnownCluster) {
+  constructor(env: ClientEnvironment, addresses: readonly string[], cluster: KnownCluster) {
     this.#env = env;
     this.#addresses = [...addresses];
     this.header = cluster;
@@ -99,7 +80,8 @@ export class PdClient {
         if (last === undefined || error.code !== "DEADLINE_EXCEEDED" || remainingMs >= ATTEMPT_TIMEOUT_MS) last = error;
         const isHint = this.#follow(error, address);
         const leftMs = deadlineMs - clock.monotonicMs();
-        const pauseMs = isHint && attempt < 4 ? 0 : this.#pauseMs(attempt);
+        const pauseMs =
+          isHint && attempt < 4 ? 0 : backoffMs(this.#env.rng, attempt - 1, MIN_BACKOFF_MS, MAX_BACKOFF_MS);
         if (leftMs <= pauseMs) throw this.#outOfTime(method.path, options.timeoutMs, attempt, last);
         if (pauseMs > 0) await sleep(this.#env.scheduler, pauseMs);
       }
@@ -175,11 +157,6 @@ export class PdClient {
     const channel = this.#channels.get(address);
     const openedMs = channel && this.#openedMs.get(channel);
     return openedMs !== undefined && this.#env.clock.monotonicMs() < openedMs + OPENING_MS;
-  }
-
-  #pauseMs(attempt: number): number {
-    const base = Math.min(MIN_BACKOFF_MS * 2 ** Math.min(attempt - 1, 10), MAX_BACKOFF_MS);
-    return base / 2 + this.#env.rng.int(Math.ceil(base / 2) + 1);
   }
 
   #onlyStrangers(path: string, strangers: ReadonlyMap<string, RheaError>): RheaError {

@@ -1,9 +1,9 @@
 /** Calls on lists of keys and on ranges. */
-import { CommandKind, LIMITS, ReadKind, type KeyValueInit } from "@rhea/proto";
-import { checkRange, detach, encodeBound, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
+import { CommandKind, LIMITS, ReadKind, type KeyValueInit, type KvResult } from "@rhea/proto";
+import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions, ReadOptions } from "../options.js";
 import { covers } from "../routing/route.js";
-import { fanOut, type Piece } from "./fan-out.js";
+import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { commandResult, readResult, sealCommand, submit, type Kit } from "./kit.js";
 import { WriteRecord } from "./partial-write.js";
 import { describeFailure } from "../sending/trail.js";
@@ -84,62 +84,40 @@ async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): 
   return values;
 }
 
-async function deleteRange(
+/** Writes region by region, and says whether all of them applied their part. Throws PartialWriteError. */
+async function writeInParts<P extends Piece>(
   kit: Kit,
-  start: Key | undefined,
-  end: Key | undefined,
-  options?: CallOptions,
-): Promise<void> {
-  const range = { start: encodeBound(start).toString("latin1"), end: encodeBound(end).toString("latin1") };
-  checkRange(range.start, range.end);
-  const record = new WriteRecord<RangePiece>("deleteRange");
-  const failures = await fanOut<RangePiece>(
-    kit,
-    [range],
-    {
-      name: "deleteRange",
-      cut: (_piece, from, to) => ({ start: from, end: to }),
-      command: ([part]) => ({
-        kind: CommandKind.CMD_DELETE_RANGE,
-        key: Buffer.from(part?.start ?? "", "latin1"),
-        endKey: Buffer.from(part?.end ?? "", "latin1"),
-      }),
-      onAnswer(part, result) {
-        commandResult(result);
-        record.answer(part, true);
-      },
-    },
-    options,
-  );
-  record.end(failures);
-}
-
-async function writeList(
-  kit: Kit,
-  name: string,
-  kind: CommandKind,
-  pieces: readonly EntryPiece[],
+  pieces: readonly P[],
+  work: Pick<FanOutWork<P>, "name" | "command" | "cut">,
   options: CallOptions | undefined,
 ): Promise<boolean> {
-  const record = new WriteRecord<EntryPiece>(name);
+  const record = new WriteRecord<P>(work.name);
   let isApplied = true;
-  const failures = await fanOut<EntryPiece>(
-    kit,
-    pieces,
-    {
-      name,
-      command: (part) => ({ kind, entries: part.map(({ entry }) => entry) }),
-      onAnswer(part, result) {
-        const { applied } = commandResult(result);
-        record.answer(part, applied);
-        isApplied &&= applied;
-      },
-    },
-    options,
-  );
-  record.end(failures);
+  const onAnswer = (part: readonly P[], result: KvResult): void => {
+    const { applied } = commandResult(result);
+    record.answer(part, applied);
+    isApplied &&= applied;
+  };
+  record.end(await fanOut(kit, pieces, { ...work, onAnswer }, options));
   return isApplied;
 }
+
+const listOf = (name: string, kind: CommandKind) => ({
+  name,
+  command: (part: readonly EntryPiece[]) => ({ kind, entries: part.map(({ entry }) => entry) }),
+});
+const PUT_ALL = listOf("putAll", CommandKind.CMD_PUT_LIST);
+const DELETE_ALL = listOf("deleteAll", CommandKind.CMD_DELETE_LIST);
+const COMPARE_AND_PUT_ALL = listOf("compareAndPutAll", CommandKind.CMD_COMPARE_AND_PUT_ALL);
+const DELETE_RANGE = {
+  name: "deleteRange",
+  cut: (_piece: RangePiece, start: string, end: string) => ({ start, end }),
+  command: ([part]: readonly RangePiece[]) => ({
+    kind: CommandKind.CMD_DELETE_RANGE,
+    key: Buffer.from(part?.start ?? "", "latin1"),
+    endKey: Buffer.from(part?.end ?? "", "latin1"),
+  }),
+};
 
 function compareInOneRegion(
   kit: Kit,
@@ -148,13 +126,9 @@ function compareInOneRegion(
 ): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const operation = new Operation({
-      name: "compareAndPutAll",
+      name: COMPARE_AND_PUT_ALL.name,
       routeKey: pieces[0]?.start ?? "",
-      seal: (sealed) =>
-        sealCommand(kit, sealed, {
-          kind: CommandKind.CMD_COMPARE_AND_PUT_ALL,
-          entries: pieces.map(({ entry }) => entry),
-        }),
+      seal: (sealed) => sealCommand(kit, sealed, COMPARE_AND_PUT_ALL.command(pieces)),
       span: {
         fits: (route) => pieces.every(({ start }) => covers(route, start)),
         divide: (divided) => {
@@ -179,13 +153,15 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       const pieces = entries.map(({ key, value }, index) =>
         toPiece({ key: encodeKey(key), value: encodeValue(value) }, index),
       );
-      await writeList(kit, "putAll", CommandKind.CMD_PUT_LIST, pieces, options);
+      await writeInParts(kit, pieces, PUT_ALL, options);
     },
     async deleteAll(keys, options) {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
-      await writeList(kit, "deleteAll", CommandKind.CMD_DELETE_LIST, pieces, options);
+      await writeInParts(kit, pieces, DELETE_ALL, options);
     },
-    deleteRange: (start, end, options) => deleteRange(kit, start, end, options),
+    async deleteRange(start, end, options) {
+      await writeInParts(kit, [encodeRange(start, end)], DELETE_RANGE, options);
+    },
     async compareAndPutAll(entries, options) {
       const pieces = entries.map(({ key, expect, update }, index) => {
         const expected = expect === undefined ? undefined : encodeValue(expect, "expect");
@@ -193,7 +169,7 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       });
       if (pieces.length === 0) return true;
       if (options?.perRegion !== true) return compareInOneRegion(kit, pieces, options);
-      return writeList(kit, "compareAndPutAll", CommandKind.CMD_COMPARE_AND_PUT_ALL, pieces, options);
+      return writeInParts(kit, pieces, COMPARE_AND_PUT_ALL, options);
     },
   };
 }

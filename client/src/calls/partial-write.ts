@@ -1,10 +1,10 @@
 /** The error of a write over several regions that came through in part, or not at all: it says of each key what became of it. */
 import { RheaError } from "@rhea/common";
+import { quoteKey } from "../keys.js";
 import type { PartFailure, Piece } from "./fan-out.js";
 
 /** Keys named in the message for each outcome. */
 const NAMED = 5;
-const MAX_NAME_LENGTH = 40;
 
 /** A key of the call's list, or a part of its range. */
 export interface WriteTarget {
@@ -110,11 +110,7 @@ function targetsOf(pieces: readonly Piece[]): WriteTarget[] {
 
 function namesOf(targets: readonly WriteTarget[]): string {
   const names = targets.slice(0, NAMED).map(({ key, end }) => {
-    return end === undefined ? nameOf(key) : `[${nameOf(key)}, ${end.length === 0 ? "end" : nameOf(end)})`;
+    return end === undefined ? quoteKey(key) : `[${quoteKey(key)}, ${end.length === 0 ? "end" : quoteKey(end)})`;
   });
   return names.join(", ") + (targets.length > NAMED ? ` and ${targets.length - NAMED} more` : "");
-}
-
-function nameOf(key: Buffer): string {
-  return JSON.stringify(key.subarray(0, MAX_NAME_LENGTH).toString()) + (key.length > MAX_NAME_LENGTH ? "..." : "");
 }

@@ -1,7 +1,7 @@
 /** Scans: paged over regions, each page linearizable, no snapshot over pages. */
 import { RheaError } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
-import { checkRange, detach, encodeBound, keyAfter, lastKeyBelow, ownBytes, type Key } from "../keys.js";
+import { detach, encodeRange, keyAfter, lastKeyBelow, ownBytes, type Key } from "../keys.js";
 import { timeoutOf, type ReadOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
@@ -127,12 +127,8 @@ function checkCount(value: number | undefined, name: string, max: number): numbe
 }
 
 function firstRequest(options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
-  const start = encodeBound(options?.start).toString("latin1");
-  const end = encodeBound(options?.end).toString("latin1");
-  checkRange(start, end);
   return {
-    start,
-    end,
+    ...encodeRange(options?.start, options?.end),
     isReverse,
     limit: 0,
     isKeysOnly: options?.returnValue === false,

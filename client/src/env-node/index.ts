@@ -1,8 +1,9 @@
 /** The client in Node: real clock, timers, randomness and gRPC. */
 import { RheaError, type Scheduler, type TlsFiles } from "@rhea/common";
 import { grpcNet, nodeClock, nodeRng } from "@rhea/common/env-node";
-import { createAdmin, createClient, type ClientEnvironment, type RheaClient } from "../client.js";
+import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
+import type { ClientEnvironment } from "../environment.js";
 import type { ConnectOptions } from "../options.js";
 
 /** Timers that keep the process alive: the client sets them only while a call is outstanding, and a caller awaits it. */

@@ -22,10 +22,6 @@ export class RangeCache {
     return this.#byId.get(regionId);
   }
 
-  get size(): number {
-    return this.#tree.size;
-  }
-
   /** All entries in key order. */
   routes(): Route[] {
     return this.#tree.valuesArray();

@@ -3,16 +3,9 @@
  * `calls/`; below it are the router and one connection per store. All state changes of an operation happen here, on the event loop,
  * never from within `send` of a stream.
  */
-import {
-  RheaError,
-  type Clock,
-  type Net,
-  type Rng,
-  type Scheduler,
-  type TimerHandle,
-  errorFromWire,
-} from "@rhea/common";
+import { RheaError, type TimerHandle, errorFromWire } from "@rhea/common";
 import type { KvResult } from "@rhea/proto";
+import { backoffMs, type ClientEnvironment } from "../environment.js";
 import type { ClientOptions } from "../options.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Router } from "../routing/router.js";
@@ -43,14 +36,6 @@ const STALL_MS = 100;
 /** Attempts one after the other without a pause. */
 const MAX_HOPS = 8;
 
-/** What the sender needs from outside. */
-export interface SenderEnvironment {
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-}
-
 export interface SenderStats extends Readonly<ConnectionStats> {
   readonly outstanding: number;
   readonly retries: number;
@@ -60,7 +45,7 @@ export interface SenderStats extends Readonly<ConnectionStats> {
 export class Sender {
   readonly sessions: Sessions;
   readonly #options: ClientOptions;
-  readonly #env: SenderEnvironment;
+  readonly #env: ClientEnvironment;
   readonly #router: Router;
   readonly #cluster: KnownCluster;
   readonly #connections = new Map<number, StoreConnection>();
@@ -92,7 +77,7 @@ export class Sender {
     else this.#failed(operation, error, from);
   };
 
-  constructor(options: ClientOptions, env: SenderEnvironment, router: Router, cluster: KnownCluster) {
+  constructor(options: ClientOptions, env: ClientEnvironment, router: Router, cluster: KnownCluster) {
     this.#options = options;
     this.#env = env;
     this.#router = router;
@@ -538,13 +523,11 @@ export class Sender {
   }
 
   #backOff(operation: Operation, maxMs: number, minMs: number): void {
-    const base = Math.min(MIN_BACKOFF_MS * 2 ** Math.min(operation.backoffs, 16), maxMs);
-    const jittered = base / 2 + this.#env.rng.int(Math.ceil(base / 2) + 1);
-    operation.backoffs++;
+    const pauseMs = backoffMs(this.#env.rng, operation.backoffs++, MIN_BACKOFF_MS, maxMs);
     operation.hops = 0;
     operation.tried = undefined;
     operation.state = "waiting";
-    operation.wakeAtMs = this.#env.clock.monotonicMs() + Math.max(jittered, minMs);
+    operation.wakeAtMs = this.#env.clock.monotonicMs() + Math.max(pauseMs, minMs);
     this.#waiting++;
     this.#arm();
   }
@@ -558,7 +541,7 @@ export class Sender {
   #settle(operation: Operation): void {
     this.#outstanding.delete(operation);
     operation.state = "done";
-    if (operation.onAbort !== undefined) this.#unwatch(operation);
+    this.#unwatch(operation);
     const { identity } = operation;
     if (identity !== undefined) identity.session.end(identity.seq);
   }

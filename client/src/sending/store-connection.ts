@@ -20,6 +20,7 @@ import {
   type KvResult,
   type RegionOperationsInit,
 } from "@rhea/proto";
+import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
 import type { Carrier, Operation } from "./operation.js";
@@ -31,9 +32,6 @@ const MIN_PAUSE_MS = 25;
 const MAX_PAUSE_MS = 200;
 /** Pause after silence: longer than an election in which the others replace a leader that hangs or is cut off. */
 const SILENT_PAUSE_MS = 2_000;
-
-/** A stream may take so long until the store's hello; the network itself gives up sooner where nobody is. */
-const OPENING_MS = 8_000;
 
 /** What the slowest line to a store is taken to carry. */
 const SLOW_BYTES_PER_MS = 1_000;
@@ -188,7 +186,7 @@ export class StoreConnection implements Carrier {
       return;
     }
     this.reset(error);
-    this.#probe();
+    if (this.#stream === undefined && !this.#isClosed) this.#open();
   }
 
   /** At most. */
@@ -196,10 +194,6 @@ export class StoreConnection implements Carrier {
     let unanswered = 0;
     for (const { bytes } of this.#inflight.values()) unanswered += bytes;
     return (this.#stream?.queuedBytes ?? 0) + Math.min(unanswered, HIDDEN_BYTES);
-  }
-
-  #probe(): void {
-    if (this.#stream === undefined && !this.#isClosed) this.#open();
   }
 
   #suspect(): void {
@@ -375,30 +369,22 @@ export class StoreConnection implements Carrier {
       this.reset(refusal);
       return false;
     }
-    if (hello.storeId !== this.storeId) {
-      this.#suspect();
-      this.reset(
-        new RheaError(
-          "UNAVAILABLE",
-          `store ${this.storeId} at ${this.address}: store ${hello.storeId} answers there, the address is out of date`,
-        ),
-      );
-      return false;
-    }
     this.#pauseMs = MIN_PAUSE_MS;
     this.suspectUntilMs = 0;
     this.silentUntilMs = 0;
     return true;
   }
 
-  #refusal({ error, clusterId }: NonNullable<KvResponses["hello"]>): RheaError | undefined {
+  #refusal({ error, clusterId, storeId }: NonNullable<KvResponses["hello"]>): RheaError | undefined {
     if (error !== null) return errorFromWire(error);
     try {
       this.#options.cluster.meet(clusterId, `the store at ${this.address}`);
-      return undefined;
     } catch (thrown) {
       return RheaError.from(thrown);
     }
+    if (storeId === this.storeId) return undefined;
+    const why = `store ${storeId} answers there, the address is out of date`;
+    return new RheaError("UNAVAILABLE", `store ${this.storeId} at ${this.address}: ${why}`);
   }
 
   #broken(error: Error | undefined): RheaError {

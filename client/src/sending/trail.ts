@@ -1,5 +1,6 @@
 /** What an operation went through, for the message of the error that ends it. */
-import { RheaError, type ErrorCode } from "@rhea/common";
+import { RheaError, fromLatin1, type ErrorCode } from "@rhea/common";
+import { quoteKey } from "../keys.js";
 import type { Operation } from "./operation.js";
 
 const MAX_KINDS = 8;
@@ -19,7 +20,7 @@ export function noteFailure(operation: Operation, storeId: number, what: string)
 export function describeFailure(operation: Operation, code: ErrorCode, why: string): RheaError {
   const { lastError, attempts } = operation;
   const maybeApplied = operation.maybeApplied || (operation.isWrite && operation.state === "sent");
-  const parts = [`${operation.name} ${keyText(operation.routeKey)}: ${why}, ${attempts} attempts`];
+  const parts = [`${operation.name} ${quoteKey(fromLatin1(operation.routeKey))}: ${why}, ${attempts} attempts`];
   if (operation.trail !== undefined) {
     const tried = [...operation.trail].map(([line, count]) => (count === 1 ? line : `${line} x${count}`));
     parts.push(`(${tried.join(", ")})`);
@@ -35,9 +36,4 @@ export function describeFailure(operation: Operation, code: ErrorCode, why: stri
     },
     cause: lastError,
   });
-}
-
-function keyText(key: string): string {
-  const text = Buffer.from(key.slice(0, 40), "latin1").toString();
-  return JSON.stringify(text) + (key.length > 40 ? "..." : "");
 }

@@ -1,22 +1,12 @@
 import assert from "node:assert/strict";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { FEATURE_LEVEL_KEY } from "../format/keys.js";
-import { Overlay } from "../overlay/overlay.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
-import { createFakeKv } from "../testing/fake-kv.js";
+import { createFakeKv, openOverlay } from "../testing/fake-kv.js";
 import { LevelInForce, readFeatureLevel } from "./feature-level.js";
 
 async function open() {
-  const kv = createFakeKv({});
-  const { markers } = await openTurnMarkers(kv);
-  const overlay = new Overlay({
-    pause: () => Promise.resolve(),
-    kv,
-    markers,
-    maxBytes: 1_000,
-    onFailed: (error) => assert.ifError(error),
-  });
-  return { kv, overlay, level: new LevelInForce(readFeatureLevel(kv), overlay) };
+  const kv = createFakeKv();
+  return { kv, level: new LevelInForce(readFeatureLevel(kv), await openOverlay(kv)) };
 }
 
 describe("the feature level that a store knows", () => {

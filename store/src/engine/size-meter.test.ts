@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CommandKind } from "@rhea/proto";
-import { REGION, bytes, execute, open, put, settled } from "../testing/test-engine.js";
+import { bytes, execute, open, put, settled } from "../testing/test-engine.js";
 import { measureRegion } from "./size-meter.js";
 
 describe("measuring a region", () => {
@@ -10,9 +10,7 @@ describe("measuring a region", () => {
     for (let i = 1; i < 10; i++) {
       await execute(subject, { kind: CommandKind.CMD_GET_SEQUENCE, key: bytes(String.fromCharCode(97 + i)), step: 1 });
     }
-    const region = subject.engine.internal(REGION);
-    assert.ok(region);
-    const { keys, middleKey = "" } = await settled(subject.env, measureRegion(region));
+    const { keys, middleKey = "" } = await settled(subject.env, measureRegion(subject.internal));
     assert.equal(keys, 10);
     assert.match(middleKey, /^[efg]$/);
   });

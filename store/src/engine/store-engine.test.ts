@@ -1,21 +1,23 @@
 import assert from "node:assert/strict";
 import { Command, CommandKind, ReadKind, type CommandInit } from "@rhea/proto";
-import { RheaError, type Disk } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { encodeEntry } from "../format/entry.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
-import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { FakeRaft } from "../testing/fake-raft.js";
-import { createVirtualEnv } from "../testing/virtual-env.js";
 import type { RegionHandle } from "./api.js";
-import { REGION, bytes, execute, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
+import {
+  REGION,
+  bytes,
+  execute,
+  get,
+  open,
+  put,
+  refused,
+  restart,
+  settled,
+  type Subject,
+} from "../testing/test-engine.js";
 
 const CLIENT = Buffer.alloc(16, 1);
-
-/** What a crash would leave of the key-value engine. */
-async function durable({ kv }: Subject): Promise<FakeKv> {
-  const rows = await kv.snapshot().iterate({ start: "", end: "" }).next(1_000);
-  return createFakeKv(Object.fromEntries(rows.map(({ key, value }) => [key, value.toString("latin1")])));
-}
 
 describe("store engine", () => {
   it("puts and gets, also from the entry's bytes alone", async () => {
@@ -54,8 +56,7 @@ describe("store engine", () => {
     const again = await execute(subject, command);
     assert.deepEqual([first.sequenceStart, first.sequenceEnd], [0, 10]);
     assert.deepEqual(again, first);
-    await settled(subject.env, subject.engine.close());
-    const reopened = await open(subject.kv, subject.env, subject.raft);
+    const reopened = await restart(subject);
     assert.deepEqual(await execute(reopened, command), first);
     const later = await execute(reopened, { ...command, seq: 4, lowestOutstanding: 4 });
     assert.equal(later.sequenceStart, 10);
@@ -70,7 +71,7 @@ describe("store engine", () => {
     await put(subject, "b", "2");
     await put(subject, "a", "3");
     assert.ok(subject.region.appliedIndex > 6);
-    const reopened = await open(await durable(subject), subject.env, subject.raft);
+    const reopened = await open({ ...subject, kv: subject.kv.clone() });
     await subject.env.time.settle();
     assert.equal(await get(reopened, "a"), "3");
     assert.equal(await get(reopened, "b"), "2");
@@ -84,7 +85,7 @@ describe("store engine", () => {
       await subject.env.time.settle();
     }
     subject.kv.lose("Lm\0\0\0\0\0\0\0\x02");
-    const reopened = await open(subject.kv, subject.env, subject.raft);
+    const reopened = await open(subject);
     assert.equal(reopened.engine.faults()[0]?.error.code, "CORRUPTION");
     assert.match(reopened.engine.faults()[0]?.error.message ?? "", /lost batch 2/);
     await refused(put(reopened, "a", "2"), "NOT_LEADER");
@@ -101,14 +102,9 @@ describe("store engine", () => {
     }
     await settled(subject.env, subject.region.split(bytes("m"), 20, [21]));
     subject.kv.lose("Lm\0\0\0\0\0\0\0\x02");
-    const { engine } = await open(subject.kv, subject.env, subject.raft);
-    assert.deepEqual(
-      engine
-        .faults()
-        .map(({ regionId }) => regionId)
-        .sort(),
-      [REGION, 20],
-    );
+    const { engine } = await open(subject);
+    const faulty = engine.faults().map(({ regionId }) => regionId);
+    assert.deepEqual(faulty.sort(), [REGION, 20]);
   });
 
   it("refuses bad commands before the log", async () => {
@@ -154,7 +150,7 @@ describe("store engine", () => {
     void subject.region.execute(range);
     await subject.env.time.settle();
     subject.raft.isCutOff = true;
-    const reopened = await open(await durable(subject), subject.env, subject.raft);
+    const reopened = await open({ ...subject, kv: subject.kv.clone() });
     const stale = (key: string) =>
       settled(subject.env, reopened.region.read({ kind: ReadKind.READ_GET, key: bytes(key), stale: true }));
     await refused(stale("a2"), "LEADER_NOT_AVAILABLE");
@@ -202,8 +198,8 @@ describe("store engine", () => {
 
   it("sends readers of a peer that cannot go on to the others, whatever the reason", async () => {
     const subject = await open();
-    const region = subject.engine.internal(REGION);
-    assert.ok(region?.node);
+    const { internal: region } = subject;
+    assert.ok(region.node);
     const why = "its snapshot overlaps region 9 on this store";
     region.node = { ...region.node, readIndex: () => Promise.reject(new RheaError("OPERATION_REFUSED", why)) };
     const error = await refused(get(subject, "a"), "LEADER_NOT_AVAILABLE");
@@ -213,8 +209,8 @@ describe("store engine", () => {
 
   it("takes only deletes while a volume is short of space", async () => {
     const free = { bytes: 1 << 30 };
-    const disk = { space: async () => ({ freeBytes: free.bytes, totalBytes: 1 << 40 }) } as unknown as Disk;
-    const subject = await open(createFakeKv({}), createVirtualEnv(disk));
+    const subject = await open();
+    subject.env.disk.space = async () => ({ freeBytes: free.bytes, totalBytes: 1 << 40 });
     await put(subject, "a", "1");
     free.bytes = 1 << 20;
     await subject.env.time.advance(1_000);
@@ -230,18 +226,16 @@ describe("store engine", () => {
     const subject = await open();
     assert.equal(subject.engine.featureLevel, 1);
     const data = encodeEntry({ stamp: 1, version: 1, confVer: 1, featureLevel: 2 });
-    subject.engine.internal(REGION)?.node?.apply({ data });
+    subject.internal.node?.apply({ data });
     await subject.env.time.settle();
     assert.equal(subject.engine.featureLevel, 2);
-    await settled(subject.env, subject.engine.close());
-    const again = await open(subject.kv, subject.env, subject.raft);
+    const again = await restart(subject);
     assert.equal(again.engine.featureLevel, 2);
   });
 
   it("puts the peer into error at a command version that it does not know", async () => {
     const subject = await open();
-    const region = subject.engine.internal(REGION);
-    region?.node?.apply({ data: Buffer.from([99, 1, 2]) });
+    subject.internal.node?.apply({ data: Buffer.from([99, 1, 2]) });
     await subject.env.time.settle();
     assert.equal(subject.engine.faults()[0]?.error.code, "VERSION_UNSUPPORTED");
     await refused(put(subject, "a", "1"), "NOT_LEADER");
@@ -255,7 +249,7 @@ describe("a peer that cannot go on", () => {
     const take = { kind: CommandKind.CMD_GET_SEQUENCE, key: bytes("s"), step: 1 };
     const commands = [encode(take), encode({ kind: CommandKind.CMD_LOCK, key: bytes("s") })];
     const data = encodeEntry({ stamp: 1, version: 1, confVer: 1, featureLevel: 1, commands });
-    subject.engine.internal(REGION)?.node?.apply({ data });
+    subject.internal.node?.apply({ data });
     await subject.env.time.settle();
     assert.equal(subject.engine.faults()[0]?.error.code, "VERSION_UNSUPPORTED");
     await settled(subject.env, subject.engine.close());
@@ -267,9 +261,7 @@ describe("a peer that cannot go on", () => {
     const { region } = subject;
     await put(subject, "a", "1");
     await subject.env.time.settle();
-    const batch = subject.kv.batch();
-    batch.put("da", Buffer.from([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]));
-    await subject.kv.write(batch);
+    subject.kv.plant("da", Buffer.from([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]));
     const write = (kind: CommandKind, key: string) => {
       const command = { kind, key: bytes(key), value: bytes("2"), step: 1 };
       return refused(settled(subject.env, region.execute(command)), "CORRUPTION");
@@ -345,8 +337,7 @@ describe("split", () => {
     await put(subject, "x", "1");
     await splitAt(subject, "m");
     await settled(subject.env, subject.engine.close());
-    const raft = new FakeRaft(subject.env.scheduler);
-    const reopened = await open(subject.kv, subject.env, raft);
+    const reopened = await open({ kv: subject.kv, env: subject.env }); // with an empty log
     assert.equal(reopened.engine.region(20)?.getLocal(bytes("x"))?.toString(), "1");
     assert.equal(reopened.engine.region(20)?.appliedIndex, 5);
     assert.equal(reopened.engine.faults().length, 1, "the parent has data but no log: condemned");

@@ -8,10 +8,8 @@ import { DiskRoom } from "../engine/disk-room.js";
 import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { Overlay } from "../overlay/overlay.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
 import { SessionTable } from "../sessions/session-table.js";
-import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
+import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
 import type { StoredRegion } from "../region/region.js";
 import { KeptData } from "./kept-data.js";
@@ -65,10 +63,13 @@ describe("kept data", () => {
     asked: number;
   }
 
-  async function open(kv: FakeKv, env = createVirtualEnv(nodeDisk), directory = join(root, "kept")): Promise<Subject> {
-    const { markers } = await openTurnMarkers(kv);
+  async function open(
+    kv: FakeKv,
+    env = createVirtualEnv({ disk: nodeDisk }),
+    directory = join(root, "kept"),
+  ): Promise<Subject> {
     const onFailed = (error: Error): void => assert.ifError(error);
-    const overlay = new Overlay({ pause: () => Promise.resolve(), kv, markers, maxBytes: 1 << 20, onFailed });
+    const overlay = await openOverlay(kv);
     const keptIn = (range: KeyRange): KeyRange[] => subject.kept.inEngine(range);
     const clears = new PendingClears({ kv, overlay, owned: () => [], kept: keptIn, logger: env.logger, onFailed });
     const subject: Subject = {
@@ -100,6 +101,13 @@ describe("kept data", () => {
     return subject;
   }
 
+  /** A store that has just begun to keep the region's rows. */
+  async function keeping(): Promise<Subject> {
+    const subject = await open(createFakeKv(ROWS));
+    subject.kept.keep(region, "it was removed");
+    return subject;
+  }
+
   async function pass(subject: Subject, ms: number, isShort = false): Promise<void> {
     await subject.env.time.advance(ms);
     subject.kept.tick(isShort);
@@ -111,8 +119,7 @@ describe("kept data", () => {
   }
 
   it("stay for their time, which no start and no wall clock shortens, and go when a quorum elsewhere holds them", async () => {
-    const first = await open(createFakeKv(ROWS));
-    first.kept.keep(region, "it was removed");
+    const first = await keeping();
     await pass(first, KEEP_MS - 100_000);
     assert.equal(first.kept.list()[0]?.leftMs, 100_000);
     await over(first.env, first.kept.close());
@@ -131,9 +138,8 @@ describe("kept data", () => {
   });
 
   it("stay beyond their time as long as no quorum elsewhere holds them, and where the disk is short of space too", async () => {
-    const subject = await open(createFakeKv(ROWS));
+    const subject = await keeping();
     subject.isHeldElsewhere = false;
-    subject.kept.keep(region, "it was removed");
     await pass(subject, KEEP_MS, true);
     assert.equal(subject.kept.list()[0]?.isUnproven, true);
     await pass(subject, 1_000);
@@ -166,8 +172,7 @@ describe("kept data", () => {
   });
 
   it("go to files when their range is needed, where they last for the rest of their time", async () => {
-    const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
     await over(subject.env, subject.kept.vacate({ start: "m", end: "" }));
     assert.equal(subject.kept.list()[0]?.place, "engine", "the range beside it was needed");
     await over(subject.env, subject.kept.vacate({ start: "c", end: "d" }));
@@ -189,8 +194,7 @@ describe("kept data", () => {
   });
 
   it("are cleared, not written to files, where the disk is short of space and others hold them", async () => {
-    const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
     subject.isHeldElsewhere = false;
     await pass(subject, 1_000, true);
     subject.isHeldElsewhere = true;
@@ -202,8 +206,7 @@ describe("kept data", () => {
   });
 
   it("are written to files once, though two ask for the range and one of them late", async () => {
-    const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
     subject.isHeldElsewhere = false;
     await pass(subject, 1_000, true);
     let answer: () => void = () => undefined;
@@ -217,8 +220,7 @@ describe("kept data", () => {
   });
 
   it("are not taken away by a clear of their range that was not theirs", async () => {
-    const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
     subject.clears.add({ start: "a", end: "d" });
     await over(subject.env, subject.clears.finish({ start: "", end: "" }));
     assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
@@ -226,9 +228,8 @@ describe("kept data", () => {
   });
 
   it("stay when somebody asks for that in time, and say so when it is too late", async () => {
-    const kv = createFakeKv(ROWS);
-    const subject = await open(kv);
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
+    const { kv } = subject;
     const clearRange = kv.clearRange.bind(kv);
     let wish: Promise<string> | undefined;
     kv.clearRange = async (start, end) => {
@@ -246,8 +247,7 @@ describe("kept data", () => {
   });
 
   it("stay when somebody asks for that while a new peer needs the range and the others are asked", async () => {
-    const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
     subject.isHeldElsewhere = false;
     await pass(subject, 1_000, true);
     subject.isHeldElsewhere = true;
@@ -265,7 +265,7 @@ describe("kept data", () => {
     ["does not fit", { syncDir: async () => Promise.reject(new Error("ENOSPC: no space left on device")) }],
   ] as const) {
     it(`stay under their keys, and leave no files behind, where a copy of them ${why}`, async () => {
-      const subject = await open(createFakeKv(ROWS), createVirtualEnv({ ...nodeDisk, ...disk }));
+      const subject = await open(createFakeKv(ROWS), createVirtualEnv({ disk: { ...nodeDisk, ...disk } }));
       subject.kept.keep(region, "it was removed");
       subject.isHeldElsewhere = false;
       await assert.rejects(over(subject.env, subject.kept.vacate({ start: "", end: "" })));
@@ -288,15 +288,14 @@ describe("kept data", () => {
   });
 
   it("are whole after a crash at any step on their way into files, and the freed range is empty", async () => {
-    const kv = createFakeKv(ROWS);
-    const subject = await open(kv);
-    subject.kept.keep(region, "it was removed");
+    const subject = await keeping();
+    const { kv } = subject;
     subject.kept.tick(false);
     const states = freezeEachStep(kv, join(root, "kept"));
     await over(subject.env, subject.kept.vacate({ start: "a", end: "z" }));
     assert.ok(states.length >= 6, String(states.length));
     for (const [step, state] of states.entries()) {
-      const crashed = await over(subject.env, open(state.kv, createVirtualEnv(nodeDisk), state.directory));
+      const crashed = await over(subject.env, open(state.kv, createVirtualEnv({ disk: nodeDisk }), state.directory));
       assert.deepEqual(await over(crashed.env, keptRows(crashed.kept, 1)), KEPT, `step ${step}`);
       await over(crashed.env, crashed.kept.vacate({ start: "b", end: "m" }));
       assert.equal(await userKeys(state.kv), "da,dz", `step ${step}`);

@@ -9,8 +9,7 @@ import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states
 import type { Region } from "../region/region.js";
 import { loadSnapshot } from "../region/snapshot-load.js";
 import { saveSnapshot } from "../region/snapshot-save.js";
-import { createFakeKv } from "../testing/fake-kv.js";
-import { REGION, bytes, open, put, settled, type Subject } from "../testing/test-engine.js";
+import { REGION, bytes, leave, open, put, settled, tell, type Subject } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 
 const CHILD = 20;
@@ -41,8 +40,8 @@ describe("a snapshot that lands over older data", () => {
 
   /** Splits at "m"; the right half is region 20. */
   async function openSplit(directory: string, value: string): Promise<Subject> {
-    const env = createVirtualEnv(diskAt(join(root, directory)));
-    const subject = await open(createFakeKv({}), env);
+    const env = createVirtualEnv({ disk: diskAt(join(root, directory)) });
+    const subject = await open({ env });
     await put(subject, "x", value);
     await put(subject, "a", "1");
     await settled(env, subject.region.split(bytes("m"), CHILD, [21]));
@@ -50,21 +49,6 @@ describe("a snapshot that lands over older data", () => {
   }
 
   const childOf = ({ engine }: Subject): Region => engine.internal(CHILD) as Region;
-
-  /** This store's peer of region 20 is removed. */
-  async function leave({ raft, env }: Subject): Promise<void> {
-    const [self, other] = [1, 2].map((storeId) => ({ peerId: CHILD + storeId, storeId, role: "voter" as const }));
-    assert.ok(self !== undefined && other !== undefined);
-    raft.changeMembers(CHILD, { action: "addVoter", peer: other }, [self, other]);
-    raft.changeMembers(CHILD, { action: "remove", peer: self }, [other]);
-    await env.time.settle();
-  }
-
-  /** A leader's message makes a new one. */
-  function comeBack({ raft }: Subject): void {
-    const from = { fromPeer: 22, fromStore: 2, term: 7, epoch: { confVer: 9, version: 2 } };
-    raft.options?.onUnknownPeer?.({ ...from, groupId: CHILD, toPeer: 23, startKey: bytes("m"), endKey: bytes("") });
-  }
 
   async function land(subject: Subject, saved: SavedSnapshot, regionId = CHILD): Promise<void> {
     const files = { directory: join(root, "sent") } as SnapshotFiles;
@@ -85,11 +69,11 @@ describe("a snapshot that lands over older data", () => {
 
     const subject = await openSplit("subject", "old");
     const { kv, raft } = subject;
-    await leave(subject);
+    await leave(subject, CHILD);
     await check(subject, "kept");
 
     const states = freezeEachStep(kv, join(root, "subject"));
-    comeBack(subject);
+    tell(subject, CHILD, 23, "m");
     await land(subject, saved);
     await check(subject, "landed");
     assert.ok(states.length > 8, String(states.length));
@@ -97,7 +81,10 @@ describe("a snapshot that lands over older data", () => {
     raft.installing = CHILD;
     for (const [step, state] of states.entries()) {
       const name = `step ${step}`;
-      const restarted = await over(subject.env, open(state.kv, createVirtualEnv(diskAt(state.directory)), raft));
+      const restarted = await over(
+        subject.env,
+        open({ kv: state.kv, env: createVirtualEnv({ disk: diskAt(state.directory) }), raft }),
+      );
       await check(restarted, name);
       await land(restarted, saved);
       await check(restarted, `${name}, landed`);
@@ -113,8 +100,8 @@ describe("a snapshot that lands over older data", () => {
     const later = { regionId: CHILD, start: "m", end: "", epoch: { confVer: 99, version: 9 }, peers: [] };
     for (let removedAt = 0; ; removedAt++) {
       const subject = await openSplit(`subject-${removedAt}`, "old");
-      await leave(subject);
-      comeBack(subject);
+      await leave(subject, CHILD);
+      tell(subject, CHILD, 23, "m");
       const { engine, kv } = subject;
       let removed: Promise<boolean> | undefined;
       let steps = 0;
@@ -139,9 +126,9 @@ describe("a snapshot that lands over older data", () => {
   it("leaves what a lagging replica has of a region that split off whole after a crash at any step", async () => {
     const source = await openSplit("source", "new");
     mkdirSync(join(root, "sent"));
-    const saved = await over(source.env, saveSnapshot(source.engine.internal(REGION) as Region, join(root, "sent")));
+    const saved = await over(source.env, saveSnapshot(source.internal, join(root, "sent")));
 
-    const subject = await open(createFakeKv({}), createVirtualEnv(diskAt(join(root, "subject"))));
+    const subject = await open({ env: createVirtualEnv({ disk: diskAt(join(root, "subject")) }) });
     await put(subject, "x", "old");
     const { kv, raft } = subject;
     const states = freezeEachStep(kv, join(root, "subject"));
@@ -152,7 +139,10 @@ describe("a snapshot that lands over older data", () => {
     raft.installing = REGION;
     for (const [step, state] of states.entries()) {
       const name = `step ${step}`;
-      const restarted = await over(subject.env, open(state.kv, createVirtualEnv(diskAt(state.directory)), raft));
+      const restarted = await over(
+        subject.env,
+        open({ kv: state.kv, env: createVirtualEnv({ disk: diskAt(state.directory) }), raft }),
+      );
       await land(restarted, saved, REGION);
       await check(restarted, `${name}, landed`);
       assert.equal(restarted.region.getLocal(bytes("a"))?.toString(), "1", name);

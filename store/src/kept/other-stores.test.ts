@@ -10,7 +10,7 @@ describe("the other stores of a cluster", () => {
     const peers = [2, 3, 4].map((storeId) => ({ peerId: storeId * 10, storeId, role: PeerRole.VOTER }));
     const region: RegionDescriptor = { regionId: 10, start: "", end: "", epoch: { confVer: 3, version: 1 }, peers };
     const others = new OtherStores({
-      env: createVirtualEnv(undefined, storesThatHold(new Map([[3, [region]]]))),
+      env: createVirtualEnv({ net: storesThatHold(new Map([[3, [region]]])) }),
       clusterId: 1,
       storeId: 1,
       resolveStore: (storeId) => `store-${storeId === 2 ? 3 : storeId}:1`,

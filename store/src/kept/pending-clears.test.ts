@@ -1,28 +1,24 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import { settle } from "@rhea/testkit";
+import type { KeyRange } from "../format/descriptor.js";
 import { PENDING_CLEAR_RANGE } from "../format/keys.js";
-import { Overlay } from "../overlay/overlay.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
-import { createFakeKv } from "../testing/fake-kv.js";
+import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { PendingClears, subtractRanges } from "./pending-clears.js";
+
+async function start(kv: FakeKv, owned: readonly KeyRange[] = []) {
+  const overlay = await openOverlay(kv);
+  const ranges = { owned: () => owned, kept: () => [] };
+  const clears = new PendingClears({ kv, overlay, ...ranges, logger: silentLogger, onFailed: assert.ifError });
+  clears.start();
+  return { overlay, clears };
+}
 
 describe("pending clears", () => {
   it("frees a range only once no record of the clear is left, so that none can hit what comes next", async () => {
     const kv = createFakeKv({ da: "1", dz: "2" });
-    const { markers } = await openTurnMarkers(kv);
-    const fail = (error: Error): void => assert.ifError(error);
-    const overlay = new Overlay({ pause: () => Promise.resolve(), kv, markers, maxBytes: 1 << 20, onFailed: fail });
-    const clears = new PendingClears({
-      kv,
-      overlay,
-      owned: () => [],
-      kept: () => [],
-      logger: silentLogger,
-      onFailed: fail,
-    });
+    const { overlay, clears } = await start(kv);
     const records = (): Promise<readonly unknown[]> => kv.iterate(PENDING_CLEAR_RANGE).next(10);
-    clears.start();
     clears.add({ start: "a", end: "m" });
     overlay.endTurn();
     const clearRange = kv.clearRange.bind(kv);
@@ -48,12 +44,7 @@ describe("pending clears", () => {
 
   it("leave alone what a live region owns, also where they were asked to clear everything", async () => {
     const kv = createFakeKv({ da: "1", dm: "2", dz: "3", sm: "4", sz: "5" });
-    const { markers } = await openTurnMarkers(kv);
-    const fail = (error: Error): void => assert.ifError(error);
-    const overlay = new Overlay({ pause: () => Promise.resolve(), kv, markers, maxBytes: 1 << 20, onFailed: fail });
-    const owned = () => [{ start: "b", end: "n" }];
-    const clears = new PendingClears({ kv, overlay, owned, kept: () => [], logger: silentLogger, onFailed: fail });
-    clears.start();
+    const { clears } = await start(kv, [{ start: "b", end: "n" }]);
     clears.add({ start: "", end: "" });
     await clears.finish({ start: "", end: "" });
     const left = await kv.iterate({ start: "d", end: "t" }).next(10);

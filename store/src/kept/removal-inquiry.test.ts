@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import { storesThatHold } from "../testing/fake-stores.js";
+import { storesThatHold, type Others } from "../testing/fake-stores.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { OtherStores } from "./other-stores.js";
 import { RemovalInquiries } from "./removal-inquiry.js";
@@ -13,9 +13,9 @@ function region(confVer: number, stores: readonly number[]): RegionDescriptor {
 }
 
 /** Store 1 is told that its peer 10 was removed; `answers` is what the others say. */
-function inquire(toldOf: readonly number[], others: Parameters<typeof storesThatHold>[1] = {}) {
+function inquire(toldOf: readonly number[], others: Others = {}) {
   const answers = new Map<number, RegionDescriptor[]>();
-  const env = createVirtualEnv(undefined, storesThatHold(answers, others));
+  const env = createVirtualEnv({ net: storesThatHold(answers, others) });
   const stores = new OtherStores({ env, clusterId: 1, storeId: 1, resolveStore: (storeId) => `store-${storeId}:1` });
   const inquiries = new RemovalInquiries(stores, env.scheduler, silentLogger);
   const peer = { regionId: 7, peerId: 10, descriptor: region(3, [1, 2, 3]), hasLeft: false, state: "live" };
@@ -24,11 +24,7 @@ function inquire(toldOf: readonly number[], others: Parameters<typeof storesThat
     result.confVer = epoch?.confVer ?? "stays";
   };
   void inquiries.confirm(peer, toldOf).then(done);
-  const pass = async (ms: number): Promise<void> => {
-    await env.time.settle();
-    await env.time.advance(ms);
-    await env.time.settle();
-  };
+  const pass = (ms: number) => env.time.advance(ms);
   return { pass, answers, peer, inquiries, result };
 }
 

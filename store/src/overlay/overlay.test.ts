@@ -2,23 +2,11 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { RheaError } from "@rhea/common";
 import { inSlices } from "../kv/engine.js";
-import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { Overlay } from "./overlay.js";
-import { TurnMarkers, openTurnMarkers } from "./turn-markers.js";
+import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
+import type { Overlay } from "./overlay.js";
+import { openTurnMarkers, type TurnMarkers } from "./turn-markers.js";
 
 const ALL = { start: "d", end: "e" };
-
-function open(kv: FakeKv, maxBytes = 1 << 20): { overlay: Overlay; failures: RheaError[] } {
-  const failures: RheaError[] = [];
-  const overlay = new Overlay({
-    pause: () => Promise.resolve(),
-    kv,
-    markers: new TurnMarkers(kv),
-    maxBytes,
-    onFailed: (error) => failures.push(error),
-  });
-  return { overlay, failures };
-}
 
 async function rows(overlay: Overlay, range: { start: string; end: string; reverse?: boolean }): Promise<string[]> {
   const iterator = overlay.iterate(range);
@@ -32,7 +20,7 @@ async function rows(overlay: Overlay, range: { start: string; end: string; rever
 describe("overlay", () => {
   it("shows writes and deletes before the engine has them", async () => {
     const kv = createFakeKv({ d1: "old", d2: "old" });
-    const { overlay } = open(kv);
+    const overlay = await openOverlay(kv);
     kv.hold();
     overlay.put("d1", Buffer.from("new"));
     overlay.put("d2", undefined);
@@ -47,8 +35,8 @@ describe("overlay", () => {
   });
 
   it("gathers all turns that came during a batch into the next one", async () => {
-    const kv = createFakeKv({});
-    const { overlay } = open(kv);
+    const kv = createFakeKv();
+    const overlay = await openOverlay(kv);
     kv.hold();
     for (let i = 0; i < 20; i++) {
       overlay.put(`d${i}`, Buffer.from("x"));
@@ -61,8 +49,8 @@ describe("overlay", () => {
   });
 
   it("takes a participant's records with the batch that has its writes and reports it durable only then", async () => {
-    const kv = createFakeKv({});
-    const { overlay } = open(kv);
+    const kv = createFakeKv();
+    const overlay = await openOverlay(kv);
     let applied = 1;
     let durable = 0;
     const participant = {
@@ -91,7 +79,7 @@ describe("overlay", () => {
 
   it("keeps a walk at the moment it was begun while turns and batches go on", async () => {
     const kv = createFakeKv({ d1: "a", d3: "a" });
-    const { overlay } = open(kv);
+    const overlay = await openOverlay(kv);
     overlay.put("d2", Buffer.from("a"));
     const iterator = overlay.iterate(ALL);
     overlay.put("d1", Buffer.from("b"));
@@ -112,7 +100,7 @@ describe("overlay", () => {
       const rows = iterate(range);
       return { next: () => rows.next(1), close: () => rows.close() };
     };
-    const { overlay } = open(kv);
+    const overlay = await openOverlay(kv);
     for (const key of ["d4", "d5", "d6"]) overlay.put(key, Buffer.alloc(200_000));
     const slices: string[] = [];
     for await (const rows of inSlices(overlay.iterate(ALL), 256)) slices.push(rows.map(({ key }) => key).join());
@@ -120,8 +108,8 @@ describe("overlay", () => {
   });
 
   it("is full over its bound, makes apply wait over twice of it, and lets go when the batch is done", async () => {
-    const kv = createFakeKv({});
-    const { overlay } = open(kv, 1_000);
+    const kv = createFakeKv();
+    const overlay = await openOverlay(kv, { maxBytes: 1_000 });
     kv.hold();
     const apply = (key: string) => overlay.whenRoom(() => overlay.put(key, Buffer.alloc(1_001)));
     assert.equal(apply("d1"), undefined);
@@ -139,8 +127,8 @@ describe("overlay", () => {
   });
 
   it("lets those who wait for room apply in order, and only as many as there is room for", async () => {
-    const kv = createFakeKv({});
-    const { overlay } = open(kv, 1_000);
+    const kv = createFakeKv();
+    const overlay = await openOverlay(kv, { maxBytes: 1_000 });
     let most = 0;
     const order: number[] = [];
     const apply = (region: number) =>
@@ -160,8 +148,8 @@ describe("overlay", () => {
   });
 
   it("tells whoever waited for room how applying failed", async () => {
-    const kv = createFakeKv({});
-    const { overlay } = open(kv, 1);
+    const kv = createFakeKv();
+    const overlay = await openOverlay(kv, { maxBytes: 1 });
     kv.hold();
     overlay.put("d1", Buffer.alloc(100));
     overlay.endTurn();
@@ -173,8 +161,9 @@ describe("overlay", () => {
   });
 
   it("fails for good at the first failed batch and says so once", async () => {
-    const kv = createFakeKv({});
-    const { overlay, failures } = open(kv);
+    const kv = createFakeKv();
+    const failures: RheaError[] = [];
+    const overlay = await openOverlay(kv, { onFailed: (error) => failures.push(error) });
     kv.failNext();
     overlay.put("d1", Buffer.from("x"));
     await assert.rejects(overlay.flush(), { code: "DISK_FAILED" });
@@ -194,7 +183,7 @@ describe("overlay", () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { maxLength: 60 }), async (actions) => {
         const kv = createFakeKv({ da: "0", dc: "0" });
-        const { overlay } = open(kv);
+        const overlay = await openOverlay(kv);
         const model = new Map([
           ["da", "0"],
           ["dc", "0"],
@@ -248,15 +237,8 @@ describe("overlay", () => {
 
 describe("turn markers", () => {
   const participant = (regionId: number) => ({ regionId, collect: () => () => undefined });
-  async function write(kv: FakeKv, regions: number[][], opened?: TurnMarkers): Promise<void> {
-    const markers = opened ?? (await openTurnMarkers(kv)).markers;
-    const overlay = new Overlay({
-      pause: () => Promise.resolve(),
-      kv,
-      markers,
-      maxBytes: 1_000,
-      onFailed: (error) => assert.ifError(error),
-    });
+  async function write(kv: FakeKv, regions: number[][], markers?: TurnMarkers): Promise<void> {
+    const overlay = await openOverlay(kv, markers && { markers });
     for (const turn of regions) {
       for (const region of turn) overlay.markDirty(participant(region));
       await overlay.flush();
@@ -264,14 +246,14 @@ describe("turn markers", () => {
   }
 
   it("are whole after ordinary batches, also over a reopen", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     await write(kv, [[1], [2]]);
     await write(kv, [[3]]);
     assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
   });
 
   it("name the regions of a batch that the engine lost", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     await write(kv, [[1], [2, 3], [4], [5]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
     const { check } = await openTurnMarkers(kv);
@@ -279,7 +261,7 @@ describe("turn markers", () => {
   });
 
   it("blame a lost batch also on what split off later, but not on what had split off before", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     const { markers } = await openTurnMarkers(kv);
     const split = async (child: number, parent: number): Promise<void> => {
       markers.markSplit(child, parent);
@@ -295,7 +277,7 @@ describe("turn markers", () => {
   });
 
   it("blame a lost batch on no peer that came after it was dealt with", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     await write(kv, [[1], [2], [3]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
     const { check, markers } = await openTurnMarkers(kv);
@@ -306,7 +288,7 @@ describe("turn markers", () => {
   });
 
   it("stay few while batches hold nothing but local records, and go only once the engine has no log of them", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     const reclaimed: string[] = [];
     kv.reclaim = async (start) => void reclaimed.push(start);
     const count = async () => (await kv.iterate({ start: "Lm", end: "Ln" }).next(100_000)).length;
@@ -320,7 +302,7 @@ describe("turn markers", () => {
   });
 
   it("miss the very first batches too, which leave no gap between others", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     await write(kv, [[1], [2], [3], [4]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x01");
     assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "lost", regions: new Set([1]), sequence: 1 });
@@ -333,7 +315,7 @@ describe("turn markers", () => {
   });
 
   it("trust no region when two batches in a row are lost", async () => {
-    const kv = createFakeKv({});
+    const kv = createFakeKv();
     await write(kv, [[1], [2], [3], [4]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
     kv.lose("Lm\0\0\0\0\0\0\0\x03");

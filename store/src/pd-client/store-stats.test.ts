@@ -1,27 +1,14 @@
 import assert from "node:assert/strict";
-import type { HostStats } from "@rhea/raft";
-import type { RegionDescriptor } from "../format/descriptor.js";
-import { createFakeKv } from "../testing/fake-kv.js";
-import { FakeRaft } from "../testing/fake-raft.js";
-import { storesThatHold } from "../testing/fake-stores.js";
-import { REGION, open, put, settled } from "../testing/test-engine.js";
-import { createVirtualEnv } from "../testing/virtual-env.js";
+import { REGION, leave, openBeside, put, settled } from "../testing/test-engine.js";
 import { createStoreMeasure } from "./store-stats.js";
-
-const DISK = { space: async () => ({ totalBytes: 2, freeBytes: 1 }) } as never;
 
 /** Store 1, whose peer has applied its own removal; store 2 says what is in `answers`. */
 async function leaving() {
-  const answers = new Map<number, readonly RegionDescriptor[]>();
-  const env = createVirtualEnv(undefined, storesThatHold(answers));
-  const subject = await open(createFakeKv({}), env, new FakeRaft(env.scheduler), [1, 2]);
-  const { engine, raft, region } = subject;
-  engine.host.stats = () => ({}) as HostStats;
+  const subject = await openBeside({ stores: [1, 2] });
+  const { env, engine, region, answers } = subject;
   await put(subject, "a", "1");
-  const [self, other] = [1, 2].map((storeId) => ({ peerId: 10 + storeId, storeId, role: "voter" as const }));
-  raft.changeMembers(REGION, { action: "addVoter", peer: other! }, [self!, other!]);
-  raft.changeMembers(REGION, { action: "remove", peer: self! }, [other!]);
-  const measure = createStoreMeasure({ engine, disk: DISK, clock: env.clock, dataDirectory: "data" });
+  await leave(subject);
+  const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data" });
   const look = async () => {
     const { peers, isEmpty } = await settled(env, measure());
     return { peers: peers?.count, isEmpty };

@@ -1,35 +1,25 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import type { Disk } from "@rhea/common";
-import { nodeDisk } from "@rhea/common/env-node";
+import { TestDisk } from "@rhea/testkit";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { Ballast } from "./ballast.js";
 
 const MIB = 1 << 20;
 
 describe("the room that a store holds for its next start", () => {
-  let directory: string;
+  let disk: TestDisk;
   /** What others have on the volume. */
   let othersBytes: number;
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "rhea-ballast-"));
+    disk = new TestDisk();
+    disk.space = async () => ({ freeBytes: freeBytes(), totalBytes: 160 * MIB });
     othersBytes = 0;
   });
-  afterEach(() => rmSync(directory, { recursive: true }));
 
-  const heldBytes = (): number =>
-    readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
+  const heldBytes = (): number => [...disk.files.values()].reduce((sum, { bytes }) => sum + bytes.length, 0);
   const freeBytes = (): number => 160 * MIB - othersBytes - heldBytes();
-  const ballast = (reserveBytes = 16 * MIB): Ballast => {
-    const disk: Disk = {
-      ...nodeDisk,
-      space: () => Promise.resolve({ freeBytes: freeBytes(), totalBytes: 160 * MIB }),
-    };
-    return new Ballast({ env: createVirtualEnv(disk), directory, reserveBytes });
-  };
+  const ballast = (reserveBytes = 16 * MIB) =>
+    new Ballast({ env: createVirtualEnv({ disk }), directory: "data", reserveBytes });
 
   it("is there at every start on a volume that others keep full", async () => {
     await ballast().grow();

@@ -1,9 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { RheaError, type Net, type RpcChannel } from "@rhea/common";
-import { nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { PdMethods } from "@rhea/proto";
 import { createIdentity } from "@rhea/raft";
 import { createVirtualEnv } from "../testing/virtual-env.js";
@@ -13,14 +9,10 @@ describe("a store that was refused as an older image", () => {
   const refusal = new RheaError("STALE_IDENTITY", "its disk is stale");
   const identity = { clusterId: 1, storeId: 5, name: "a", uuid: "1f", incarnation: 0 };
 
-  let folder = "";
-  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "rhea-anew-"))));
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
-
   /** Asks a PD that answers so, one answer after the other. */
   async function ask(answers: (RheaError | string)[], isStopped = () => false) {
-    const env = createVirtualEnv(nodeDisk);
-    const places = { disk: nodeDisk, dataDirectory: join(folder, "data"), logDirectory: join(folder, "log") };
+    const env = createVirtualEnv();
+    const places = { disk: env.disk, dataDirectory: "data", logDirectory: "log" };
     await createIdentity(places, identity);
     const phases: string[] = [];
     const connect = (address: string): Partial<RpcChannel> => ({
@@ -33,7 +25,8 @@ describe("a store that was refused as an older image", () => {
       },
       close: () => undefined,
     });
-    const options = {
+    const asking = beginAnew({
+      env: { ...env, net: { connect } as unknown as Net },
       places,
       identity,
       isPinned: false,
@@ -41,32 +34,20 @@ describe("a store that was refused as an older image", () => {
       refusal,
       isStopped,
       pd: ["pd:1"],
-    };
-    let end: { readonly hasSetAside?: boolean; readonly error?: unknown } | undefined;
-    beginAnew({
-      env: { ...env, net: { connect } as unknown as Net },
-      ...options,
       onPhase: (phase) => phases.push(phase),
-    }).then(
-      (hasSetAside) => (end = { hasSetAside }),
-      (error: unknown) => (end = { error }),
-    );
-    while (end === undefined) {
-      await env.time.advance(500);
-      await new Promise<void>((resolve) => nodeScheduler.nextTurn(resolve)); // the disk is a real one
-    }
-    const isThere = existsSync(join(folder, "data/identity.json"));
-    return { ...end, isThere, phases };
+    });
+    const end = await env.time.finish(asking).catch((error: unknown) => RheaError.from(error));
+    return { end, isThere: (await env.disk.stat("data/identity.json")) !== undefined, phases };
   }
 
   it("waits for a PD that is away, hangs, has lost its records or says what it waits for, and begins anew", async () => {
-    const { hasSetAside, isThere, phases } = await ask([
+    const { end, isThere, phases } = await ask([
       ...Array<RheaError>(99).fill(new RheaError("DEADLINE_EXCEEDED", "no answer")),
       new RheaError("PD_RECORDS_LOST", "PD knows nothing"),
       "region 7 has no live leader elsewhere",
       "",
     ]);
-    assert.deepEqual([hasSetAside, isThere], [true, false]);
+    assert.deepEqual([end, isThere], [true, false]);
     for (const why of [/no answer/, /PD knows nothing/, /region 7 has no live leader/])
       assert.ok(
         phases.some((phase) => why.test(phase)),
@@ -75,17 +56,14 @@ describe("a store that was refused as an older image", () => {
   });
 
   it("ends as before, with PD's reason, where somebody else replaces it", async () => {
-    const { error, isThere } = await ask([new RheaError("OPERATION_REFUSED", "the operator replaces stores")]);
-    assert.ok(error instanceof RheaError && isThere);
-    assert.deepEqual(
-      [error.code, error.message],
-      ["STALE_IDENTITY", `${refusal.message}; the operator replaces stores`],
-    );
+    const { end, isThere } = await ask([new RheaError("OPERATION_REFUSED", "the operator replaces stores")]);
+    assert.ok(end instanceof RheaError && isThere);
+    assert.deepEqual([end.code, end.message], ["STALE_IDENTITY", `${refusal.message}; the operator replaces stores`]);
   });
 
   it("leaves everything as it is when it is stopped meanwhile", async () => {
     let looks = 0;
-    const { hasSetAside, isThere } = await ask(["it waits"], () => ++looks > 3);
-    assert.deepEqual([hasSetAside, isThere], [false, true]);
+    const { end, isThere } = await ask(["it waits"], () => ++looks > 3);
+    assert.deepEqual([end, isThere], [false, true]);
   });
 });

@@ -1,34 +1,14 @@
 import assert from "node:assert/strict";
 import { RheaError, type Net } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
-import { Overlay } from "../overlay/overlay.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
-import { LevelInForce, readFeatureLevel } from "../engine/feature-level.js";
-import type { StoreEngine } from "../engine/api.js";
-import { createFakeKv } from "../testing/fake-kv.js";
-import { createVirtualEnv } from "../testing/virtual-env.js";
+import { readFeatureLevel } from "../engine/feature-level.js";
+import { openStore } from "../testing/test-engine.js";
 import { startLevelSurvey } from "./level-survey.js";
 
 const STORES = [1, 2, 3].map((storeId) => ({ storeId, name: `s${storeId}`, address: `s${storeId}:1` }));
 
 async function start(levels: Map<number, number>) {
-  const env = createVirtualEnv();
-  const kv = createFakeKv({});
-  const overlay = new Overlay({
-    pause: () => Promise.resolve(),
-    kv,
-    markers: (await openTurnMarkers(kv)).markers,
-    maxBytes: 1_000,
-    onFailed: (error) => assert.ifError(error),
-  });
-  const level = new LevelInForce(1, overlay);
-  const engine = {
-    storeId: 1,
-    get featureLevel() {
-      return level.level;
-    },
-    raiseFeatureLevel: (to: number) => level.raise(to),
-  } as StoreEngine;
+  const { env, kv, engine } = await openStore();
   /** Stores 2 and 3, as far as they run. */
   const net = {
     connect: (address: string) => ({

@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { Command, CommandKind, FEATURE_LEVEL, LIMITS, ReadKind, type CommandInit } from "@rhea/proto";
-import { REGION, bytes, execute, get, open, put, refused, settled, type Subject } from "../testing/test-engine.js";
+import {
+  bytes,
+  execute,
+  get,
+  openAtLevel,
+  put,
+  refused,
+  restart,
+  settled,
+  type Subject,
+} from "../testing/test-engine.js";
 import { RegionTime } from "./region-time.js";
-
-async function openAt(level: number): Promise<Subject> {
-  const subject = await open();
-  await settled(subject.env, subject.engine.raiseFeatureLevel(level));
-  return subject;
-}
 
 const exchange = ({ env }: Subject, client: number, value = "new") => ({
   kind: CommandKind.CMD_GET_AND_PUT,
@@ -22,8 +26,8 @@ const exchange = ({ env }: Subject, client: number, value = "new") => ({
 
 describe("what a region remembers of its clients", () => {
   it("goes after a quarter of an hour without a write, and a late repetition is refused, also after a restart", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
-    const { env, engine, kv, raft } = subject;
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const { env, engine } = subject;
     const command = exchange(subject, 1);
     await execute(subject, command);
     await put(subject, "k", "later");
@@ -31,22 +35,21 @@ describe("what a region remembers of its clients", () => {
     assert.equal((await execute(subject, command)).value, null);
     await env.time.advance(302_000);
     assert.equal(engine.sessionBytes, 0);
-    await settled(env, engine.close());
-    const restarted = await open(kv, env, raft);
+    const restarted = await restart(subject);
     assert.equal(restarted.engine.sessionBytes, 0);
     await refused(execute(restarted, command), "SESSION_EXPIRED");
     assert.equal(await get(restarted, "k"), "later");
   });
 
   it("stays while stores of the level before may hold the region", async () => {
-    const subject = await openAt(2);
+    const subject = await openAtLevel(2);
     await execute(subject, exchange(subject, 1));
     await subject.env.time.advance(1_000_000);
-    assert.equal(subject.engine.internal(REGION)?.sessions.size, 1);
+    assert.equal(subject.internal.sessions.size, 1);
   });
 
   it("has large results for 20 s and up to 32 MiB; without its result a repetition is still not applied", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     for (let client = 1; client < 12; client++) await execute(subject, exchange(subject, client, "x".repeat(5 << 20)));
     const last = exchange(subject, 12);
     for (let i = 0; i < 2; i++) assert.equal((await execute(subject, last)).value?.length, 5 << 20);
@@ -57,7 +60,7 @@ describe("what a region remembers of its clients", () => {
   });
 
   it("keeps a client whose clock is ahead until that time has passed, so that right clocks are never too old", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     await execute(subject, { ...exchange(subject, 1), issuedAt: subject.env.clock.wallMs() + 1_000_000 });
     await subject.env.time.advance(902_000);
     assert.ok((await execute(subject, exchange(subject, 2))).applied);
@@ -66,15 +69,15 @@ describe("what a region remembers of its clients", () => {
   });
 
   it("is stored again for tiny commands only so often, which holds up no client that acknowledges", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
-    const { env, engine } = subject;
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const { env, internal } = subject;
     const send = async (client: number, seq: number, lowestOutstanding: number, kind: CommandKind) => {
       const encoded = Command.encode({ ...exchange(subject, client), seq, lowestOutstanding, kind }).finish();
       let outcome = "";
       const error = (_: number, { code }: RheaError) => (outcome = code);
       const sink = { command: () => (outcome = "ok"), read: () => assert.fail(), error };
       const pending = { id: 0, sink, command: Command.decode(encoded), bytes: encoded, user: 7 };
-      engine.internal(REGION)?.proposals.submit(pending, undefined);
+      internal.proposals.submit(pending, undefined);
       await env.time.settle();
       return outcome;
     };
@@ -92,7 +95,7 @@ describe("what a region remembers of its clients", () => {
   });
 
   it("takes no command from the far future, and says which time would do", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const { details } = await refused(
       execute(subject, { ...exchange(subject, 1), issuedAt: 2 ** 50 }),
       "SESSION_EXPIRED",
@@ -118,7 +121,7 @@ describe("one entry", () => {
     [3, "ok PROPOSAL_DROPPED PROPOSAL_DROPPED ok"],
   ] as const) {
     it(`of level ${level} with three looks at a large value and a put ends as ${outcome}`, async () => {
-      const subject = await openAt(level);
+      const subject = await openAtLevel(level);
       await put(subject, "k", "x".repeat(3 << 20));
       const { CMD_PUT_IF_ABSENT: look, CMD_PUT } = CommandKind;
       const calls = [look, look, look, CMD_PUT].map((kind) =>
@@ -132,7 +135,7 @@ describe("one entry", () => {
   }
 
   it("takes any number of compares with one large value", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     await put(subject, "k", "x".repeat(3 << 20));
     const compare = { kind: CommandKind.CMD_COMPARE_AND_PUT, key: bytes("k"), expect: bytes("other") };
     const results = await settled(
@@ -143,7 +146,7 @@ describe("one entry", () => {
   });
 
   it("with the longest list takes many turns, and none of them sees a part of it", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const { env, region } = subject;
     const entries = Array.from({ length: LIMITS.writtenKeys + 1 }, (_, i) => ({
       key: bytes(`k${i}`),
@@ -164,15 +167,16 @@ describe("one entry", () => {
 
 describe("a region", () => {
   /** Submits commands in one turn, each as its user, and says which were applied. */
-  function submit({ env, engine }: Subject, commands: readonly (readonly [number, CommandInit])[]): Promise<boolean[]> {
+  function submit(
+    { env, internal }: Subject,
+    commands: readonly (readonly [number, CommandInit])[],
+  ): Promise<boolean[]> {
     const calls = commands.map(
       ([user, init]) =>
         new Promise<boolean>((resolve) => {
           const encoded = Command.encode(init).finish();
           const sink = { command: () => resolve(true), read: () => undefined, error: () => resolve(false) };
-          engine
-            .internal(REGION)
-            ?.proposals.submit({ id: 0, sink, user, command: Command.decode(encoded), bytes: encoded }, undefined);
+          internal.proposals.submit({ id: 0, sink, user, command: Command.decode(encoded), bytes: encoded }, undefined);
         }),
     );
     return settled(env, Promise.all(calls));
@@ -187,7 +191,7 @@ describe("a region", () => {
     ],
   ] as const) {
     it(`takes ${most} ${what} of one user at a time, and another's beside them`, async () => {
-      const subject = await openAt(FEATURE_LEVEL);
+      const subject = await openAtLevel(FEATURE_LEVEL);
       for (let round = 0; round < 2; round++) {
         const applied = await submit(
           subject,
@@ -199,7 +203,7 @@ describe("a region", () => {
   }
 
   it("refuses nobody for the large values that another user looks at", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     await put(subject, "a", "x".repeat(3 << 20));
     const look = (key: string) => ({ kind: CommandKind.CMD_PUT_IF_ABSENT, key: bytes(key), value: bytes("") });
     assert.deepEqual(
@@ -213,7 +217,7 @@ describe("a region", () => {
   });
 
   it("repeats 2 MiB of remembered results for one entry", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     await put(subject, "k", "x".repeat(250_000));
     const applied = await submit(
       subject,
@@ -223,7 +227,7 @@ describe("a region", () => {
   });
 
   it("reads the keys of one request or entry in their order", async () => {
-    const subject = await openAt(FEATURE_LEVEL);
+    const subject = await openAtLevel(FEATURE_LEVEL);
     const { env, kv, region } = subject;
     const read = kv.get.bind(kv);
     let order = "";

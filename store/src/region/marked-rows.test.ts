@@ -1,15 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { fromLatin1 } from "@rhea/common";
-import { nodeDisk } from "@rhea/common/env-node";
 import { CommandKind } from "@rhea/proto";
-import type { SnapshotFiles } from "@rhea/raft";
 import type { FakeKv } from "../testing/fake-kv.js";
-import { openAtLevel, settled } from "../testing/test-engine.js";
-import { loadSnapshot } from "./snapshot-load.js";
-import { saveSnapshot } from "./snapshot-save.js";
+import { openAtLevel, put, sendSnapshot, settled } from "../testing/test-engine.js";
 
 /** Counts the steps that change rows of users, and names those without a new turn marker: nobody would miss them. */
 function watchSteps(kv: FakeKv): { changes: number; readonly unmarked: string[] } {
@@ -35,25 +28,18 @@ function watchSteps(kv: FakeKv): { changes: number; readonly unmarked: string[] 
 }
 
 describe("rows that come or go many at a time", () => {
-  const folder = mkdtempSync(join(tmpdir(), "rhea-marked-"));
-  after(() => {
-    rmSync(folder, { recursive: true });
-  });
-
   it("do so in batches that are missed when the engine loses one", async () => {
-    const [source, subject] = [await openAtLevel(2, nodeDisk), await openAtLevel(2, nodeDisk)];
-    const put = ({ env, region }: typeof source, key: string) =>
-      settled(env, region.execute({ kind: CommandKind.CMD_PUT, key: fromLatin1(key), value: fromLatin1("1") }));
-    await put(source, "new");
-    const saved = await saveSnapshot(source.internal, folder);
-    for (const key of ["a", "b"]) await put(subject, key);
+    const [source, subject] = [await openAtLevel(2), await openAtLevel(2)];
+    await put(source, "new", "1");
+    const land = await sendSnapshot(source.internal, subject);
+    for (const key of ["a", "b"]) await put(subject, key, "1");
     const { env, region, internal, kv } = subject;
     await env.time.settle();
     const seen = watchSteps(kv);
     const range = { key: fromLatin1("a"), endKey: fromLatin1("b") };
     await settled(env, region.execute({ kind: CommandKind.CMD_DELETE_RANGE, ...range }));
     assert.deepEqual([kv.get("da"), seen.changes], [undefined, 1]);
-    await loadSnapshot(internal, { directory: folder } as SnapshotFiles, saved);
+    await land(internal);
     assert.deepEqual([kv.get("db"), kv.get("dnew") !== undefined, seen.changes], [undefined, true, 3]);
     assert.deepEqual(seen.unmarked, []);
   });

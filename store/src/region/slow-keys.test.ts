@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL, ReadKind } from "@rhea/proto";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { REGION, bytes, execute, get, open, put, refused, settled } from "../testing/test-engine.js";
+import { bytes, execute, get, openAtLevel, put, refused, settled } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 
 const KEYS = Array.from({ length: 100 }, (_, i) => bytes(`k${100 + i}`));
 
 /** A store that has {@link KEYS}, each of which takes its engine 3 ms to read. */
 async function openSlow() {
-  const [plain, fast] = [createVirtualEnv(), createFakeKv({})];
+  const [plain, fast] = [createVirtualEnv(), createFakeKv()];
   const seen = { spentMs: 0, turnMs: 0, longestMs: 0, snapshots: 0, onRead: (_key: string): unknown => undefined };
   const slowly = (source: Pick<FakeKv, "get">) => (key: string) => {
     seen.onRead(key);
@@ -34,8 +34,8 @@ async function openSlow() {
       run();
     });
   const clock = { ...plain.clock, monotonicMs: () => plain.clock.monotonicMs() + seen.spentMs };
-  const subject = await open(kv, { ...plain, clock, scheduler: { ...plain.scheduler, nextTurn } });
-  await settled(subject.env, subject.engine.raiseFeatureLevel(FEATURE_LEVEL));
+  const env = { ...plain, clock, scheduler: { ...plain.scheduler, nextTurn } };
+  const subject = await openAtLevel(FEATURE_LEVEL, { kv, env });
   await execute(subject, {
     kind: CommandKind.CMD_PUT_LIST,
     entries: KEYS.map((key) => ({ key, value: bytes("old") })),
@@ -71,11 +71,9 @@ describe("small values that are slow to read, as those beside a large one are", 
 
   it("leave a command unapplied, and its caller in doubt, when the peer goes while they are read", async () => {
     const { subject, seen } = await openSlow();
-    const { region, engine, env } = subject;
+    const { region, internal: peer, env } = subject;
     const entries = KEYS.map((key) => ({ key, expect: bytes("old"), value: bytes("new") }));
     const refusal = refused(region.execute({ kind: CommandKind.CMD_COMPARE_AND_PUT_ALL, entries }), "REGION_NOT_FOUND");
-    const peer = engine.internal(REGION);
-    assert.ok(peer);
     const { revision } = peer;
     seen.onRead = (key) => key.endsWith("k150") && (peer.state = "destroyed");
     assert.deepEqual([(await settled(env, refusal)).details.maybeApplied, peer.revision], [true, revision]);

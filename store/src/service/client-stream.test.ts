@@ -271,10 +271,8 @@ describe("clients' streams", () => {
       const share = shares.of(ask("heavy", []).wire.caller);
       const session = { clientId: Buffer.alloc(16), seq: 1, issuedAt: subject.env.clock.wallMs() };
       const commands = [Command.encode({ ...session, kind: CommandKind.CMD_DELETE, key }).finish()];
-      const region = subject.engine.internal(REGION);
-      region
-        ?.requireNode()
-        .apply({ data: encodeEntry({ ...region.descriptor.epoch, featureLevel: 1, commands, user }) });
+      const data = encodeEntry({ ...subject.region.descriptor.epoch, featureLevel: 1, commands, user });
+      subject.internal.requireNode().apply({ data });
       await pass(0);
       assert.equal(share.restAfter(100), restMs);
     });

@@ -1,6 +1,9 @@
 /** A key-value engine for tests: in memory, with batches that can be held, failed or lost. Tests only. */
-import { fromLatin1, toLatin1 } from "@rhea/common";
+import assert from "node:assert/strict";
+import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange } from "../kv/engine.js";
+import { Overlay, type OverlayOptions } from "../overlay/overlay.js";
+import { openTurnMarkers } from "../overlay/turn-markers.js";
 
 /** The engine with the test's levers. */
 export interface FakeKv extends KvEngine {
@@ -11,17 +14,21 @@ export interface FakeKv extends KvEngine {
   failNext(): void;
   /** Removes a key behind everyone's back. */
   lose(key: string): void;
+  /** Writes one behind everyone's back. */
+  plant(key: string, value: Buffer): void;
+  /** What a crash would leave now. */
+  clone(): FakeKv;
 }
 
 /** Makes an engine with these contents. */
-export function createFakeKv(contents: Readonly<Record<string, string>>): FakeKv {
+export function createFakeKv(contents: Readonly<Record<string, string>> = {}): FakeKv {
   const map = new Map<string, Buffer>(Object.entries(contents).map(([key, value]) => [key, fromLatin1(value)]));
   let held: (() => void)[] | undefined;
   let isFailing = false;
 
   const walk = (source: ReadonlyMap<string, Buffer>, range: KvRange): KvIterator => {
     const rows: KvEntry[] = [...source]
-      .filter(([key]) => key >= range.start && (range.end === "" || key < range.end))
+      .filter(([key]) => isInRange(key, range.start, range.end))
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, value]) => ({ key, value }));
     if (range.reverse === true) rows.reverse();
@@ -32,7 +39,7 @@ export function createFakeKv(contents: Readonly<Record<string, string>>): FakeKv
     return {
       operations,
       put: (key, value) => {
-        const copy = fromLatin1(toLatin1(value));
+        const copy = Buffer.from(value);
         operations.push(() => map.set(key, copy));
       },
       delete: (key) => operations.push(() => map.delete(key)),
@@ -49,13 +56,13 @@ export function createFakeKv(contents: Readonly<Record<string, string>>): FakeKv
       }
       for (const run of (written as ReturnType<typeof batch>).operations) run();
     },
-    iterate: (range) => walk(new Map(map), range),
+    iterate: (range) => walk(map, range),
     snapshot: () => {
       const copy = new Map(map);
       return { get: (key) => copy.get(key), iterate: (range) => walk(copy, range), close: async () => undefined };
     },
     clearRange: async (start, end) => {
-      for (const key of [...map.keys()]) if (key >= start && (end === "" || key < end)) map.delete(key);
+      for (const key of [...map.keys()]) if (isInRange(key, start, end)) map.delete(key);
     },
     reclaim: async () => undefined,
     close: async () => undefined,
@@ -70,8 +77,15 @@ export function createFakeKv(contents: Readonly<Record<string, string>>): FakeKv
     failNext: () => {
       isFailing = true;
     },
-    lose: (key) => {
-      map.delete(key);
-    },
+    lose: (key) => void map.delete(key),
+    plant: (key, value) => void map.set(key, value),
+    clone: () => createFakeKv(Object.fromEntries([...map].map(([key, value]) => [key, toLatin1(value)]))),
   };
+}
+
+/** An overlay on `kv` whose batches take no turns of their own and must not fail. */
+export async function openOverlay(kv: KvEngine, given: Partial<OverlayOptions> = {}): Promise<Overlay> {
+  const { markers } = await openTurnMarkers(kv);
+  const pause = () => Promise.resolve();
+  return new Overlay({ kv, markers, maxBytes: 1 << 20, pause, onFailed: assert.ifError, ...given });
 }

@@ -8,7 +8,9 @@ import type {
   GroupLifecycle,
   GroupLog,
   GroupOptions,
+  HostStats,
   LogRecord,
+  LogStats,
   PeerInfo,
   RaftHost,
   RaftHostOptions,
@@ -47,7 +49,8 @@ export class FakeRaft implements RaftConstructors {
   isCutOff = false;
   /** A group of which the log says that a snapshot is being installed. */
   installing: number | undefined;
-  #hostOptions: RaftHostOptions | undefined;
+  /** Of the newest host. */
+  options: RaftHostOptions | undefined;
 
   constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler;
@@ -93,8 +96,24 @@ export class FakeRaft implements RaftConstructors {
     return true;
   }
 
-  get options(): RaftHostOptions | undefined {
-    return this.#hostOptions;
+  /** Commits a second voter, on store 2, whose id follows that of this store's peer. */
+  addOther(groupId: number): void {
+    const [own, other] = this.#pairOf(groupId);
+    this.changeMembers(groupId, { action: "addVoter", peer: other }, [own, other]);
+  }
+
+  /** Commits that only that one is left. */
+  removeOwn(groupId: number): void {
+    const [own, other] = this.#pairOf(groupId);
+    this.changeMembers(groupId, { action: "remove", peer: own }, [other]);
+  }
+
+  #pairOf(groupId: number): [PeerInfo, PeerInfo] {
+    const peerId = this.#groups.get(groupId)?.options?.peerId ?? 0;
+    return [
+      { peerId, storeId: 1, role: "voter" },
+      { peerId: peerId + 1, storeId: 2, role: "voter" },
+    ];
   }
 
   /** What the log says of a group. */
@@ -103,8 +122,7 @@ export class FakeRaft implements RaftConstructors {
   }
 
   async openLog(): Promise<RaftLog> {
-    return {
-      wasClosedCleanly: false,
+    return partly<RaftLog>({
       newestIncarnation: 0,
       groups: () => [...this.#groups.values()].map((group) => this.#logOf(group)),
       group: (groupId) => {
@@ -126,28 +144,15 @@ export class FakeRaft implements RaftConstructors {
           }
         }
       },
-      stats: () => ({
-        segments: 1,
-        fileBytes: 0,
-        liveBytes: 0,
-        appends: 0,
-        syncs: 0,
-        syncSeconds: 0,
-        oldestPendingMs: 0,
-        removedSegments: 0,
-        rewrittenBytes: 0,
-        deadBytes: 0,
-        isSync: true,
-      }),
+      stats: () => partly<LogStats>({ fileBytes: 0 }),
       close: async () => undefined,
-    };
+    });
   }
 
   createRaftHost(options: RaftHostOptions): RaftHost {
-    this.#hostOptions = options;
+    this.options = options;
     const nodes = new Map<number, RaftNode>();
-    return {
-      addServices: () => undefined,
+    return partly<RaftHost>({
       start: () => undefined,
       createGroup: (groupOptions, start) => {
         const { groupId, peerId } = groupOptions;
@@ -160,13 +165,12 @@ export class FakeRaft implements RaftConstructors {
         group.applied = groupOptions.applied ?? 0;
         group.isBusy = false;
         for (const entry of group.entries.splice(0)) group.entries.push({ data: entry.data, context: undefined });
-        const node = this.#nodeOf(group, groupOptions);
+        const node = this.#nodeOf(group);
         nodes.set(groupId, node);
         this.#run(group);
         return node;
       },
       group: (groupId) => nodes.get(groupId),
-      groups: () => nodes.values(),
       destroyGroup: async (groupId, { confVer, version }) => {
         const group = this.#groups.get(groupId);
         if (group === undefined || group.lifecycle.state === "condemned") return;
@@ -176,17 +180,14 @@ export class FakeRaft implements RaftConstructors {
         nodes.delete(groupId);
       },
       admit: () => undefined,
-      meet: () => undefined,
       waitingGroups: () => [],
-      transferAllLeaders: async () => undefined,
       setDiskSpace: () => undefined,
       isShortOfSpace: () => false,
-      describe: () => "",
-      stats: notFaked,
+      stats: () => partly<HostStats>({}),
       close: async () => {
         for (const group of this.#groups.values()) group.options = undefined;
       },
-    };
+    });
   }
 
   #run(group: FakeGroup): void {
@@ -204,7 +205,7 @@ export class FakeRaft implements RaftConstructors {
       group.applied += batch.length;
       const done = (): void => {
         group.isBusy = false;
-        this.#hostOptions?.onTurnApplied?.();
+        this.options?.onTurnApplied?.();
         this.#run(group);
       };
       group.isBusy = true;
@@ -240,54 +241,24 @@ export class FakeRaft implements RaftConstructors {
     };
   }
 
-  #nodeOf(group: FakeGroup, options: GroupOptions): RaftNode {
-    return {
-      groupId: group.groupId,
-      peerId: options.peerId,
+  #nodeOf(group: FakeGroup): RaftNode {
+    return partly<RaftNode>({
       get isLeader() {
         return group.isLeader;
       },
-      get leaderId() {
-        return group.isLeader ? options.peerId : 0;
-      },
       term: TERM,
-      get applied() {
-        return group.applied;
-      },
       apply: ({ data, context }) => {
         if (!group.isLeader) throw new RheaError("NOT_LEADER", "not leader");
         group.entries.push({ data, context });
         this.#run(group);
       },
       readIndex: () => new Promise((resolve) => this.#scheduler.nextTurn(resolve)),
-      addPeer: async () => undefined,
-      removePeer: async () => undefined,
-      changePeers: async () => undefined,
-      addLearners: async () => undefined,
-      removeLearners: async () => undefined,
-      resetLearners: async () => undefined,
-      learnerToFollower: async () => undefined,
-      resetPeers: async () => undefined,
-      started: async () => undefined,
-      shutdown: () => undefined,
-      join: async () => undefined,
-      describe: () => "",
-      metrics: notFaked,
-      readCommittedUserLog: notFaked,
-      snapshot: async () => ({ index: group.applied }),
-      listAlivePeers: () => [],
-      listAliveLearners: () => [],
-      transferLeadershipTo: async () => undefined,
-      listPeers: () => options.peers,
-      status: notFaked,
-      campaign: () => undefined,
-    };
+    });
   }
 }
 
-function notFaked(): never {
-  throw new RheaError("INTERNAL", "the fake raft has no figures, status or log to read");
-}
+/** Only what the store's unit tests reach: a call of anything else throws. */
+const partly = <T>(part: Partial<T>): T => part as T;
 
 function emptyGroup(groupId: number): FakeGroup {
   return {

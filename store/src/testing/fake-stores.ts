@@ -1,17 +1,19 @@
 /** Other stores as a store asks them what they hold. Tests only. */
 import { RheaError, type Net, type RpcChannel, type StreamListener } from "@rhea/common";
+import { PeerRole } from "@rhea/proto";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
 
-/**
- * A network of stores at `store-<id>:1`, each with the regions that it says to hold; those without an answer are silent. `unsureRegions`: what
- * all of them hold back.
- */
+/** What all of them have in common. */
+export interface Others {
+  readonly clusterId?: number;
+  /** What they hold back. */
+  readonly unsureRegions?: readonly number[];
+}
+
+/** A network of stores at `store-<id>:1`, each with the regions that it says to hold; those without an answer are silent. */
 export function storesThatHold(
   answers: ReadonlyMap<number, readonly RegionDescriptor[]>,
-  {
-    clusterId = 1,
-    unsureRegions = [],
-  }: { readonly clusterId?: number; readonly unsureRegions?: readonly number[] } = {},
+  { clusterId = 1, unsureRegions = [] }: Others = {},
 ): Net {
   const connect = (address: string): RpcChannel => {
     const storeId = Number(/\d+/.exec(address)?.[0]);
@@ -35,10 +37,9 @@ export function storesThatHold(
     };
     return { address, unary, stream, close: () => undefined } as unknown as RpcChannel;
   };
-  return {
-    connect,
-    createServer: () => {
-      throw new RheaError("INTERNAL", "nobody listens here");
-    },
-  };
+  return { connect } as Net;
 }
+
+/** Voters whose ids end with their store's: 52 is on store 2. */
+export const voters = (...peerIds: number[]) =>
+  peerIds.map((peerId) => ({ peerId, storeId: peerId % 10, role: PeerRole.VOTER }));

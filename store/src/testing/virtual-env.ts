@@ -1,20 +1,20 @@
-/** An environment whose time a test moves by hand; disk and network are absent unless given. Tests only. */
-import { RheaError, silentLogger, type Disk, type Net } from "@rhea/common";
-import { createRandom, VirtualTime } from "@rhea/testkit";
+/** An environment whose time a test moves by hand. Its disk is in memory; it has no network unless one is given. Tests only. */
+import { RheaError, silentLogger } from "@rhea/common";
+import { createRandom, TestDisk, VirtualTime } from "@rhea/testkit";
 import type { StoreEnvironment } from "../engine/api.js";
 
 export interface VirtualEnv extends StoreEnvironment {
   readonly time: VirtualTime;
 }
 
-const absent = (what: string) => (): never => {
-  throw new RheaError("INTERNAL", `this test has no ${what}`);
-};
+function absent(): never {
+  throw new RheaError("INTERNAL", "this test has no network");
+}
 
-export function createVirtualEnv(
-  disk = new Proxy({}, { get: () => absent("disk") }) as Disk,
-  net: Net = { connect: absent("network"), createServer: absent("network") },
-): VirtualEnv {
+export function createVirtualEnv(given: Partial<StoreEnvironment> = {}): VirtualEnv {
   const time = new VirtualTime();
-  return { time, clock: time.clock, scheduler: time.scheduler, rng: createRandom(1), disk, net, logger: silentLogger };
+  const { clock, scheduler } = time;
+  const net = { connect: absent, createServer: absent };
+  const logger = { ...silentLogger }; // its own, for a test to listen in
+  return { time, clock, scheduler, rng: createRandom(1), disk: new TestDisk(), net, logger, ...given };
 }

@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
-import { RheaError, silentLogger, type Logger } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { CommandKind, DigestStatus, FEATURE_LEVEL } from "@rhea/proto";
 import type { RegionHandle } from "../engine/api.js";
-import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { FakeRaft } from "../testing/fake-raft.js";
-import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
+import type { FakeKv } from "../testing/fake-kv.js";
+import { REGION, openAtLevel } from "../testing/test-engine.js";
+import type { VirtualEnv } from "../testing/virtual-env.js";
 
-const [REGION, PEER, CLUSTER] = [10, 11, 7];
+const [PEER, CLUSTER] = [11, 1];
 
 describe("states fixed for comparisons", () => {
   let env: VirtualEnv;
@@ -34,32 +33,9 @@ describe("states fixed for comparisons", () => {
   };
 
   const open = async (featureLevel: number): Promise<void> => {
-    env = createVirtualEnv();
-    kv = createFakeKv({});
+    ({ env, kv, engine, region } = await openAtLevel(featureLevel));
     logged = [];
-    const logger: Logger = { ...silentLogger, log: (level, message) => void logged.push(`${level} ${message}`) };
-    const raft = new FakeRaft(env.scheduler);
-    const voters = [{ peerId: PEER, storeId: 1 }];
-    const opened = openEngine(
-      {
-        env: { ...env, logger },
-        clusterId: CLUSTER,
-        storeId: 1,
-        incarnation: 1,
-        bootNonce: Buffer.alloc(16),
-        kv,
-        logDirectory: "log",
-        snapshotDirectory: "snapshots",
-        resolveStore: () => undefined,
-        initialRegions: [{ regionId: REGION, startKey: Buffer.alloc(0), endKey: Buffer.alloc(0), voters }],
-        onFatal: (error) => assert.fail(error),
-      },
-      raft,
-    );
-    engine = await env.time.finish(opened);
-    await env.time.finish(engine.raiseFeatureLevel(featureLevel));
-    raft.setLeader(REGION, true);
-    region = engine.region(REGION) ?? assert.fail();
+    env.logger.log = (level, message) => void logged.push(`${level} ${message}`);
   };
 
   beforeEach(() => open(FEATURE_LEVEL));

@@ -2,7 +2,7 @@
 import { cpSync, existsSync } from "node:fs";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { KeptData } from "../../kept/kept-data.js";
-import { createFakeKv, type FakeKv } from "../../testing/fake-kv.js";
+import type { FakeKv } from "../../testing/fake-kv.js";
 import type { VirtualEnv } from "../../testing/virtual-env.js";
 
 /** Lets virtual time and the real disk take turns until `promise` has ended. */
@@ -26,21 +26,19 @@ export interface CrashState {
 /** Copies the engine, and the directory if it is there, after each write from now on. */
 export function freezeEachStep(kv: FakeKv, directory: string): readonly CrashState[] {
   const states: CrashState[] = [];
-  const freeze = async (): Promise<void> => {
-    const rows = await kv.snapshot().iterate({ start: "", end: "" }).next(10_000);
+  const freeze = (): void => {
     const copy = `${directory}-${states.length}`;
     if (existsSync(directory)) cpSync(directory, copy, { recursive: true });
-    const contents = Object.fromEntries(rows.map(({ key, value }) => [key, value.toString("latin1")]));
-    states.push({ kv: createFakeKv(contents), directory: copy });
+    states.push({ kv: kv.clone(), directory: copy });
   };
   const [write, clearRange] = [kv.write.bind(kv), kv.clearRange.bind(kv)];
   kv.write = async (batch) => {
     await write(batch);
-    await freeze();
+    freeze();
   };
   kv.clearRange = async (start, end) => {
     await clearRange(start, end);
-    await freeze();
+    freeze();
   };
   return states;
 }

@@ -2,6 +2,7 @@
  * testkit: virtual time, randomness, network and disk, all driven by one event queue and one seed. For tests only: no program imports it.
  * It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
  */
+export { folderPerTest } from "./env-node/folder-per-test.js";
 export { EventQueue } from "./event-queue.js";
 export { createProcessTime, pickPace, type ProcessTime } from "./process-time.js";
 export { createRandom, type SimRandom } from "./random.js";

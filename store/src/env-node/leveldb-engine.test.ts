@@ -1,20 +1,18 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
+import { folderPerTest } from "@rhea/testkit";
 import { describeKvEngine } from "../kv/engine-suite.js";
 import { openLevelKv } from "./leveldb-engine.js";
 
-describeKvEngine("leveldb", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
-  return { open: () => openLevelKv({ directory }), destroy: async () => rmSync(directory, { recursive: true }) };
-});
+describeKvEngine("leveldb", (directory) => openLevelKv({ directory }));
 
 describe("leveldb engine", () => {
+  const inFolder = folderPerTest();
+
   it("refuses tables whose file CURRENT is missing with CORRUPTION, and deletes none of them", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
+    const directory = inFolder();
     const engine = await openLevelKv({ directory });
     const batch = engine.batch();
     batch.put("a", Buffer.from("1"));
@@ -25,11 +23,10 @@ describe("leveldb engine", () => {
     const before = readdirSync(directory);
     await assert.rejects(openLevelKv({ directory }), { code: "CORRUPTION" });
     assert.deepEqual(readdirSync(directory), before);
-    rmSync(directory, { recursive: true });
   });
 
   it("leaves threads for the disk while many iterators walk over deleted keys", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
+    const directory = inFolder();
     const engine = await openLevelKv({ directory });
     const batch = engine.batch();
     for (let i = 0; i < 50_000; i++) batch.delete(`k${i}`);
@@ -45,18 +42,13 @@ describe("leveldb engine", () => {
     const before = finished;
     await Promise.all(walks);
     await engine.close();
-    rmSync(directory, { recursive: true });
     assert.ok(before < 40, `the disk was asked only after ${before} walks`);
   });
 
   it("refuses a directory that is open elsewhere with LOCKED", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "rhea-level-"));
+    const directory = inFolder();
     const engine = await openLevelKv({ directory });
-    await assert.rejects(
-      openLevelKv({ directory }),
-      (error: unknown) => error instanceof RheaError && error.code === "LOCKED",
-    );
+    await assert.rejects(openLevelKv({ directory }), { name: "RheaError", code: "LOCKED" });
     await engine.close();
-    rmSync(directory, { recursive: true });
   });
 });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
 import { openLevelKv } from "./leveldb-engine.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
@@ -27,34 +27,32 @@ async function firstWord(child: ChildProcess): Promise<string> {
 
 describe("the lock of a stopped store", function () {
   this.timeout(10_000);
-  let root: string;
   let child: ChildProcess | undefined;
 
   beforeEach(async () => {
-    root = mkdtempSync(join(tmpdir(), "rhea-stopped-"));
-    mkdirSync(join(root, "data"));
+    mkdirSync(inFolder("data"));
     await (await openLevelKv({ directory: directory() })).close();
   });
   afterEach(() => {
     child?.kill();
     child = undefined;
-    rmSync(root, { recursive: true });
   });
+  const inFolder = folderPerTest();
 
-  const directory = (): string => join(root, "data", "leveldb");
+  const directory = (): string => inFolder("data", "leveldb");
   const contents = (): unknown =>
     readdirSync(directory())
       .sort()
       .map((name) => [name, statSync(join(directory(), name)).size, statSync(join(directory(), name)).mtimeMs]);
 
   it("keeps stores from starting until it is released", async () => {
-    const lock = await lockStoppedStore(root);
+    const lock = await lockStoppedStore(inFolder());
     assert.ok(lock);
     child = openElsewhere(directory());
     assert.equal(await firstWord(child), "locked");
     child.kill();
     await lock.release();
-    await (await lockStoppedStore(root))?.release();
+    await (await lockStoppedStore(inFolder()))?.release();
     child = openElsewhere(directory());
     assert.equal(await firstWord(child), "open");
   });
@@ -63,15 +61,15 @@ describe("the lock of a stopped store", function () {
     child = openElsewhere(directory());
     assert.equal(await firstWord(child), "open");
     const before = contents();
-    await assert.rejects(lockStoppedStore(root), { code: "LOCKED", message: /a store process is using it/ });
+    await assert.rejects(lockStoppedStore(inFolder()), { code: "LOCKED", message: /a store process is using it/ });
     child.kill();
     await once(child, "exit");
-    await (await lockStoppedStore(root))?.release();
+    await (await lockStoppedStore(inFolder()))?.release();
     assert.deepEqual(contents(), before);
   });
 
   it("is absent where no store was started", async () => {
     rmSync(directory(), { recursive: true });
-    assert.equal(await lockStoppedStore(root), undefined);
+    assert.equal(await lockStoppedStore(inFolder()), undefined);
   });
 });

@@ -7,8 +7,6 @@ import { namespaceRange, regionKey, sequenceOfKey, sessionRange, sessionKey } fr
 import { decodeApplyState, decodeRegionRecord, encodeApplyState, encodeRegionRecord } from "./region-record.js";
 import { decodeEnvelope, encodeEnvelope } from "./value-envelope.js";
 
-const seed = process.env["SEED"] === undefined ? {} : { seed: Number(process.env["SEED"]) };
-
 describe("value envelope", () => {
   it("gives back any value and refuses it under another key or with any bit flipped", () => {
     fc.assert(
@@ -21,7 +19,6 @@ describe("value envelope", () => {
         flipped[place] = (flipped[place] ?? 0) ^ (1 << (bit % 8));
         assert.throws(() => decodeEnvelope("dkey", flipped));
       }),
-      seed,
     );
   });
 });
@@ -36,7 +33,6 @@ describe("keys", () => {
         const key = sessionKey(a, "\xff".repeat(16));
         assert.ok(key >= range.start && key < range.end);
       }),
-      seed,
     );
   });
 
@@ -83,7 +79,6 @@ describe("command result", () => {
       fc.property(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), (revision) => {
         assert.deepEqual([...encodeApplied(revision)], [...CommandResult.encode({ applied: true, revision }).finish()]);
       }),
-      seed,
     );
   });
 });

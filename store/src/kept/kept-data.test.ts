@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, readdirSync } from "node:fs";
 import { fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
 import { DiskRoom } from "../engine/disk-room.js";
 import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
 import type { KeyRange } from "../format/descriptor.js";
@@ -46,11 +45,7 @@ const ROWS = {
 const KEPT = ["b=1", "c=2"];
 
 describe("kept data", () => {
-  let root = "";
-  beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rhea-kept-"));
-  });
-  afterEach(() => rmSync(root, { recursive: true }));
+  const inFolder = folderPerTest();
 
   interface Subject {
     readonly env: VirtualEnv;
@@ -66,7 +61,7 @@ describe("kept data", () => {
   async function open(
     kv: FakeKv,
     env = createVirtualEnv({ disk: nodeDisk }),
-    directory = join(root, "kept"),
+    directory = inFolder("kept"),
   ): Promise<Subject> {
     const onFailed = (error: Error): void => assert.ifError(error);
     const overlay = await openOverlay(kv);
@@ -111,7 +106,7 @@ describe("kept data", () => {
   async function pass(subject: Subject, ms: number, isShort = false): Promise<void> {
     await subject.env.time.advance(ms);
     subject.kept.tick(isShort);
-    for (let i = 0; i < 10; i++) await over(subject.env, nodeDisk.stat(root));
+    for (let i = 0; i < 10; i++) await over(subject.env, nodeDisk.stat(inFolder()));
   }
 
   async function userKeys(kv: FakeKv): Promise<string> {
@@ -182,7 +177,7 @@ describe("kept data", () => {
     await pass(restarted, KEEP_MS);
     await over(restarted.env, restarted.kept.close());
     assert.deepEqual(restarted.kept.list(), []);
-    assert.deepEqual(readdirSync(join(root, "kept")), []);
+    assert.deepEqual(readdirSync(inFolder("kept")), []);
   });
 
   it("go to files however large they are thought to be: followers count each overwrite as new", async () => {
@@ -200,7 +195,7 @@ describe("kept data", () => {
     subject.isHeldElsewhere = true;
     await over(subject.env, subject.kept.vacate({ start: "", end: "" }));
     assert.deepEqual(
-      [subject.kept.list(), await userKeys(subject.kv), existsSync(join(root, "kept"))],
+      [subject.kept.list(), await userKeys(subject.kv), existsSync(inFolder("kept"))],
       [[], "da,dz", false],
     );
   });
@@ -270,7 +265,7 @@ describe("kept data", () => {
       subject.isHeldElsewhere = false;
       await assert.rejects(over(subject.env, subject.kept.vacate({ start: "", end: "" })));
       assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), KEPT);
-      assert.deepEqual(existsSync(join(root, "kept")) ? readdirSync(join(root, "kept")) : [], []);
+      assert.deepEqual(existsSync(inFolder("kept")) ? readdirSync(inFolder("kept")) : [], []);
     });
   }
 
@@ -291,7 +286,7 @@ describe("kept data", () => {
     const subject = await keeping();
     const { kv } = subject;
     subject.kept.tick(false);
-    const states = freezeEachStep(kv, join(root, "kept"));
+    const states = freezeEachStep(kv, inFolder("kept"));
     await over(subject.env, subject.kept.vacate({ start: "a", end: "z" }));
     assert.ok(states.length >= 6, String(states.length));
     for (const [step, state] of states.entries()) {

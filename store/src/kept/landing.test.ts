@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Disk } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
+import { folderPerTest } from "@rhea/testkit";
 import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
 import type { Region } from "../region/region.js";
 import { loadSnapshot } from "../region/snapshot-load.js";
@@ -15,11 +15,7 @@ import { createVirtualEnv } from "../testing/virtual-env.js";
 const CHILD = 20;
 
 describe("a snapshot that lands over older data", () => {
-  let root = "";
-  beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rhea-back-"));
-  });
-  afterEach(() => rmSync(root, { recursive: true }));
+  const inFolder = folderPerTest();
 
   /** The real disk, with the store's relative paths below `directory`. */
   function diskAt(directory: string): Disk {
@@ -40,7 +36,7 @@ describe("a snapshot that lands over older data", () => {
 
   /** Splits at "m"; the right half is region 20. */
   async function openSplit(directory: string, value: string): Promise<Subject> {
-    const env = createVirtualEnv({ disk: diskAt(join(root, directory)) });
+    const env = createVirtualEnv({ disk: diskAt(inFolder(directory)) });
     const subject = await open({ env });
     await put(subject, "x", value);
     await put(subject, "a", "1");
@@ -48,10 +44,15 @@ describe("a snapshot that lands over older data", () => {
     return subject;
   }
 
-  const childOf = ({ engine }: Subject): Region => engine.internal(CHILD) as Region;
+  /** Saves a region of a store that has split and has a newer value. */
+  async function saveNewer(regionId: number): Promise<SavedSnapshot> {
+    const { env, engine } = await openSplit("source", "new");
+    mkdirSync(inFolder("sent"));
+    return over(env, saveSnapshot(engine.internal(regionId) as Region, inFolder("sent")));
+  }
 
   async function land(subject: Subject, saved: SavedSnapshot, regionId = CHILD): Promise<void> {
-    const files = { directory: join(root, "sent") } as SnapshotFiles;
+    const files = { directory: inFolder("sent") } as SnapshotFiles;
     await over(subject.env, loadSnapshot(subject.engine.internal(regionId) as Region, files, saved));
   }
 
@@ -63,16 +64,13 @@ describe("a snapshot that lands over older data", () => {
   }
 
   it("leaves what is kept of a former replica whole after a crash at any step, and lands all the same", async () => {
-    const source = await openSplit("source", "new");
-    mkdirSync(join(root, "sent"));
-    const saved = await over(source.env, saveSnapshot(childOf(source), join(root, "sent")));
-
+    const saved = await saveNewer(CHILD);
     const subject = await openSplit("subject", "old");
     const { kv, raft } = subject;
     await leave(subject, CHILD);
     await check(subject, "kept");
 
-    const states = freezeEachStep(kv, join(root, "subject"));
+    const states = freezeEachStep(kv, inFolder("subject"));
     tell(subject, CHILD, 23, "m");
     await land(subject, saved);
     await check(subject, "landed");
@@ -94,9 +92,7 @@ describe("a snapshot that lands over older data", () => {
   });
 
   it("leaves what is kept whole whenever its own peer is removed", async () => {
-    const source = await openSplit("source", "new");
-    mkdirSync(join(root, "sent"));
-    const saved = await over(source.env, saveSnapshot(childOf(source), join(root, "sent")));
+    const saved = await saveNewer(CHILD);
     const later = { regionId: CHILD, start: "m", end: "", epoch: { confVer: 99, version: 9 }, peers: [] };
     for (let removedAt = 0; ; removedAt++) {
       const subject = await openSplit(`subject-${removedAt}`, "old");
@@ -117,21 +113,18 @@ describe("a snapshot that lands over older data", () => {
         return; // it has landed before
       }
       assert.equal(await over(subject.env, removed), true);
-      await over(subject.env, nodeDisk.stat(root));
+      await over(subject.env, nodeDisk.stat(inFolder()));
       assert.equal(engine.region(CHILD), undefined);
       await check(subject, `removed at step ${removedAt}`);
     }
   });
 
   it("leaves what a lagging replica has of a region that split off whole after a crash at any step", async () => {
-    const source = await openSplit("source", "new");
-    mkdirSync(join(root, "sent"));
-    const saved = await over(source.env, saveSnapshot(source.internal, join(root, "sent")));
-
-    const subject = await open({ env: createVirtualEnv({ disk: diskAt(join(root, "subject")) }) });
+    const saved = await saveNewer(REGION);
+    const subject = await open({ env: createVirtualEnv({ disk: diskAt(inFolder("subject")) }) });
     await put(subject, "x", "old");
     const { kv, raft } = subject;
-    const states = freezeEachStep(kv, join(root, "subject"));
+    const states = freezeEachStep(kv, inFolder("subject"));
     await land(subject, saved, REGION);
     await check(subject, "landed");
     assert.ok(states.length > 1, String(states.length));

@@ -1,29 +1,17 @@
 /** The suite that every key-value engine must pass. Called by a mocha test of the engine; not a test by itself. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { folderPerTest } from "@rhea/testkit";
 import { inSlices, type KvEngine, type KvEntry, type KvIterator, type KvRange } from "./engine.js";
 
-/** How the suite gets an engine: `open` opens the same place again after a close. */
-export interface EngineSuiteSubject {
-  open(): Promise<KvEngine>;
-  /** Removes the place. Called after each test, with every engine closed. */
-  destroy(): Promise<void>;
-}
-
-/** Declares the tests. `create` makes a subject with an empty place of its own. */
-export function describeKvEngine(name: string, create: () => Promise<EngineSuiteSubject>): void {
+/** Declares the tests. `open` opens the engine in a directory, also again after a close. */
+export function describeKvEngine(name: string, open: (directory: string) => Promise<KvEngine>): void {
   describe(`key-value engine: ${name}`, () => {
-    let subject: EngineSuiteSubject;
     let engine: KvEngine;
+    beforeEach(async () => (engine = await open(inFolder())));
+    afterEach(() => engine.close());
+    const inFolder = folderPerTest();
 
-    beforeEach(async () => {
-      subject = await create();
-      engine = await subject.open();
-    });
-    afterEach(async () => {
-      await engine.close();
-      await subject.destroy();
-    });
     const put = async (entries: Record<string, string>): Promise<void> => {
       const batch = engine.batch();
       for (const [key, value] of Object.entries(entries)) batch.put(key, Buffer.from(value, "latin1"));
@@ -104,7 +92,7 @@ export function describeKvEngine(name: string, create: () => Promise<EngineSuite
       await put({ a: "1", b: "2" });
       await engine.clearRange("a", "b");
       await engine.close();
-      engine = await subject.open();
+      engine = await open(inFolder());
       assert.deepEqual(await rowsOf(engine.iterate({ start: "", end: "" })), ["b=2"]);
     });
 
@@ -114,7 +102,7 @@ export function describeKvEngine(name: string, create: () => Promise<EngineSuite
       batch.put("large", value);
       await engine.write(batch);
       await engine.close();
-      engine = await subject.open();
+      engine = await open(inFolder());
       assert.ok(engine.get("large")?.equals(value));
     });
 
@@ -148,7 +136,7 @@ export function describeKvEngine(name: string, create: () => Promise<EngineSuite
             );
           },
         ),
-        { numRuns: 60, ...(process.env["SEED"] === undefined ? {} : { seed: Number(process.env["SEED"]) }) },
+        { numRuns: 60 },
       );
     });
   });

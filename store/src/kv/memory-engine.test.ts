@@ -1,27 +1,17 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { appendFileSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { nodeDisk } from "@rhea/common/env-node";
 import { RheaError } from "@rhea/common";
+import { folderPerTest } from "@rhea/testkit";
 import { describeKvEngine } from "./engine-suite.js";
 import { openMemoryKv } from "./memory-engine.js";
 
-const temporary = (): string => mkdtempSync(join(tmpdir(), "rhea-kv-"));
-
-describeKvEngine("memory", async () => {
-  const directory = temporary();
-  return {
-    open: () => openMemoryKv({ disk: nodeDisk, directory, rewriteBytes: 4_096 }),
-    destroy: async () => rmSync(directory, { recursive: true }),
-  };
-});
+describeKvEngine("memory", (directory) => openMemoryKv({ disk: nodeDisk, directory, rewriteBytes: 4_096 }));
 
 describe("memory engine's journal", () => {
-  let directory: string;
-  const file = (): string =>
-    join(directory, readdirSync(directory).filter((name) => name.startsWith("journal-"))[0] ?? "");
-  const open = () => openMemoryKv({ disk: nodeDisk, directory });
+  const inFolder = folderPerTest();
+  const file = (): string => inFolder(readdirSync(inFolder()).find((name) => name.startsWith("journal-")) ?? "");
+  const open = () => openMemoryKv({ disk: nodeDisk, directory: inFolder() });
   const put = async (key: string): Promise<void> => {
     const engine = await open();
     const batch = engine.batch();
@@ -29,10 +19,6 @@ describe("memory engine's journal", () => {
     await engine.write(batch);
     await engine.close();
   };
-  beforeEach(() => {
-    directory = temporary();
-  });
-  afterEach(() => rmSync(directory, { recursive: true }));
 
   it("cuts a torn tail and keeps what was acknowledged", async () => {
     await put("a");

@@ -230,7 +230,7 @@ describe("overlay", () => {
         await overlay.flush();
         for (const [k, v] of model) assert.equal(kv.get(k)?.toString(), v);
       }),
-      { numRuns: 200, ...(process.env["SEED"] === undefined ? {} : { seed: Number(process.env["SEED"]) }) },
+      { numRuns: 200 },
     );
   });
 });

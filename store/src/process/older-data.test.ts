@@ -1,32 +1,24 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { silentLogger, type Disk } from "@rhea/common";
 import { nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { createIdentity } from "@rhea/raft";
+import { folderPerTest } from "@rhea/testkit";
 import { deleteOlderLater, finishSettingAside, forgetNote, setAside } from "./older-data.js";
 
 describe("data that an older disk has brought", () => {
-  let folder = "";
-  const placesOn = (disk: Disk) => ({
-    disk,
-    dataDirectory: join(folder, "data"),
-    logDirectory: join(folder, "log"),
-  });
+  const inFolder = folderPerTest();
+  const placesOn = (disk: Disk) => ({ disk, dataDirectory: inFolder("data"), logDirectory: inFolder("log") });
   const identity = { clusterId: 1, storeId: 5, name: "a", uuid: "1f", incarnation: 0 };
   const places = () => placesOn(nodeDisk);
 
   const fill = async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-aside-"));
-    for (const path of ["data/leveldb", "data/kept", "log"]) mkdirSync(join(folder, path), { recursive: true });
-    for (const path of ["data/leveldb/1", "log/1.wal", "log/lost+found"]) writeFileSync(join(folder, path), path);
+    rmSync(inFolder(), { recursive: true });
+    for (const path of ["data/leveldb", "data/kept", "log"]) mkdirSync(inFolder(path), { recursive: true });
+    for (const path of ["data/leveldb/1", "log/1.wal", "log/lost+found"]) writeFileSync(inFolder(path), path);
     await createIdentity(places(), identity);
   };
-  const empty = () => rmSync(folder, { recursive: true, force: true });
-  const names = (path: string) => readdirSync(join(folder, path)).sort();
-
-  afterEach(empty);
+  const names = (path: string) => readdirSync(inFolder(path)).sort();
 
   it("are moved whole, wherever the move was cut, and nothing of the new store goes with them", async () => {
     const RENAMES = 7; // two notes and five entries
@@ -46,7 +38,7 @@ describe("data that an older disk has brought", () => {
         continue;
       }
       assert.equal(await finishSettingAside(places()), 5);
-      writeFileSync(join(folder, "data/new"), "");
+      writeFileSync(inFolder("data/new"), "");
       assert.equal(await finishSettingAside(places()), 5, "until the new store has an identity");
       await forgetNote(places());
       assert.equal(await finishSettingAside(places()), undefined);
@@ -54,7 +46,6 @@ describe("data that an older disk has brought", () => {
       assert.deepEqual(names("data/older-5"), ["identity.json", "kept", "leveldb"]);
       assert.deepEqual(names("log"), ["lost+found", "older-5"]);
       assert.deepEqual(names("log/older-5"), ["1.wal", "identity.json"]);
-      empty();
     }
   });
 
@@ -86,7 +77,6 @@ describe("data that an older disk has brought", () => {
       (await deletion(keepMs, reserveBytes)).close();
       assert.equal(names("data").includes("older-5"), isKept);
       assert.equal(names("log").includes("older-5"), isKept);
-      empty();
     }
   });
 });

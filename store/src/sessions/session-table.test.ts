@@ -166,6 +166,6 @@ describe("session table", () => {
         assert.equal(restarted.table.bytes, steady.table.bytes);
       }
     });
-    fc.assert(property, { seed: Number(process.env["RHEA_TEST_SEED"]), numRuns: 300 });
+    fc.assert(property, { numRuns: 300 });
   });
 });

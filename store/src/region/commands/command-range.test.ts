@@ -4,7 +4,6 @@ import { fromLatin1, isInRange } from "@rhea/common";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { strayKey } from "./command-range.js";
 
-const seed = process.env["SEED"] === undefined ? {} : { seed: Number(process.env["SEED"]) };
 /** Few letters, the extremes among them, so that keys and bounds are often equal or prefixes. */
 const text = fc.array(fc.constantFrom("\0", "a", "b", "\xff"), { maxLength: 3 }).map((letters) => letters.join(""));
 const make = (init: CommandInit): Command => Command.decode(Command.encode(init).finish());
@@ -20,7 +19,7 @@ describe("the keys that a region does not own", () => {
         const isOwned = stray({ kind: CommandKind.CMD_PUT, key: fromLatin1(key) }, start, end) === undefined;
         assert.equal(isOwned, isInRange(key, start, end));
       }),
-      { numRuns: 2_000, ...seed },
+      { numRuns: 2_000 },
     );
   });
 

@@ -5,30 +5,17 @@ import { createCliService } from "@rhea/raft";
 import { TestCluster } from "../env-node/testing/test-cluster.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const FIRST = {
-  regionId: 2,
-  startKey: bytes(""),
-  endKey: bytes(""),
-  voters: [1, 2, 3].map((storeId) => ({ storeId, peerId: 10 + storeId })),
-};
 
 for (const kind of ["leveldb", "memory"] as const) {
   describe(`engines on real raft (${kind})`, function () {
     this.timeout(60_000);
     let cluster: TestCluster;
-    beforeEach(() => {
-      cluster = new TestCluster([FIRST], kind);
+    beforeEach(async () => {
+      cluster = new TestCluster(kind);
+      for (const storeId of [1, 2, 3]) await cluster.start(storeId);
     });
-    afterEach(async () => {
-      const { fatal } = cluster;
-      await cluster.destroy();
-      assert.deepEqual(fatal, []);
-    });
+    afterEach(() => cluster.destroy());
 
-    const put = (regionId: number, key: string, value: string) =>
-      cluster.until(`put ${key}`, async () =>
-        (await cluster.leader(regionId)).execute({ kind: CommandKind.CMD_PUT, key: bytes(key), value: bytes(value) }),
-      );
     const get = async (regionId: number, key: string): Promise<string | undefined> => {
       const read = { kind: ReadKind.READ_GET, key: bytes(key) };
       const { value } = await cluster.until(`get ${key}`, async () => (await cluster.leader(regionId)).read(read));
@@ -38,10 +25,9 @@ for (const kind of ["leveldb", "memory"] as const) {
       cluster.engine(storeId).region(regionId)?.getLocal(bytes(key))?.toString();
 
     it("replicate to all, split everywhere, and go on after a restart of everything", async () => {
-      for (const storeId of [1, 2, 3]) await cluster.start(storeId);
-      for (let i = 0; i < 20; i++) await put(2, `k${String(i).padStart(2, "0")}`, `v${i}`);
+      for (let i = 0; i < 20; i++) await cluster.put(2, `k${String(i).padStart(2, "0")}`, `v${i}`);
       await (await cluster.leader(2)).split(bytes("k10"), 20, [21, 22, 23]);
-      await put(20, "k15", "new");
+      await cluster.put(20, "k15", "new");
       assert.equal(await get(2, "k05"), "v5");
       assert.equal(await get(20, "k15"), "new");
       for (const storeId of [1, 2, 3]) {
@@ -55,8 +41,8 @@ for (const kind of ["leveldb", "memory"] as const) {
     });
 
     it("bring a new peer up by a snapshot, promote it, remove another, which clears its data", async () => {
-      for (const storeId of [1, 2, 3, 4]) await cluster.start(storeId);
-      for (let i = 0; i < 50; i++) await put(2, `k${i}`, "x".repeat(1_000));
+      await cluster.start(4);
+      for (let i = 0; i < 50; i++) await cluster.put(2, `k${i}`, "x".repeat(1_000));
       const session = { clientId: Buffer.alloc(16, 9), seq: 1, lowestOutstanding: 1, issuedAt: 1 };
       const take = { kind: CommandKind.CMD_GET_SEQUENCE, key: bytes("s"), step: 5, ...session };
       await (await cluster.leader(2)).execute(take);
@@ -73,7 +59,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       const victim = leader.descriptor.peers.find(({ peerId, storeId }) => peerId !== leader.peerId && storeId !== 4);
       assert.ok(victim);
       await leader.removePeer(victim.peerId);
-      await put(2, "after", "1");
+      await cluster.put(2, "after", "1");
       const { descriptor } = await cluster.leader(2);
       assert.deepEqual(descriptor.epoch, { confVer: 4, version: 1 });
       const gone = cluster.engine(victim.storeId);
@@ -91,8 +77,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     });
 
     it("go on from one peer of three by force, over a restart and with a lost one back", async () => {
-      for (const storeId of [1, 2, 3]) await cluster.start(storeId);
-      await put(2, "before", "1");
+      await cluster.put(2, "before", "1");
       for (const storeId of [1, 2, 3]) {
         await cluster.until(`the write on store ${storeId}`, () => local(storeId, 2, "before"));
       }
@@ -103,7 +88,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       const left = { peerId, storeId: last, role: "voter", address: cluster.addressOf(last) } as const;
       await cluster.until("the reset", () => cli.resetPeer(2, left, [left]));
       cli.close();
-      await put(2, "after", "1");
+      await cluster.put(2, "after", "1");
       await cluster.stop(last);
       await cluster.start(last);
       assert.deepEqual([await get(2, "before"), await get(2, "after")], ["1", "1"]);
@@ -111,12 +96,11 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.deepEqual([epoch.confVer, peers.map(({ storeId }) => storeId)], [1_001, [last]]);
       // One alone: two would be a quorum of the old configuration.
       await cluster.start(lost[0] ?? 0);
-      await put(2, "with a lost one back", "1");
+      await cluster.put(2, "with a lost one back", "1");
       assert.equal((await cluster.leader(2)).peerId, peerId);
     });
 
     it("change their members through PD alone: it would not know the ids of others' peers", async () => {
-      for (const storeId of [1, 2, 3]) await cluster.start(storeId);
       const { descriptor } = await cluster.leader(2);
       const cli = createCliService({ net: grpcNet(), clock: nodeClock, scheduler: nodeScheduler });
       const at = descriptor.peers.map(
@@ -132,12 +116,11 @@ for (const kind of ["leveldb", "memory"] as const) {
     });
 
     it("replay deleteRange and what is around it after a restart", async () => {
-      for (const storeId of [1, 2, 3]) await cluster.start(storeId);
-      for (const key of ["a1", "a2", "b1"]) await put(2, key, "x");
+      for (const key of ["a1", "a2", "b1"]) await cluster.put(2, key, "x");
       await (
         await cluster.leader(2)
       ).execute({ kind: CommandKind.CMD_DELETE_RANGE, key: bytes("a"), endKey: bytes("b") });
-      await put(2, "a2", "again");
+      await cluster.put(2, "a2", "again");
       for (const storeId of [1, 2, 3]) await cluster.stop(storeId);
       for (const storeId of [1, 2, 3]) await cluster.start(storeId);
       assert.deepEqual([await get(2, "a1"), await get(2, "a2"), await get(2, "b1")], [undefined, "again", "x"]);

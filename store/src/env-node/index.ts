@@ -1,5 +1,2 @@
-/**
- * Node's side of the store: classic-level, the wiring of the process main, and processes and clusters for tests. Imported by mains, tests
- * and packages that embed the engine on Node.
- */
+/** Node's side of the store, for packages that embed the engine: classic-level. */
 export { openLevelKv } from "./leveldb-engine.js";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { RheaError, sleep } from "@rhea/common";
 import { nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
-import { KvCaller } from "../env-node/kv-caller.js";
-import { freePort, startStoreProcess, type StoreProcess } from "../env-node/store-process.js";
+import { KvCaller } from "../env-node/testing/kv-caller.js";
+import { freePort, startStoreProcess, type StoreProcess } from "../env-node/testing/store-process.js";
 
 const REGION = { regionId: 2, confVer: 1, version: 1 };
 

@@ -4,31 +4,17 @@ import { encodeEnvelope } from "../format/value-envelope.js";
 import { TestCluster } from "../env-node/testing/test-cluster.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const FIRST = {
-  regionId: 2,
-  startKey: bytes(""),
-  endKey: bytes(""),
-  voters: [1, 2, 3].map((storeId) => ({ storeId, peerId: 10 + storeId })),
-};
 
 for (const kind of ["leveldb", "memory"] as const) {
   describe(`comparing replicas (${kind})`, function () {
     this.timeout(60_000);
     let cluster: TestCluster;
     beforeEach(async () => {
-      cluster = new TestCluster([FIRST], kind);
+      cluster = new TestCluster(kind);
       for (const storeId of [1, 2, 3]) await cluster.start(storeId);
     });
-    afterEach(async () => {
-      const { fatal } = cluster;
-      await cluster.destroy();
-      assert.deepEqual(fatal, []);
-    });
+    afterEach(() => cluster.destroy());
 
-    const put = (key: string, value: string) =>
-      cluster.until(`put ${key}`, async () =>
-        (await cluster.leader(2)).execute({ kind: CommandKind.CMD_PUT, key: bytes(key), value: bytes(value) }),
-      );
     const compare = () =>
       cluster.until("a comparison", async () => {
         const leader = await cluster.leader(2);
@@ -45,7 +31,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     const storeOfLeader = async (): Promise<number> => (await cluster.leader(2)).leader?.storeId ?? 0;
 
     it("finds nothing where nothing is wrong, whatever the commands were", async () => {
-      for (let i = 0; i < 30; i++) await put(`k${i}`, `v${i}`);
+      for (let i = 0; i < 30; i++) await cluster.put(2, `k${i}`, `v${i}`);
       const session = { clientId: Buffer.alloc(16, 9), seq: 1, lowestOutstanding: 1, issuedAt: 1 };
       const leader = await cluster.leader(2);
       await leader.execute({ kind: CommandKind.CMD_GET_SEQUENCE, key: bytes("s"), step: 5, ...session });
@@ -59,7 +45,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       ["the leader", true],
     ] as const) {
       it(`quarantines ${whom} that holds another value, for good, and nobody else`, async () => {
-        for (let i = 0; i < 10; i++) await put(`k${i}`, `v${i}`);
+        for (let i = 0; i < 10; i++) await cluster.put(2, `k${i}`, `v${i}`);
         const first = await storeOfLeader();
         const odd = isLeader ? first : (first % 3) + 1;
         await plant(odd, "dk5", encodeEnvelope("dk5", bytes("other"), 6));
@@ -73,7 +59,7 @@ for (const kind of ["leveldb", "memory"] as const) {
         assert.match(accused[0]?.message ?? "", /^other values than store \d$/);
         const fault = await cluster.until("the quarantine", () => cluster.engine(odd).faults()[0]);
         assert.match(fault.error.message, /region 2: quarantined.*other values/);
-        await put("after", "1");
+        await cluster.put(2, "after", "1");
         await cluster.stop(odd);
         await cluster.start(odd);
         assert.match(cluster.engine(odd).faults()[0]?.error.message ?? "", /quarantined.*other values/);
@@ -86,7 +72,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     }
 
     it("quarantines who holds a damaged value, and nobody while that would cost the quorum", async () => {
-      await put("a", "1");
+      await cluster.put(2, "a", "1");
       const leader = await storeOfLeader();
       const [odd, away] = [(leader % 3) + 1, ((leader + 1) % 3) + 1];
       const damaged = encodeEnvelope("da", bytes("1"), 1);

@@ -1,11 +1,12 @@
 /** Several real engines in one process, talking over gRPC on loopback. Tests only. */
+import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { silentLogger, sleep, type RheaError, type RpcServer } from "@rhea/common";
+import { EMPTY_BYTES, silentLogger, sleep, type RheaError, type RpcServer } from "@rhea/common";
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
-import { FEATURE_LEVEL } from "@rhea/proto";
-import type { InitialRegion, RegionHandle } from "../../engine/api.js";
+import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
+import type { RegionHandle } from "../../engine/api.js";
 import { openEngine } from "../../engine/open-engine.js";
 import type { StoreEngineCore } from "../../engine/store-engine.js";
 import type { KvEngine } from "../../kv/engine.js";
@@ -18,32 +19,38 @@ interface Member {
   readonly kv: KvEngine;
 }
 
+/** Over the whole keyspace, on stores 1 to 3. */
+const FIRST_REGION = {
+  regionId: 2,
+  startKey: EMPTY_BYTES,
+  endKey: EMPTY_BYTES,
+  voters: [1, 2, 3].map((storeId) => ({ storeId, peerId: 10 + storeId })),
+};
+
 /** Stores 1..n by id; started and stopped one by one. */
 export class TestCluster {
-  readonly fatal: RheaError[] = [];
+  readonly #fatal: RheaError[] = [];
   readonly #root = mkdtempSync(join(tmpdir(), "rhea-cluster-"));
   readonly #members = new Map<number, Member>();
   readonly #addresses = new Map<number, string>();
-  readonly #regions: readonly InitialRegion[];
   readonly #kind: "leveldb" | "memory";
   #incarnation = 0;
 
-  constructor(regions: readonly InitialRegion[], kind: "leveldb" | "memory") {
-    this.#regions = regions;
+  constructor(kind: "leveldb" | "memory") {
     this.#kind = kind;
   }
 
   engine(storeId: number): StoreEngineCore {
-    const member = this.#members.get(storeId);
-    if (member === undefined) throw new Error(`store ${storeId} does not run`);
-    return member.engine;
+    return this.#member(storeId).engine;
   }
 
   /** What a store keeps its regions in, for tests that change it behind their back. */
   kv(storeId: number): KvEngine {
-    const member = this.#members.get(storeId);
-    if (member === undefined) throw new Error(`store ${storeId} does not run`);
-    return member.kv;
+    return this.#member(storeId).kv;
+  }
+
+  #member(storeId: number): Member {
+    return this.#members.get(storeId) ?? assert.fail(`store ${storeId} does not run`);
   }
 
   async start(storeId: number): Promise<void> {
@@ -64,11 +71,11 @@ export class TestCluster {
       kv,
       logDirectory: join(directory, "log"),
       snapshotDirectory: join(directory, "snapshots"),
-      initialRegions: this.#regions.filter(({ voters }) => voters.some((voter) => voter.storeId === storeId)),
+      initialRegions: storeId <= 3 ? [FIRST_REGION] : [],
       raft: { tickMs: 20 },
       resolveStore: (id) => this.#addresses.get(id),
       storeBook: () => [...this.#addresses.keys()].map((id) => ({ storeId: id })),
-      onFatal: (error) => this.fatal.push(error),
+      onFatal: (error) => this.#fatal.push(error),
     });
     await engine.raiseFeatureLevel(FEATURE_LEVEL);
     const server = net.createServer();
@@ -91,9 +98,11 @@ export class TestCluster {
     await member.kv.close();
   }
 
+  /** Fails if a store had to stop. */
   async destroy(): Promise<void> {
     for (const storeId of [...this.#members.keys()]) await this.stop(storeId);
     rmSync(this.#root, { recursive: true });
+    assert.deepEqual(this.#fatal, []);
   }
 
   /** Tries until `attempt` gives something; rejects with what it threw last after 20 s. */
@@ -109,6 +118,12 @@ export class TestCluster {
       await sleep(nodeScheduler, 20);
     }
     throw new Error(`${what}: did not happen`, { cause: last });
+  }
+
+  /** Writes through whoever leads the region. */
+  async put(regionId: number, key: string, value: string): Promise<void> {
+    const command = { kind: CommandKind.CMD_PUT, key: Buffer.from(key), value: Buffer.from(value) };
+    await this.until(`put ${key}`, async () => (await this.leader(regionId)).execute(command));
   }
 
   leader(regionId: number): Promise<RegionHandle> {

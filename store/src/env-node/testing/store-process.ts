@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 
-const MAIN = fileURLToPath(new URL("../bin/rhea-store.ts", import.meta.url));
+const MAIN = fileURLToPath(new URL("../../bin/rhea-store.ts", import.meta.url));
 
 export interface StoreProcess {
   readonly address: string;

@@ -2,22 +2,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { RheaError } from "../errors.js";
-import type { RpcChannel, RpcMethod, RpcServer, RpcStream } from "../net.js";
+import type { RpcChannel, RpcServer, RpcStream } from "../net.js";
+import { textMethod } from "../testing/text-method.js";
 import { grpcNet } from "./grpc-net.js";
 
-const codec = {
-  encodeRequest: (text: string) => Buffer.from(text),
-  decodeRequest: (bytes: Uint8Array) => decode(bytes),
-  encodeResponse: (text: string) => Buffer.from(text),
-  decodeResponse: (bytes: Uint8Array) => decode(bytes),
-};
-function decode(bytes: Uint8Array): string {
-  const text = Buffer.from(bytes).toString();
-  if (text === "garbage") throw new Error("cannot read this");
-  return text;
-}
-const Upper: RpcMethod<string, string, string, string> = { path: "/test.T/Upper", kind: "unary", ...codec };
-const Talk: RpcMethod<string, string, string, string> = { path: "/test.T/Talk", kind: "stream", ...codec };
+const Upper = textMethod("Upper", "unary");
+const Talk = textMethod("Talk", "stream");
 
 describe("grpcNet", () => {
   const net = grpcNet();

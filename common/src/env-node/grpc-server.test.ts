@@ -3,15 +3,14 @@ import { EventEmitter, once } from "node:events";
 import { connect as connectHttp2, type IncomingHttpHeaders } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { RheaError } from "../errors.js";
-import type { RpcChannel, RpcMethod, RpcServer } from "../net.js";
+import type { RpcChannel, RpcServer } from "../net.js";
+import { textMethod } from "../testing/text-method.js";
 import { grpcNet } from "./grpc-net.js";
 
-const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Array) => Buffer.from(bytes).toString()];
-const codec = { encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode };
-const Ask: RpcMethod<string, string, string, string> = { path: "/test.T/Ask", kind: "unary", ...codec };
-const Talk: typeof Ask = { path: "/test.T/Talk", kind: "stream", ...codec };
-const Routes: typeof Ask = { ...Ask, path: "/test.T/Routes", callers: ["client"] };
-const Pour: typeof Ask = { ...Talk, path: "/test.T/Pour" };
+const Ask = textMethod("Ask", "unary");
+const Talk = textMethod("Talk", "stream");
+const Routes: typeof Ask = { ...textMethod("Routes", "unary"), callers: ["client"] };
+const Pour = textMethod("Pour", "stream");
 /** Longer than a test may take. */
 const FOR_EVER_MS = 600_000;
 

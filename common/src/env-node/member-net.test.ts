@@ -7,22 +7,12 @@ import { SAME_ROLE } from "../caller.js";
 import { RheaError } from "../errors.js";
 import { silentLogger } from "../logger.js";
 import { openMemberPorts, type MemberPorts, type PortsConfig } from "../member-ports.js";
-import type { Net, RpcMethod } from "../net.js";
+import type { Net } from "../net.js";
+import { textMethod } from "../testing/text-method.js";
 import { grpcNet } from "./grpc-net.js";
 import { memberNet } from "./member-net.js";
 
-const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Array) => Buffer.from(bytes).toString()];
-const Vote: RpcMethod<string, string, string, string> = {
-  path: "/test.T/Vote",
-  kind: "unary",
-  callers: [SAME_ROLE],
-  isForPeers: true,
-  maxRequestBytes: 100,
-  encodeRequest: encode,
-  decodeRequest: decode,
-  encodeResponse: encode,
-  decodeResponse: decode,
-};
+const Vote = { ...textMethod("Vote", "unary"), callers: [SAME_ROLE], isForPeers: true, maxRequestBytes: 100 };
 const CONFIG = { name: "a", address: "127.0.0.1:0", advertiseAddress: undefined };
 
 describe("a member without TLS", () => {

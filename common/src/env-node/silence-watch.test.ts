@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import type { RpcMethod } from "../net.js";
+import { textMethod } from "../testing/text-method.js";
 import { grpcNet } from "./grpc-net.js";
 import { SilenceWatch } from "./silence-watch.js";
 
-const [encode, decode] = [(text: string) => Buffer.from(text), (bytes: Uint8Array) => Buffer.from(bytes).toString()];
-const codec = { encodeRequest: encode, decodeRequest: decode, encodeResponse: encode, decodeResponse: decode };
-const Ask: RpcMethod<string, string, string, string> = { path: "/test.T/Ask", kind: "unary", ...codec };
+const Ask = textMethod("Ask", "unary");
 
 const portOf = (server: Server): number => (server.address() as AddressInfo).port;
 /** How the other side ended it. */

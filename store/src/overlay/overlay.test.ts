@@ -77,6 +77,24 @@ describe("overlay", () => {
     assert.equal(kv.get("Lx")?.toString(), "2");
   });
 
+  it("has a participant's large records encoded a slice at a time, with a pause after each", async () => {
+    const slices = [0];
+    const overlay = await openOverlay(createFakeKv(), { pause: async () => void slices.push(0) });
+    const encode = (): Buffer => {
+      slices.push((slices.pop() ?? 0) + 1);
+      return Buffer.alloc(600_000);
+    };
+    overlay.markDirty({
+      regionId: 7,
+      collect: (put) => {
+        for (let client = 0; client < 9; client++) put(`Ls${client}`, encode);
+        return () => undefined;
+      },
+    });
+    await overlay.flush();
+    assert.deepEqual(slices, [4, 3, 2], "a slice ends with the record that passes 2 MiB");
+  });
+
   it("keeps a walk at the moment it was begun while turns and batches go on", async () => {
     const kv = createFakeKv({ d1: "a", d3: "a" });
     const overlay = await openOverlay(kv);

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { Command, CommandKind, FEATURE_LEVEL, LIMITS, ReadKind, type CommandInit } from "@rhea/proto";
+import { sessionKey } from "../format/keys.js";
 import {
   bytes,
   execute,
   get,
+  open,
   openAtLevel,
   put,
   refused,
@@ -92,6 +94,14 @@ describe("what a region remembers of its clients", () => {
     await env.time.advance(1_000);
     assert.equal(await send(1, seq++, 1, CommandKind.CMD_NOOP), "ok");
     assert.equal(await send(1, seq, seq, CommandKind.CMD_NOOP), "ok");
+  });
+
+  it("goes to the next batch unencoded, so that the batch can take its time", async () => {
+    const { internal } = await open();
+    internal.sessions.takeDirty = () => new Map([["client", () => assert.fail("it was encoded at once")]]);
+    const records = new Map<string, unknown>();
+    internal.collect((key, record) => records.set(key, record));
+    assert.equal(typeof records.get(sessionKey(internal.regionId, "client")), "function");
   });
 
   it("takes no command from the far future, and says which time would do", async () => {

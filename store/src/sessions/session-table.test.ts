@@ -71,6 +71,14 @@ describe("session table", () => {
     assert.deepEqual([floor, ...results.keys()], [1, 1]);
   });
 
+  it("encodes a record with values only when its bytes are asked for", () => {
+    const table = new SessionTable();
+    table.record(command(1, 1), Buffer.alloc(1_000), at(3), 0);
+    const taken = table.takeDirty().get(clientId.toString("latin1"));
+    assert.ok(taken);
+    assert.notEqual(taken(), taken(), "it held bytes that were encoded when it was taken");
+  });
+
   it("gives a child a copy that goes its own way and is stored whole", () => {
     const table = new SessionTable();
     table.record(command(1, 1), Buffer.from("one"), at(2), 0);

@@ -10,7 +10,6 @@ function openKube({ namespace, ...choice }: KubeChoice): KubeAccess {
     clock: nodeClock,
     scheduler: nodeScheduler,
     rng: nodeRng,
-    userAgent: "kubectl-rhea",
     fieldManager: "kubectl-rhea",
   });
   const forward = createPortForward(endpoint);

@@ -19,8 +19,6 @@ export interface RequestReport {
   /** get, list, watch, create, apply, patch, update, delete or log. */
   readonly verb: string;
   readonly method: string;
-  /** Plural name of the kind. */
-  readonly resource: string;
   /** HTTP status; 0 when there was no answer. */
   readonly status: number;
   /** Until the head of the answer. */
@@ -31,7 +29,6 @@ export interface RequestReport {
 
 export interface Call {
   readonly verb: string;
-  readonly resource: string;
   readonly method: string;
   readonly path: string;
   readonly query?: Readonly<Record<string, string | undefined>>;
@@ -48,16 +45,23 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface CallContext {
-  readonly endpoint: KubeEndpoint;
+export interface KubeClientOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  readonly userAgent: string;
-  /** Bytes above which an answer is refused. */
+  /** Owner of the fields that this client writes, and its user agent: `rhea-operator`. */
+  readonly fieldManager: string;
+  /** Called after each attempt. */
+  readonly onRequest?: (report: RequestReport) => void;
+  /** Called with each Warning header of the API server: deprecated fields, unknown fields. */
+  readonly onWarning?: (warning: string) => void;
+  /** Bytes above which an answer is refused. Default 64 MiB. */
+  readonly maxResponseBytes?: number;
+}
+
+export interface CallContext extends KubeClientOptions {
+  readonly endpoint: KubeEndpoint;
   readonly maxResponseBytes: number;
-  readonly onRequest: (report: RequestReport) => void;
-  readonly onWarning: (warning: string) => void;
 }
 
 const FIRST_BACKOFF_MS = 200;
@@ -162,7 +166,7 @@ function requestOf(context: CallContext, call: Call): HttpRequest {
     path: text === "" ? call.path : `${call.path}?${text}`,
     headers: {
       accept: call.accept ?? "application/json",
-      "user-agent": context.userAgent,
+      "user-agent": context.fieldManager,
       ...(call.body === undefined ? {} : { "content-type": call.contentType ?? "application/json" }),
     },
     ...(call.body === undefined ? {} : { body: JSON.stringify(call.body) }),
@@ -181,13 +185,12 @@ async function attemptOnce(
   try {
     const response = await exchange(await orAborted(context.endpoint.connect(refresh), signal), request, signal);
     status = response.statusCode ?? 0;
-    for (const warning of [response.headers["warning"] ?? []].flat()) context.onWarning(warning);
+    for (const warning of [response.headers["warning"] ?? []].flat()) context.onWarning?.(warning);
     return response;
   } finally {
-    context.onRequest({
+    context.onRequest?.({
       verb: call.verb,
       method: call.method,
-      resource: call.resource,
       status,
       seconds: (context.clock.monotonicMs() - startedAt) / 1000,
       host: new URL(context.endpoint.server).host,

@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { RheaError } from "@rhea/common";
 import nock from "nock";
 import { createRandom, VirtualTime } from "@rhea/testkit";
@@ -8,7 +6,7 @@ import type { RequestReport } from "./call.js";
 import { createKubeClient, type KubeClient } from "./client.js";
 import type { ConfigMap } from "./objects.js";
 import { RESOURCES } from "./resources.js";
-import { endpointAt, until } from "./testing/real-io.js";
+import { endpointAt, until, useNock, useServer } from "./testing/real-io.js";
 
 const SERVER = "https://kube.test";
 const PATH = "/api/v1/namespaces/ns/configmaps";
@@ -29,6 +27,16 @@ function page(names: readonly string[], resourceVersion: string, next?: string):
     items: names.map((name) => configMap(name)),
   };
 }
+
+/** The next request of each kind, for its answer to be set. */
+const onGet = () => nock(SERVER).get(`${PATH}/a`);
+const onList = (query: true | Record<string, string> = true) => nock(SERVER).get(PATH).query(query);
+const onCreate = () => nock(SERVER).post(PATH).query(true);
+const onApply = () => nock(SERVER).patch(`${PATH}/a`).query(true);
+const onDelete = (body?: (sent: { preconditions?: { uid?: string } }) => boolean) =>
+  nock(SERVER).delete(`${PATH}/a`, body);
+
+const socketError = (code: string) => Object.assign(new Error(code), { code });
 
 async function rejected(work: Promise<unknown>): Promise<RheaError> {
   const error: unknown = await work.then(
@@ -56,26 +64,16 @@ describe("kube client", () => {
   }
 
   beforeEach(() => {
-    nock.disableNetConnect();
     time = new VirtualTime();
     reports = [];
     client = clientAt(SERVER);
   });
 
-  afterEach(() => {
-    nock.abortPendingRequests();
-    nock.cleanAll();
-    nock.enableNetConnect();
-  });
+  useNock();
 
   it("waits as long as Retry-After of a 429 says, for writes too", async () => {
-    nock(SERVER)
-      .post(PATH)
-      .query(true)
-      .reply(429, status(429, "TooManyRequests", "busy"), { "Retry-After": "7" })
-      .post(PATH)
-      .query(true)
-      .reply(201, configMap("a"));
+    onCreate().reply(429, status(429, "TooManyRequests", "busy"), { "Retry-After": "7" });
+    onCreate().reply(201, configMap("a"));
     const creating = client.create(RESOURCES.configMaps, configMap("a"));
     await until(() => time.delays.includes(7_000), "the wait");
     await time.advance(6_999);
@@ -83,30 +81,28 @@ describe("kube client", () => {
     await time.advance(1);
     assert.equal((await creating).metadata?.name, "a");
     assert.deepEqual(
-      reports.map(({ verb, status: code, host, resource }) => [verb, code, host, resource]),
+      reports.map(({ verb, status: code, host }) => [verb, code, host]),
       [
-        ["create", 429, "kube.test", "configmaps"],
-        ["create", 201, "kube.test", "configmaps"],
+        ["create", 429, "kube.test"],
+        ["create", 201, "kube.test"],
       ],
     );
   });
 
   it("gives a 429 to the caller when its Retry-After is beyond the call's time", async () => {
-    nock(SERVER).get(`${PATH}/a`).reply(429, "slow down", { "Retry-After": "60" });
-    const error = await rejected(client.get(RESOURCES.configMaps, KEY));
+    onGet().reply(429, "slow down", { "Retry-After": "60" });
+    const error = await rejected(client.find(RESOURCES.configMaps, KEY));
     assert.equal(error.code, "SERVER_BUSY");
     assert.equal(error.details.retryAfterMs, 60_000);
     assert.match(error.message, /slow down/);
   });
 
   it("repeats reads and applies after a 500, with growing waits", async () => {
-    nock(SERVER)
-      .get(`${PATH}/a`)
+    onGet()
       .times(2)
-      .reply(500, status(500, "InternalError", "etcd"))
-      .get(`${PATH}/a`)
-      .reply(200, configMap("a"));
-    const getting = client.get(RESOURCES.configMaps, KEY);
+      .reply(500, status(500, "InternalError", "etcd"));
+    onGet().reply(200, configMap("a"));
+    const getting = client.find(RESOURCES.configMaps, KEY);
     await until(() => time.delays.length === 2, "the first wait");
     const first = time.delays[0] ?? 0;
     await time.advance(first);
@@ -115,13 +111,8 @@ describe("kube client", () => {
     assert(first >= 100 && first < 200 && second >= 200 && second < 400, `${first} ${second}`);
     await time.advance(second);
     await getting;
-    nock(SERVER)
-      .patch(`${PATH}/a`)
-      .query(true)
-      .reply(503, "")
-      .patch(`${PATH}/a`)
-      .query(true)
-      .reply(200, configMap("a"));
+    onApply().reply(503, "");
+    onApply().reply(200, configMap("a"));
     const applying = client.apply(RESOURCES.configMaps, configMap("a"));
     await until(() => reports.length === 4, "the failed apply");
     await time.advance(1_000);
@@ -129,16 +120,10 @@ describe("kube client", () => {
   });
 
   it("does not repeat a creation that may have been done", async () => {
-    nock(SERVER)
-      .post(PATH)
-      .query(true)
-      .reply(500, status(500, "InternalError", "etcd"));
+    onCreate().reply(500, status(500, "InternalError", "etcd"));
     const failed = await rejected(client.create(RESOURCES.configMaps, configMap("a")));
     assert.equal(failed.code, "KUBE_API");
-    nock(SERVER)
-      .post(PATH)
-      .query(true)
-      .replyWithError(Object.assign(new Error("reset"), { code: "ECONNRESET" }));
+    onCreate().replyWithError(socketError("ECONNRESET"));
     const broken = await rejected(client.create(RESOURCES.configMaps, configMap("a")));
     assert.equal(broken.code, "UNAVAILABLE");
     assert.equal(broken.details.maybeApplied, true);
@@ -146,33 +131,26 @@ describe("kube client", () => {
   });
 
   it("repeats a creation that surely was not sent, and a read whose connection broke", async () => {
-    nock(SERVER)
-      .post(PATH)
-      .query(true)
-      .replyWithError(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }))
-      .post(PATH)
-      .query(true)
-      .reply(201, configMap("a"))
-      .get(`${PATH}/a`)
-      .replyWithError(Object.assign(new Error("reset"), { code: "ECONNRESET" }))
-      .get(`${PATH}/a`)
-      .reply(200, configMap("a"));
+    onCreate().replyWithError(socketError("ECONNREFUSED"));
+    onCreate().reply(201, configMap("a"));
+    onGet().replyWithError(socketError("ECONNRESET"));
+    onGet().reply(200, configMap("a"));
     const creating = client.create(RESOURCES.configMaps, configMap("a"));
     await until(() => reports.length === 1 && time.delays.length === 2, "the wait");
     await time.advance(200);
     await creating;
-    const getting = client.get(RESOURCES.configMaps, KEY);
+    const getting = client.find(RESOURCES.configMaps, KEY);
     await until(() => reports.length === 3 && time.delays.length === 2, "the wait");
     await time.advance(200);
     await getting;
   });
 
   it("says what malformed JSON it got, and from where", async () => {
-    nock(SERVER).get(PATH).query(true).reply(200, '{"items": [{"metadata": ');
+    onList().reply(200, '{"items": [{"metadata": ');
     const error = await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }));
     assert.equal(error.code, "KUBE_API");
     assert.match(error.message, /GET .*configmaps: malformed JSON in the response: \{"items"/);
-    nock(SERVER).get(PATH).query(true).reply(200, { kind: "ConfigMapList", metadata: {}, items: [] });
+    onList().reply(200, { kind: "ConfigMapList", metadata: {}, items: [] });
     assert.match((await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }))).message, /is not a list/);
   });
 
@@ -198,17 +176,10 @@ describe("kube client", () => {
   });
 
   it("reads a list page by page, and in one piece when the pages expire", async () => {
-    nock(SERVER)
-      .get(PATH)
-      .query({ limit: "2" })
-      .reply(200, page(["a", "b"], "10", "token"))
-      .get(PATH)
-      .query({ limit: "2", continue: "token" })
-      .reply(410, status(410, "Expired", "too old"))
-      .get(PATH)
-      .query({})
-      .reply(200, page(["a", "b", "c"], "30"));
-    const { items, resourceVersion } = await client.list(RESOURCES.configMaps, { namespace: "ns", pageSize: 2 });
+    onList({ limit: "500" }).reply(200, page(["a", "b"], "10", "token"));
+    onList({ limit: "500", continue: "token" }).reply(410, status(410, "Expired", "too old"));
+    onList({}).reply(200, page(["a", "b", "c"], "30"));
+    const { items, resourceVersion } = await client.list(RESOURCES.configMaps, { namespace: "ns" });
     assert.deepEqual(
       items.map((item) => [item.metadata?.name, item.kind, item.apiVersion]),
       [
@@ -228,12 +199,11 @@ describe("kube client", () => {
     nock(SERVER, { reqheaders: { authorization: "Bearer new" } })
       .get(`${PATH}/a`)
       .reply(200, configMap("a"));
-    await rotating.get(RESOURCES.configMaps, KEY);
-    nock(SERVER)
-      .get(`${PATH}/a`)
+    await rotating.find(RESOURCES.configMaps, KEY);
+    onGet()
       .times(2)
       .reply(401, status(401, "Unauthorized", "no"));
-    assert.equal((await rejected(rotating.get(RESOURCES.configMaps, KEY))).code, "KUBE_FORBIDDEN");
+    assert.equal((await rejected(rotating.find(RESOURCES.configMaps, KEY))).code, "KUBE_FORBIDDEN");
   });
 
   it("applies with its field manager, by force, and completes kind and version", async () => {
@@ -250,51 +220,31 @@ describe("kube client", () => {
   });
 
   it("tells deleting from gone", async () => {
-    nock(SERVER)
-      .delete(`${PATH}/a`)
-      .reply(200, { kind: "Status", status: "Success" })
-      .delete(`${PATH}/a`)
-      .reply(200, { ...configMap("a"), kind: "ConfigMap" })
-      .delete(`${PATH}/a`, (body: { preconditions?: { uid?: string } }) => body.preconditions?.uid === "u")
-      .reply(404, status(404, "NotFound", "gone"));
+    onDelete().reply(200, { kind: "Status", status: "Success" });
+    onDelete().reply(200, { ...configMap("a"), kind: "ConfigMap" });
+    onDelete((body) => body.preconditions?.uid === "u").reply(404, status(404, "NotFound", "gone"));
     assert.equal(await client.delete(RESOURCES.configMaps, KEY), "gone");
     assert.equal(await client.delete(RESOURCES.configMaps, KEY), "deleting");
     assert.equal(await client.delete(RESOURCES.configMaps, KEY, { preconditions: { uid: "u" } }), "gone");
   });
 
   it("refuses an answer over its bound", async () => {
-    nock(SERVER)
-      .get(`${PATH}/a`)
-      .reply(200, { ...configMap("a"), data: { x: "x".repeat(5_000) } });
-    const error = await rejected(clientAt(SERVER, ["t"], 1_000).get(RESOURCES.configMaps, KEY));
+    onGet().reply(200, { ...configMap("a"), data: { x: "x".repeat(5_000) } });
+    const error = await rejected(clientAt(SERVER, ["t"], 1_000).find(RESOURCES.configMaps, KEY));
     assert.match(error.message, /over 1000 bytes/);
   });
 
   it("asks nothing for an object whose namespace does not fit its kind", async () => {
-    assert.equal((await rejected(client.get(RESOURCES.pods, { name: "a" }))).code, "INTERNAL");
-    assert.equal((await rejected(client.get(RESOURCES.nodes, KEY))).code, "INTERNAL");
+    assert.equal((await rejected(client.find(RESOURCES.pods, { name: "a" }))).code, "INTERNAL");
+    assert.equal((await rejected(client.find(RESOURCES.nodes, KEY))).code, "INTERNAL");
   });
 
   describe("with a server that does not answer", () => {
-    const silent = createServer(() => undefined);
-    let address = "";
-
-    before((done) => {
-      silent.listen(0, "127.0.0.1", () => {
-        address = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
-        done();
-      });
-    });
-
-    after((done) => {
-      silent.close(done);
-      silent.closeAllConnections();
-    });
-
-    beforeEach(() => nock.enableNetConnect("127.0.0.1"));
+    let arrived = 0;
+    const address = useServer(() => arrived++);
 
     it("ends a call after its time", async () => {
-      const failing = rejected(clientAt(address).get(RESOURCES.configMaps, KEY, { timeoutMs: 5_000 }));
+      const failing = rejected(clientAt(address()).find(RESOURCES.configMaps, KEY, { timeoutMs: 5_000 }));
       await until(() => time.delays.includes(5_000), "the timer");
       await time.advance(5_000);
       const error = await failing;
@@ -305,10 +255,9 @@ describe("kube client", () => {
 
     it("ends a call when the caller gives up", async () => {
       const giving = new AbortController();
-      let hasArrived = false;
-      silent.once("request", () => (hasArrived = true));
-      const failing = rejected(clientAt(address).get(RESOURCES.configMaps, KEY, { signal: giving.signal }));
-      await until(() => hasArrived, "the request");
+      const before = arrived;
+      const failing = rejected(clientAt(address()).find(RESOURCES.configMaps, KEY, { signal: giving.signal }));
+      await until(() => arrived > before, "the request");
       giving.abort();
       assert.equal((await failing).code, "CANCELLED");
       assert.deepEqual(time.delays, []);

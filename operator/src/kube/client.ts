@@ -1,15 +1,15 @@
 /** The JSON client of the Kubernetes API. */
-import { RheaError, type Clock, type Rng, type Scheduler } from "@rhea/common";
-import { callJson, callText, openStream, type Call, type CallContext, type RequestReport } from "./call.js";
+import { RheaError } from "@rhea/common";
+import { callJson, callText, openStream, type Call, type CallContext, type KubeClientOptions } from "./call.js";
 import type { KubeEndpoint } from "./endpoint.js";
 import { connectionError, describeRequest, reasonOf } from "./http.js";
 import { isGone, isKubeNotFound } from "./kube-error.js";
-import type { KubeObject, ObjectKey } from "./objects.js";
+import { keyOf, type KubeObject, type ObjectKey } from "./objects.js";
 import { RESOURCES, apiVersionOf, collectionPath, objectPath, type Resource } from "./resources.js";
 import { parseEvent, splitLines, type WatchEvent } from "./watch-stream.js";
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-const DEFAULT_PAGE_SIZE = 500;
+const PAGE_SIZE = 500;
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 const MAX_EVENT_BYTES = 8 * 1024 * 1024;
 const METHODS = {
@@ -39,10 +39,7 @@ export interface Selection {
   readonly labelSelector?: string | undefined;
 }
 
-export interface ListOptions extends CallOptions, Selection {
-  /** Objects per page. Default 500; 0 asks for all at once. */
-  readonly pageSize?: number;
-}
+export type ListOptions = CallOptions & Selection;
 
 /** A page of a list, or the whole. */
 export interface KubePage<T extends KubeObject> {
@@ -74,8 +71,6 @@ export interface DeleteOptions extends CallOptions {
  * only when they surely had no effect.
  */
 export interface KubeClient {
-  /** Returns an object. Throws KUBE_NOT_FOUND. */
-  get<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, options?: CallOptions): Promise<T>;
   /** Returns an object, or undefined where there is none. */
   find<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, options?: CallOptions): Promise<T | undefined>;
   /** Returns a whole list, read in pages; when they expire on the way, read again in one piece. */
@@ -115,44 +110,18 @@ export interface KubeClient {
   close(): void;
 }
 
-export interface KubeClientOptions {
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  /** Owner of the fields that this client writes: `rhea-operator`. */
-  readonly fieldManager: string;
-  /** Default the field manager. */
-  readonly userAgent?: string;
-  /** Called after each attempt. */
-  readonly onRequest?: (report: RequestReport) => void;
-  /** Called with each Warning header of the API server: deprecated fields, unknown fields. */
-  readonly onWarning?: (warning: string) => void;
-  /** Bytes above which an answer is refused. Default 64 MiB. */
-  readonly maxResponseBytes?: number;
-}
-
 /** Makes a client. Nothing is sent before the first call. */
 export function createKubeClient(endpoint: KubeEndpoint, options: KubeClientOptions): KubeClient {
-  const context: CallContext = {
-    endpoint,
-    clock: options.clock,
-    scheduler: options.scheduler,
-    rng: options.rng,
-    userAgent: options.userAgent ?? options.fieldManager,
-    maxResponseBytes: options.maxResponseBytes ?? MAX_RESPONSE_BYTES,
-    onRequest: options.onRequest ?? (() => undefined),
-    onWarning: options.onWarning ?? (() => undefined),
-  };
+  const context: CallContext = { endpoint, maxResponseBytes: MAX_RESPONSE_BYTES, ...options };
   return {
-    ...writes(context, options.fieldManager),
-    get: async (resource, key, given) => objectCall(context, callOf("get", resource, objectPath(resource, key), given)),
+    ...writes(context),
     find: async (resource, key, given) =>
-      unlessNotFound(objectCall(context, callOf("get", resource, objectPath(resource, key), given))),
+      unlessNotFound(objectCall(context, callOf("get", objectPath(resource, key), given))),
     list: (resource, given = {}) => list(context, resource, given),
     watch: (resource, given) => watch(context, resource, given),
     podLog: (key, given) =>
       callText(context, {
-        ...callOf("log", RESOURCES.pods, objectPath(RESOURCES.pods, key, "log"), given),
+        ...callOf("log", objectPath(RESOURCES.pods, key, "log"), given),
         accept: "*/*",
         query: { tailLines: String(given.tailLines), previous: given.previous ? "true" : undefined },
       }),
@@ -162,8 +131,8 @@ export function createKubeClient(endpoint: KubeEndpoint, options: KubeClientOpti
 
 function writes(
   context: CallContext,
-  fieldManager: string,
 ): Pick<KubeClient, "create" | "apply" | "applyStatus" | "replace" | "mergePatch" | "delete"> {
+  const { fieldManager } = context;
   const query = { fieldManager };
   const byForce = { query: { fieldManager, force: "true" }, contentType: "application/apply-patch+yaml" };
   const write = async <T extends KubeObject>(
@@ -174,11 +143,10 @@ function writes(
     how: Partial<Call>,
     subresource?: string,
   ): Promise<T> => {
-    const { name = "", namespace } = object.metadata ?? {};
-    const key = { name, ...(namespace === undefined ? {} : { namespace }) };
-    const path = verb === "create" ? collectionPath(resource, namespace) : objectPath(resource, key, subresource);
+    const key = keyOf(object);
+    const path = verb === "create" ? collectionPath(resource, key.namespace) : objectPath(resource, key, subresource);
     const body = { ...object, apiVersion: apiVersionOf(resource), kind: resource.kind };
-    return objectCall(context, { ...callOf(verb, resource, path, given), body, ...how });
+    return objectCall(context, { ...callOf(verb, path, given), body, ...how });
   };
   return {
     create: (resource, object, given) => write("create", resource, object, given, { query, retry: "unapplied" }),
@@ -186,13 +154,13 @@ function writes(
     applyStatus: (resource, object, given) => write("apply", resource, object, given, byForce, "status"),
     replace: (resource, object, given) => write("update", resource, object, given, { query }),
     async mergePatch(resource, key, body, given) {
-      const call = callOf("patch", resource, objectPath(resource, key), given);
+      const call = callOf("patch", objectPath(resource, key), given);
       return objectCall(context, { ...call, query, body, contentType: "application/merge-patch+json" });
     },
     async delete(resource, key, given = {}) {
       const { propagationPolicy, preconditions, gracePeriodSeconds } = given;
       const body = { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy, preconditions, gracePeriodSeconds };
-      const call = { ...callOf("delete", resource, objectPath(resource, key), given), body };
+      const call = { ...callOf("delete", objectPath(resource, key), given), body };
       const left = await unlessNotFound(objectCall(context, call));
       return left === undefined || left.kind === "Status" ? "gone" : "deleting";
     },
@@ -204,12 +172,12 @@ async function list<T extends KubeObject>(
   resource: Resource<T>,
   given: ListOptions,
 ): Promise<KubePage<T>> {
-  const { namespace, labelSelector, pageSize = DEFAULT_PAGE_SIZE } = given;
+  const { namespace, labelSelector } = given;
   const read = async (query: Call["query"]) => {
-    const call = callOf("list", resource, collectionPath(resource, namespace), given);
+    const call = callOf("list", collectionPath(resource, namespace), given);
     return parsePage(await callJson(context, { ...call, query: { labelSelector, ...query } }), resource, call);
   };
-  const limit = pageSize === 0 ? undefined : String(pageSize);
+  const limit = String(PAGE_SIZE);
   let page = await read({ limit });
   const items = [...page.items];
   try {
@@ -232,7 +200,7 @@ async function* watch<T extends KubeObject>(
   const { namespace, labelSelector, resourceVersion, idleTimeoutMs } = given;
   const timeoutSeconds = String(given.timeoutSeconds);
   const { response, request, scope } = await openStream(context, {
-    ...callOf("watch", resource, collectionPath(resource, namespace), { signal: given.signal }),
+    ...callOf("watch", collectionPath(resource, namespace), { signal: given.signal }),
     retry: "none",
     query: { watch: "true", allowWatchBookmarks: "true", resourceVersion, timeoutSeconds, labelSelector },
   });
@@ -257,9 +225,9 @@ async function* watch<T extends KubeObject>(
   }
 }
 
-function callOf(verb: Verb, { plural }: Resource<KubeObject>, path: string, given: CallOptions = {}): Call {
+function callOf(verb: Verb, path: string, given: CallOptions = {}): Call {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = given;
-  return { verb, method: METHODS[verb], resource: plural, path, retry: "all", timeoutMs, signal };
+  return { verb, method: METHODS[verb], path, retry: "all", timeoutMs, signal };
 }
 
 async function objectCall<T extends KubeObject>(context: CallContext, call: Call): Promise<T> {

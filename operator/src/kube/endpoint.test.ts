@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
 import nock from "nock";
 import { createRandom, VirtualTime } from "@rhea/testkit";
 import { createKubeClient } from "./client.js";
 import { loadKubeConfig } from "./endpoint.js";
 import { RESOURCES } from "./resources.js";
+import { useNock } from "./testing/real-io.js";
 
 const KEY = { namespace: "ns", name: "a" };
 
@@ -34,16 +34,14 @@ describe("kube endpoint", () => {
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), "rhea-kube-"));
     savedKubeconfig = process.env["KUBECONFIG"];
-    nock.disableNetConnect();
   });
 
   afterEach(() => {
     if (savedKubeconfig === undefined) delete process.env["KUBECONFIG"];
     else process.env["KUBECONFIG"] = savedKubeconfig;
     rmSync(directory, { recursive: true });
-    nock.cleanAll();
-    nock.enableNetConnect();
   });
+  useNock();
 
   it("reads a rotated token with the next request", async () => {
     const token = file("token", "first\n");
@@ -63,9 +61,9 @@ describe("kube endpoint", () => {
         seen.push(this.req.headers["authorization"]);
         return { metadata: KEY };
       });
-    await client.get(RESOURCES.configMaps, KEY);
+    await client.find(RESOURCES.configMaps, KEY);
     writeFileSync(token, "second\n");
-    await client.get(RESOURCES.configMaps, KEY);
+    await client.find(RESOURCES.configMaps, KEY);
     assert.deepEqual(seen.flat(), ["Bearer first", "Bearer second"]);
     assert.deepEqual([endpoint.server, endpoint.context, endpoint.namespace], ["https://one.test", "one", "team"]);
     const forTunnels = await endpoint.config();
@@ -122,10 +120,7 @@ describe("kube endpoint", () => {
 
   it("says which file or context is wrong", () => {
     const fails = (options: { kubeconfig: string; context?: string }, message: RegExp): void =>
-      assert.throws(
-        () => loadKubeConfig(options),
-        (error) => error instanceof RheaError && error.code === "INVALID_CONFIG" && message.test(error.message),
-      );
+      assert.throws(() => loadKubeConfig(options), { name: "RheaError", code: "INVALID_CONFIG", message });
     fails({ kubeconfig: join(directory, "none") }, /none: .*ENOENT/);
     fails({ kubeconfig: file("bad", "users: [") }, /kubeconfig .*bad: /);
     fails({ kubeconfig: file("good", kubeconfig({})), context: "prod" }, /no context "prod"; known: one/);

@@ -83,17 +83,8 @@ export function loadKubeConfig(
 }
 
 function load(kubeconfig: string | undefined, context: string | undefined): Loaded {
-  const fromEnvironment = (process.env["KUBECONFIG"] ?? "").split(delimiter).filter((file) => file !== "");
-  const home = join(homedir(), ".kube", "config");
-  const files =
-    kubeconfig !== undefined
-      ? [kubeconfig]
-      : fromEnvironment.length > 0
-        ? fromEnvironment
-        : existsSync(home)
-          ? [home]
-          : undefined;
-  const loaded = files === undefined ? loadInCluster() : loadFiles(files);
+  const files = kubeconfig === undefined ? defaultFiles() : [kubeconfig];
+  const loaded = files.length === 0 ? loadInCluster() : loadFiles(files);
   if (context !== undefined) loaded.config.setCurrentContext(context);
   const name = loaded.config.getCurrentContext();
   if (loaded.config.getContextObject(name) === null) {
@@ -104,6 +95,11 @@ function load(kubeconfig: string | undefined, context: string | undefined): Load
     );
   }
   return loaded;
+}
+
+function defaultFiles(): readonly string[] {
+  const fromEnvironment = (process.env["KUBECONFIG"] ?? "").split(delimiter).filter((file) => file !== "");
+  return fromEnvironment.length > 0 ? fromEnvironment : [join(homedir(), ".kube", "config")].filter(existsSync);
 }
 
 function loadInCluster(): Loaded {
@@ -217,13 +213,10 @@ function headersOf(request: https.RequestOptions): Record<string, string> {
 }
 
 /** One agent per set of TLS settings, so that connections are kept until a CA or certificate really changes. */
-function createAgentCache(server: string): {
-  agentFor(request: https.RequestOptions, isProxied: boolean): http.Agent;
-  close(): void;
-} {
+function createAgentCache(server: string) {
   let current: { readonly fingerprint: string; readonly agent: http.Agent } | undefined;
   return {
-    agentFor(request, isProxied) {
+    agentFor(request: https.RequestOptions, isProxied: boolean): http.Agent {
       const { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized } = request;
       const fingerprint = JSON.stringify([ca, cert, key, pfx, passphrase, servername, rejectUnauthorized].map(asText));
       if (current?.fingerprint === fingerprint) return current.agent;

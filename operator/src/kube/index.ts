@@ -8,25 +8,15 @@
  * (connection), DEADLINE_EXCEEDED, CANCELLED. `details.kube` has status, reason and message of the answer.
  */
 export { createKubeClient } from "./client.js";
-export type {
-  CallOptions,
-  DeleteOptions,
-  KubeClient,
-  KubeClientOptions,
-  KubePage,
-  ListOptions,
-  Selection,
-  WatchOptions,
-} from "./client.js";
+export type { CallOptions, KubeClient, KubePage, ListOptions, WatchOptions } from "./client.js";
 export type { RequestReport } from "./call.js";
 export { loadKubeConfig } from "./endpoint.js";
-export type { KubeConnection, KubeEndpoint } from "./endpoint.js";
+export { delay } from "./http.js";
 export { Informer } from "./informer.js";
-export type { Change, InformerCounters, InformerOptions, InformerView } from "./informer.js";
-export { errorOfAnswer, isGone, isKubeConflict, isKubeNotFound } from "./kube-error.js";
+export type { Change, InformerView } from "./informer.js";
+export { errorOfAnswer, isKubeNotFound } from "./kube-error.js";
 export * from "./objects.js";
 export { createPortForward } from "./port-forward.js";
-export type { PortForwarder } from "./port-forward.js";
-export { RESOURCES, apiVersionOf, defineResource } from "./resources.js";
+export { RESOURCES, apiVersionOf } from "./resources.js";
 export type { Resource } from "./resources.js";
 export type { WatchEvent } from "./watch-stream.js";

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
-import { RheaError, silentLogger } from "@rhea/common";
+import { silentLogger, type Logger } from "@rhea/common";
 import nock from "nock";
 import { createRandom, VirtualTime } from "@rhea/testkit";
 import { createKubeClient } from "./client.js";
 import { Informer } from "./informer.js";
 import type { ConfigMap } from "./objects.js";
 import { RESOURCES } from "./resources.js";
-import { endpointAt, until } from "./testing/real-io.js";
+import { endpointAt, until, useNock, useServer } from "./testing/real-io.js";
 
 const SERVER = "https://kube.test";
 const PATH = "/api/v1/namespaces/ns/configmaps";
@@ -28,6 +27,9 @@ describe("informer", () => {
   let time: VirtualTime;
   let informer: Informer<ConfigMap>;
   let changes: string[];
+  /** What the informer logged last. */
+  let logged: Readonly<Record<string, unknown>> | undefined;
+  const logger: Logger = { ...silentLogger, log: (_level, _message, fields) => void (logged = fields) };
 
   function start(server: string): void {
     const { clock, scheduler } = time;
@@ -40,8 +42,7 @@ describe("informer", () => {
       clock,
       scheduler,
       rng,
-      logger: silentLogger,
-      idleTimeoutMs: 100_000,
+      logger,
       onChange: ({ kind, key, object }) => changes.push(`${kind} ${key}@${object.metadata?.resourceVersion ?? ""}`),
     });
     informer.start();
@@ -71,16 +72,13 @@ describe("informer", () => {
   }
 
   beforeEach(() => {
-    nock.disableNetConnect();
+    logged = undefined;
     time = new VirtualTime();
     changes = [];
   });
 
-  afterEach(async () => {
-    await informer.close();
-    nock.cleanAll();
-    nock.enableNetConnect();
-  });
+  afterEach(() => informer.close());
+  useNock();
 
   it("lists, then follows from there; several events in a chunk, one over several", async () => {
     lists("10", configMap("a", "5"));
@@ -131,8 +129,8 @@ describe("informer", () => {
     watches("10").reply(200, line("ERROR", { kind: "Status", code: 500, reason: "InternalError", message: "etcd" }));
     watches("10").reply(200, line("ADDED", configMap("a", "11")));
     start(SERVER);
-    await until(() => informer.lastError !== undefined, "the failure");
-    assert.match(informer.lastError?.message ?? "", /etcd/);
+    await until(() => informer.counters.failures === 1, "the failure");
+    assert.match(String(logged?.["error"]), /etcd/);
     assert.equal(informer.counters.watches, 1, "not at once");
     await passBackOff(() => changes.length === 1, "the event");
     assert.equal(informer.counters.lists, 1);
@@ -168,7 +166,7 @@ describe("informer", () => {
     await until(() => informer.counters.failures === 1, "the first failure");
     assert.equal(informer.hasSynced, false);
     await passBackOff(() => informer.counters.failures >= 2, "the second failure");
-    assert.equal(informer.lastError?.code, "KUBE_FORBIDDEN");
+    assert.equal(logged?.["code"], "KUBE_FORBIDDEN");
     await passBackOff(() => informer.hasSynced, "the list");
   });
 
@@ -196,7 +194,7 @@ describe("informer", () => {
     let watchers: { readonly from: string; readonly response: ServerResponse }[] = [];
     let listed = 0;
     let onWatch: (response: ServerResponse) => void = () => undefined;
-    const server = createServer((request, response) => {
+    const address = useServer((request, response) => {
       const query = new URL(request.url ?? "", "http://x").searchParams;
       if (query.get("watch") === null) {
         listed += 1;
@@ -210,59 +208,45 @@ describe("informer", () => {
       watchers.push({ from: query.get("resourceVersion") ?? "", response });
       onWatch(response);
     });
-    let address = "";
-
-    before((done) => {
-      server.listen(0, "127.0.0.1", () => {
-        address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-        done();
-      });
-    });
-
-    after((done) => {
-      server.close(done);
-      server.closeAllConnections();
-    });
 
     beforeEach(() => {
-      nock.enableNetConnect("127.0.0.1");
       watchers = [];
       listed = 0;
       onWatch = () => undefined;
     });
 
     it("cuts a silent watch and goes on from the last version; a bookmark is a sign of life", async () => {
-      start(address);
-      await until(() => watchers.length === 1 && time.delays.includes(100_000), "the watch");
-      await time.advance(99_999);
+      start(address());
+      await until(() => watchers.length === 1 && time.delays.includes(180_000), "the watch");
+      await time.advance(179_999);
       watchers[0]!.response.write(bookmark("150"));
       await until(() => informer.resourceVersion === "150", "the bookmark");
-      await time.advance(99_999);
+      await time.advance(179_999);
       assert.equal(watchers.length, 1, "it lives");
       await time.advance(1);
       await until(() => informer.counters.failures === 1, "the cut");
-      assert.match(informer.lastError?.message ?? "", /silent for 100000 ms/);
+      assert.match(String(logged?.["error"]), /silent for 180000 ms/);
       await passBackOff(() => watchers.length === 2, "the next watch");
       assert.equal(watchers[1]!.from, "150");
       assert.equal(listed, 1);
     });
 
     it("goes on after a connection that dropped inside an event", async () => {
-      start(address);
+      start(address());
       await until(() => watchers.length === 1, "the watch");
       const text = line("ADDED", configMap("b", "101"));
       watchers[0]!.response.write(text + text.slice(0, 20));
       await until(() => changes.length === 2, "the whole event");
       watchers[0]!.response.destroy();
       await until(() => informer.counters.failures === 1, "the failure");
-      assert.equal(informer.lastError?.code, "UNAVAILABLE");
+      assert.equal(logged?.["code"], "UNAVAILABLE");
       await passBackOff(() => watchers.length === 2, "the next watch");
       assert.equal(watchers[1]!.from, "101");
     });
 
     it("does not hurry when watches are closed at once, and lists anew after three", async () => {
       onWatch = (response) => response.end();
-      start(address);
+      start(address());
       await until(() => informer.counters.failures === 1, "the first failure");
       for (let second = 0; second < 60; second += 1) {
         await time.advance(1_000);
@@ -281,7 +265,7 @@ describe("informer", () => {
     it("does not hurry either when each watch brings something before it is closed", async () => {
       let version = 1_000;
       onWatch = (response) => response.end(bookmark(String((version += 1))));
-      start(address);
+      start(address());
       await until(() => informer.counters.events === 1, "the first bookmark");
       await until(() => time.delays.includes(800), "a rest");
       assert.equal(informer.counters.watches, 1);
@@ -291,7 +275,7 @@ describe("informer", () => {
     });
 
     it("lists anew on demand, whatever the watch does", async () => {
-      start(address);
+      start(address());
       await until(() => watchers.length === 1, "the watch");
       await informer.relist();
       assert.equal(listed, 2);
@@ -301,11 +285,11 @@ describe("informer", () => {
     });
 
     it("closes while it watches, and rejects who waits", async () => {
-      start(address);
+      start(address());
       await until(() => watchers.length === 1, "the watch");
       const waiting = informer.relist();
       const closing = informer.close();
-      await assert.rejects(waiting, (error) => error instanceof RheaError && error.code === "SHUTTING_DOWN");
+      await assert.rejects(waiting, { name: "RheaError", code: "SHUTTING_DOWN" });
       await closing;
       assert.deepEqual(time.delays, [], "no timer is left");
     });

@@ -13,7 +13,7 @@ const MAX_BACKOFF_MS = 30_000;
 const SHORT_WATCH_MS = 1_000;
 /** After so many watches in a row that brought nothing, the version from which they start is no longer trusted. */
 const FAILURES_BEFORE_RELIST = 3;
-/** Bookmarks come about once a minute. */
+/** A watch that is silent for this long is cut and begun again. Bookmarks come about once a minute. */
 const IDLE_TIMEOUT_MS = 180_000;
 const MIN_WATCH_SECONDS = 300;
 
@@ -63,8 +63,6 @@ export interface InformerOptions<T extends KubeObject> extends Selection {
   readonly logger: Logger;
   /** Called for each change, in order, on the loop of the informer: put a key into a queue and return. */
   readonly onChange?: ((change: Change<T>) => void) | undefined;
-  /** Milliseconds of silence, bookmarks included, after which a watch is cut and begun again. Default 180,000. */
-  readonly idleTimeoutMs?: number;
 }
 
 /**
@@ -81,7 +79,6 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   readonly #closing = new AbortController();
   #running: Promise<void> | undefined;
   #hasSynced = false;
-  #lastError: RheaError | undefined;
   #resourceVersion = "";
   #failuresInRow = 0;
   /** Cuts the watch or the wait under way, so that the loop looks again. */
@@ -109,11 +106,6 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
 
   get counters(): InformerCounters {
     return { ...this.#counters };
-  }
-
-  /** Why the last list or watch failed; undefined after one that went well. */
-  get lastError(): RheaError | undefined {
-    return this.#lastError;
   }
 
   /** Stops. The store stays readable. */
@@ -223,14 +215,13 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       resourceVersion: this.#resourceVersion,
       // Random, so that watches do not end all at once.
       timeoutSeconds: MIN_WATCH_SECONDS + rng.int(MIN_WATCH_SECONDS + 1),
-      idleTimeoutMs: this.#options.idleTimeoutMs ?? IDLE_TIMEOUT_MS,
+      idleTimeoutMs: IDLE_TIMEOUT_MS,
       signal: this.#interrupt.signal,
     });
     for await (const event of stream) {
       this.#take(event);
       events += 1;
       this.#failuresInRow = 0;
-      this.#lastError = undefined;
     }
     if (clock.monotonicMs() - startedAt >= SHORT_WATCH_MS) return;
     if (events === 0) throw new RheaError("KUBE_API", `watch of ${resource.plural}: closed at once, without an event`);
@@ -243,11 +234,9 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       // Counted from the watch alone: a list that goes well does not show that watches do.
       await this.#watch();
       this.#failuresInRow = 0;
-      this.#lastError = undefined;
     } catch (thrown) {
       if (this.#closing.signal.aborted || this.#interrupt.signal.aborted) return;
       const error = RheaError.from(thrown);
-      this.#lastError = error;
       this.#counters.failures += 1;
       this.#failuresInRow += 1;
       if (isGone(error) || this.#failuresInRow % FAILURES_BEFORE_RELIST === 0) this.#wantsRelist = true;

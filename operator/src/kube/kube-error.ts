@@ -3,7 +3,6 @@ import { RheaError, type ErrorCode } from "@rhea/common";
 
 /** The parts of a `Status` object that are read. */
 interface StatusBody {
-  readonly kind?: unknown;
   readonly code?: unknown;
   readonly reason?: unknown;
   readonly message?: unknown;
@@ -17,28 +16,25 @@ export function errorOfAnswer(
   body: string,
   retryAfter: string | undefined,
 ): RheaError {
-  const status = parseStatus(body);
-  const message = typeof status.message === "string" ? status.message : `HTTP ${httpStatus}: ${excerpt(body)}`;
-  const reason = typeof status.reason === "string" ? status.reason : "";
-  return statusError(what, httpStatus, reason, message, retryAfterMs(retryAfter, status));
+  return statusError(what, httpStatus, parseStatus(body), `HTTP ${httpStatus}: ${excerpt(body)}`, retryAfter);
 }
 
 /** Builds the error of an ERROR event of a watch, whose object is a Status. */
 export function errorOfEvent(what: string, object: unknown): RheaError {
   const status = (typeof object === "object" && object !== null ? object : {}) as StatusBody;
-  const httpStatus = typeof status.code === "number" ? status.code : 500;
-  const message = typeof status.message === "string" ? status.message : excerpt(JSON.stringify(object));
-  const reason = typeof status.reason === "string" ? status.reason : "";
-  return statusError(what, httpStatus, reason, message, retryAfterMs(undefined, status));
+  return statusError(
+    what,
+    typeof status.code === "number" ? status.code : 500,
+    status,
+    excerpt(JSON.stringify(object)),
+  );
 }
 
-function statusError(
-  what: string,
-  httpStatus: number,
-  reason: string,
-  message: string,
-  waitMs: number | undefined,
-): RheaError {
+/** @param quoted the message where the status has none */
+function statusError(what: string, httpStatus: number, status: StatusBody, quoted: string, retryAfter?: string) {
+  const message = typeof status.message === "string" ? status.message : quoted;
+  const reason = typeof status.reason === "string" ? status.reason : "";
+  const waitMs = retryAfterMs(retryAfter, status);
   return new RheaError(codeOf(httpStatus, reason), `${what}: ${message}`, {
     details: { kube: { httpStatus, reason, message }, ...(waitMs === undefined ? {} : { retryAfterMs: waitMs }) },
   });
@@ -92,9 +88,4 @@ export function isGone(error: unknown): boolean {
 /** Whether the object does not exist. */
 export function isKubeNotFound(error: unknown): boolean {
   return error instanceof RheaError && error.code === "KUBE_NOT_FOUND";
-}
-
-/** Whether the object changed since it was read, or another manager owns the field. */
-export function isKubeConflict(error: unknown): boolean {
-  return error instanceof RheaError && error.code === "KUBE_CONFLICT";
 }

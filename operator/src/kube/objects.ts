@@ -28,9 +28,6 @@ export interface ObjectKey {
 export type ConfigMap = Wire<Api.V1ConfigMap>;
 /** An event of `events.k8s.io/v1`. */
 export type KubeEvent = Wire<Api.EventsV1Event>;
-/** The same object in the older core form, as `kubectl get events` prints it. */
-export type CoreEvent = Wire<Api.CoreV1Event>;
-export type CustomResourceDefinition = Wire<Api.V1CustomResourceDefinition>;
 export type Lease = Wire<Api.V1Lease>;
 export type Namespace = Wire<Api.V1Namespace>;
 export type NetworkPolicy = Wire<Api.V1NetworkPolicy>;
@@ -41,7 +38,6 @@ export type Pod = Wire<Api.V1Pod>;
 export type PodDisruptionBudget = Wire<Api.V1PodDisruptionBudget>;
 export type Secret = Wire<Api.V1Secret>;
 export type Service = Wire<Api.V1Service>;
-export type ServiceAccount = Wire<Api.V1ServiceAccount>;
 export type StorageClass = Wire<Api.V1StorageClass>;
 
 /** An object of a custom resource whose type the caller does not need. */
@@ -54,4 +50,9 @@ export interface CustomObject extends KubeObject {
 export function objectKey(object: KubeObject): string {
   const { namespace, name } = object.metadata ?? {};
   return namespace === undefined || namespace === "" ? (name ?? "") : `${namespace}/${name ?? ""}`;
+}
+
+export function keyOf({ metadata }: KubeObject): ObjectKey {
+  const { name = "", namespace } = metadata ?? {};
+  return namespace === undefined ? { name } : { name, namespace };
 }

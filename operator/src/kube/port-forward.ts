@@ -1,6 +1,5 @@
 /** Tunnels to a port of a pod, through the API server. */
-import type { Duplex } from "node:stream";
-import { PassThrough } from "node:stream";
+import { PassThrough, type Duplex } from "node:stream";
 import { PortForward } from "@kubernetes/client-node";
 import { RheaError } from "@rhea/common";
 import type { KubeEndpoint } from "./endpoint.js";
@@ -14,7 +13,7 @@ interface Tunnel {
 }
 
 /** Joins a stream with a port of a pod. Resolves once the tunnel stands; `close` ends both sides. */
-export type PortForwarder = (
+type PortForwarder = (
   namespace: string,
   pod: string,
   port: number,
@@ -38,10 +37,6 @@ export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
     ).catch((cause: unknown) => {
       throw fail(cause);
     });
-    const end = (): void => {
-      tunnel.close();
-      socket.destroy();
-    };
     // What the kubelet writes on the error stream ends the connection: "connection refused" in the pod.
     errors.once("data", (text: Buffer) => socket.destroy(fail(text.toString("utf8").trim())));
     tunnel.on?.("close", () => socket.destroy());
@@ -49,7 +44,8 @@ export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
     socket.once("close", () => tunnel.close());
     return {
       async close() {
-        end();
+        tunnel.close();
+        socket.destroy();
       },
     };
   };

@@ -17,11 +17,6 @@ export interface Resource<T extends KubeObject> {
   readonly [objectType]?: T;
 }
 
-/** Describes a kind, for custom resources whose type the caller has. */
-export function defineResource<T extends KubeObject>(place: Omit<Resource<T>, typeof objectType>): Resource<T> {
-  return place;
-}
-
 function namespaced<T extends KubeObject>(group: string, version: string, plural: string, kind: string): Resource<T> {
   return { group, version, plural, kind, namespaced: true };
 }
@@ -33,13 +28,6 @@ function clusterWide<T extends KubeObject>(group: string, version: string, plura
 /** Every kind in use here. */
 export const RESOURCES = {
   configMaps: namespaced<Kube.ConfigMap>("", "v1", "configmaps", "ConfigMap"),
-  coreEvents: namespaced<Kube.CoreEvent>("", "v1", "events", "Event"),
-  customResourceDefinitions: clusterWide<Kube.CustomResourceDefinition>(
-    "apiextensions.k8s.io",
-    "v1",
-    "customresourcedefinitions",
-    "CustomResourceDefinition",
-  ),
   events: namespaced<Kube.KubeEvent>("events.k8s.io", "v1", "events", "Event"),
   leases: namespaced<Kube.Lease>("coordination.k8s.io", "v1", "leases", "Lease"),
   namespaces: clusterWide<Kube.Namespace>("", "v1", "namespaces", "Namespace"),
@@ -62,7 +50,6 @@ export const RESOURCES = {
   rheaClusters: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheaclusters", "RheaCluster"),
   rheaStores: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),
   secrets: namespaced<Kube.Secret>("", "v1", "secrets", "Secret"),
-  serviceAccounts: namespaced<Kube.ServiceAccount>("", "v1", "serviceaccounts", "ServiceAccount"),
   services: namespaced<Kube.Service>("", "v1", "services", "Service"),
   storageClasses: clusterWide<Kube.StorageClass>("storage.k8s.io", "v1", "storageclasses", "StorageClass"),
 } as const;

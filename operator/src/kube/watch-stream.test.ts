@@ -1,20 +1,16 @@
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import fc from "fast-check";
 import { parseEvent, splitLines } from "./watch-stream.js";
 
 async function linesOf(chunks: readonly Uint8Array[], maxBytes = 1_000_000): Promise<string[]> {
   const lines: string[] = [];
-  const stream = (async function* () {
-    yield* chunks;
-  })();
-  for await (const line of splitLines(stream, maxBytes, "watch")) lines.push(line);
+  for await (const line of splitLines(Readable.from(chunks), maxBytes, "watch")) lines.push(line);
   return lines;
 }
 
-function hasCode(code: string, message: RegExp): (error: unknown) => boolean {
-  return (error) => error instanceof RheaError && error.code === code && message.test(error.message);
-}
+const hasCode = (code: string, message: RegExp) => ({ name: "RheaError", code, message });
 
 describe("watch stream", () => {
   it("gives the same lines however they are cut, inside characters too", async () => {
@@ -58,20 +54,13 @@ describe("watch stream", () => {
   });
 
   it("refuses what is no event, quoting it", () => {
-    const event =
-      (value: unknown): (() => unknown) =>
-      () =>
-        parseEvent(JSON.stringify(value), "watch of pods");
-    assert.throws(
-      () => parseEvent("{oops", "watch of pods"),
-      hasCode("KUBE_API", /watch of pods: malformed JSON .*\{oops/),
-    );
-    assert.throws(event(null), hasCode("KUBE_API", /not a watch event/));
-    assert.throws(event({ type: "RENAMED", object: {} }), hasCode("KUBE_API", /not a watch event/));
-    assert.throws(
-      event({ type: "ADDED", object: { metadata: {} } }),
-      hasCode("KUBE_API", /without a resource version/),
-    );
+    for (const [line, message] of [
+      ["{oops", /watch of pods: malformed JSON .*\{oops/],
+      ["null", /not a watch event/],
+      ['{"type":"RENAMED","object":{}}', /not a watch event/],
+      ['{"type":"ADDED","object":{"metadata":{}}}', /without a resource version/],
+    ] as const)
+      assert.throws(() => parseEvent(line, "watch of pods"), hasCode("KUBE_API", message));
   });
 
   it("throws what an ERROR event says", () => {

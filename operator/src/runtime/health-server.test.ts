@@ -18,7 +18,7 @@ describe("health server", () => {
   it("answers the probes with the reason and serves the metrics", async () => {
     const metrics = createRuntimeMetrics();
     metrics.leads("rhea-operator", true);
-    metrics.requested({ verb: "get", method: "GET", resource: "pods", status: 0, seconds: 1, host: "kube:443" });
+    metrics.requested({ verb: "get", method: "GET", status: 0, seconds: 1, host: "kube:443" });
     let problem: string | undefined = "the caches have no first list yet";
     const server = await startHealthServer({
       address: "127.0.0.1:0",

@@ -1,17 +1,15 @@
-/** For tests that talk to a server over real sockets. */
-import { Agent } from "node:http";
+/** For tests that talk to a server, one of nock or one on a real socket. */
+import { once } from "node:events";
+import { Agent, createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import nock from "nock";
 import type { KubeEndpoint } from "../endpoint.js";
-
-/** Lets the event loop turn once: promises that are due have run. */
-function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
 
 /** Turns the event loop until `holds`; for I/O that is on its way. Throws when it never comes. */
 export async function until(holds: () => boolean, what: string): Promise<void> {
   for (let turns = 0; turns < 200_000; turns += 1) {
     if (holds()) return;
-    await turn();
+    await new Promise(setImmediate);
   }
   throw new Error(`never came: ${what}`);
 }
@@ -31,4 +29,22 @@ export function endpointAt(server: string, tokens: readonly string[] = ["t"]): K
     config: () => Promise.reject(new Error("no kubeconfig in this test")),
     close: () => agent?.destroy(),
   };
+}
+
+/** For each test of the calling suite: only nock and this machine answer, and nothing that nock was told outlasts the test. */
+export function useNock(): void {
+  beforeEach(() => nock.enableNetConnect("127.0.0.1"));
+  afterEach(() => {
+    nock.abortPendingRequests();
+    nock.cleanAll();
+    nock.enableNetConnect();
+  });
+}
+
+/** Runs a server while the calling suite does. Returns a function that gives its address. */
+export function useServer(listener: RequestListener): () => string {
+  const server = createServer(listener);
+  before(() => once(server.listen(0, "127.0.0.1"), "listening"));
+  after((done) => server.close(done).closeAllConnections());
+  return () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }

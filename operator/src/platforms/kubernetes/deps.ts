@@ -3,7 +3,7 @@ import type { Admin } from "@rhea/client";
 import type { Clock, Logger } from "@rhea/common";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
 import {
-  defineResource,
+  RESOURCES,
   type InformerView,
   type KubeClient,
   type KubeObject,
@@ -13,6 +13,7 @@ import {
   type PersistentVolumeClaim,
   type Pod,
   type PodDisruptionBudget,
+  type Resource,
   type Secret,
   type Service,
   type StorageClass,
@@ -41,11 +42,8 @@ export interface RheaStoreObject extends KubeObject {
   readonly status?: RheaStoreStatus;
 }
 
-const custom = { group: "rheakv.io", version: "v1alpha1", namespaced: true } as const;
-/** The kind that users write. */
-export const CLUSTERS = defineResource<RheaClusterObject>({ ...custom, plural: "rheaclusters", kind: "RheaCluster" });
-/** The kind of the stores' records. */
-export const STORES = defineResource<RheaStoreObject>({ ...custom, plural: "rheastores", kind: "RheaStore" });
+export const CLUSTERS = RESOURCES.rheaClusters as Resource<RheaClusterObject>;
+export const STORES = RESOURCES.rheaStores as Resource<RheaStoreObject>;
 
 /** All that is read of Kubernetes, by plural. */
 export interface Caches {

@@ -1,6 +1,6 @@
 /** The writes of one pass: each is remembered until the caches show it, and only the leader makes any. */
 import { RheaError } from "@rhea/common";
-import type { CallOptions, KubeObject, ObjectKey, Resource } from "../../kube/index.js";
+import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
@@ -171,9 +171,4 @@ export function endsPass(thrown: unknown): boolean {
 export function isNamespaceEnding(thrown: unknown): boolean {
   const { code, message } = RheaError.from(thrown);
   return code === "KUBE_FORBIDDEN" && message.includes("is being terminated");
-}
-
-function keyOf({ metadata }: KubeObject): ObjectKey {
-  const { name = "", namespace } = metadata ?? {};
-  return namespace === undefined ? { name } : { name, namespace };
 }

@@ -12,7 +12,7 @@ import {
 } from "@rhea/operator/kube";
 import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "./api-server.js";
-import { notFound, pathOf, refusal, type AnyResource } from "./requests.js";
+import { pathOf, refusal, type AnyResource } from "./requests.js";
 import { FAILURES, takesEffect, type ConnectionFaults, type Failure } from "./client-faults.js";
 import type { Fields } from "./json.js";
 import { compileSelector } from "./selectors.js";
@@ -136,12 +136,6 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
       for (const watch of chosen) watch.end(how);
       return chosen.length;
     },
-    get: (resource, key, given) =>
-      call(infoOf("get", resource, pathOf(key), false), given, () => {
-        const found = server.find(resource, key);
-        if (found === undefined) throw notFound(`get ${pathOf(key)}`, resource, key);
-        return found;
-      }),
     find: (resource, key, given) =>
       call(infoOf("get", resource, pathOf(key), false), given, () => server.find(resource, key)),
     list,

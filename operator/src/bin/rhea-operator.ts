@@ -91,7 +91,6 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
   });
   const health = await startHealthServer({
     address: options.healthAddress,
-    livenessProblem: () => undefined,
     readinessProblem: () => operator.readinessProblem(),
     registry: runtime.registry,
   });

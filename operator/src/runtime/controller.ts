@@ -3,15 +3,6 @@ import { RheaError, type Clock, type Logger } from "@rhea/common";
 import type { ReconcileOutcome } from "./metrics.js";
 import type { WorkQueue } from "./work-queue.js";
 
-/** What a reconcile wants next. Nothing: it comes again when something changes. */
-export interface ReconcileResult {
-  /** Milliseconds after which to look again. */
-  readonly requeueAfterMs?: number;
-}
-
-/** Brings what `key` names closer to what is wanted. `signal` fires when the controller closes. */
-export type Reconcile = (key: string, signal: AbortSignal) => Promise<ReconcileResult>;
-
 /** A set of workers. */
 export interface Controller {
   start(): void;
@@ -23,7 +14,11 @@ export interface ControllerOptions {
   /** For logs and metrics: `rheacluster`. */
   readonly name: string;
   readonly queue: WorkQueue;
-  readonly reconcile: Reconcile;
+  /**
+   * Brings what `key` names closer to what is wanted, and says when to look again; else it comes again when something changes. `signal` fires
+   * when the controller closes.
+   */
+  readonly reconcile: (key: string, signal: AbortSignal) => Promise<{ readonly requeueAfterMs?: number }>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Keys worked on at a time. Default 1. */

@@ -87,10 +87,7 @@ export class EventRecorder {
     }
     if (known !== undefined) this.#flushCount(known);
     if (!this.#takeToken(objectId(input.regarding), now)) {
-      logger.log("debug", "event dropped: too many about one object", {
-        reason: input.reason,
-        note: input.note,
-      });
+      logger.log("debug", "event dropped: too many about one object", { reason: input.reason, note: input.note });
       return;
     }
     const series: Series = {

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
 import { settle, VirtualTime } from "@rhea/testkit";
 import { RESOURCES, type InformerView, type KubeObject } from "../kube/index.js";
-import { createExpectations, type Expectations } from "./expectations.js";
+import { Expectations } from "./expectations.js";
 
-const POD = { resource: RESOURCES.pods, namespace: "ns", name: "demo-store-0", uid: "u1" };
+const pod = (resourceVersion: string, more: object = {}): KubeObject => ({
+  metadata: { namespace: "ns", name: "demo-store-0", uid: "u1", resourceVersion, ...more },
+});
 
 describe("expectations", () => {
   let time: VirtualTime;
@@ -14,14 +16,13 @@ describe("expectations", () => {
   let relists: { readonly resolve: () => void; readonly reject: (error: RheaError) => void }[];
 
   const kind = (): string => expectations.satisfied("ns/demo", [view]).kind;
-  const cache = (resourceVersion: string, more: object = {}): unknown =>
-    store.set("ns/demo-store-0", {
-      metadata: { namespace: "ns", name: "demo-store-0", uid: "u1", resourceVersion, ...more },
-    });
+  const cache = (resourceVersion: string, more?: object) => store.set("ns/demo-store-0", pod(resourceVersion, more));
+  const write = (version: string) => expectations.observeWrite("ns/demo", RESOURCES.pods, pod(version), "written");
+  const remove = () => expectations.observeWrite("ns/demo", RESOURCES.pods, pod("50"), "deleted");
 
   beforeEach(() => {
     time = new VirtualTime();
-    expectations = createExpectations({ clock: time.clock, logger: silentLogger });
+    expectations = new Expectations({ clock: time.clock, logger: silentLogger });
     store = new Map();
     relists = [];
     view = {
@@ -38,7 +39,7 @@ describe("expectations", () => {
   });
 
   it("waits until the cache has an object that was made, so that it is not made twice", () => {
-    expectations.observeWrite("ns/demo", POD, { resourceVersion: "100" });
+    write("100");
     const state = expectations.satisfied("ns/demo", [view]);
     assert.deepEqual(state, { kind: "waiting", what: "pods ns/demo-store-0", retryAfterMs: 10_000 });
     assert.equal(expectations.satisfied("ns/other", [view]).kind, "satisfied");
@@ -49,7 +50,7 @@ describe("expectations", () => {
   });
 
   it("compares versions as numbers of any length", () => {
-    expectations.observeWrite("ns/demo", POD, { resourceVersion: "100" });
+    write("100");
     cache("9");
     assert.equal(kind(), "waiting", "9 is before 100");
     cache("99999999999999999999");
@@ -57,22 +58,19 @@ describe("expectations", () => {
   });
 
   it("is settled by a cache that went past the write, though the object is gone again", () => {
-    expectations.observeWrite("ns/demo", POD, { resourceVersion: "100" });
+    write("100");
     view.resourceVersion = "101";
     assert.equal(kind(), "satisfied");
   });
 
   it("waits until a deleted object is gone, leaves, or is another one", () => {
-    cache("50");
     for (const change of [
-      (): void => {
-        store.clear();
-      },
-      (): unknown => cache("51", { deletionTimestamp: "2026-01-01T00:00:00Z" }),
-      (): unknown => cache("52", { uid: "u2" }),
+      () => store.clear(),
+      () => cache("51", { deletionTimestamp: "2026-01-01T00:00:00Z" }),
+      () => cache("52", { uid: "u2" }),
     ]) {
       cache("50");
-      expectations.observeWrite("ns/demo", POD, "deleted");
+      remove();
       assert.equal(kind(), "waiting");
       change();
       assert.equal(kind(), "satisfied");
@@ -81,12 +79,12 @@ describe("expectations", () => {
 
   it("does not trust a cache that has no first list", () => {
     view.hasSynced = false;
-    expectations.observeWrite("ns/demo", POD, "deleted");
+    remove();
     assert.equal(kind(), "waiting");
   });
 
   it("lists anew once after ten seconds, and a list that began after the write settles it", async () => {
-    expectations.observeWrite("ns/demo", POD, { resourceVersion: "100" });
+    write("100");
     await time.advance(9_999);
     assert.equal(kind(), "waiting");
     assert.equal(relists.length, 0);
@@ -100,10 +98,10 @@ describe("expectations", () => {
   });
 
   it("keeps a write that came while it listed anew, and lists again when that failed", async () => {
-    expectations.observeWrite("ns/demo", POD, { resourceVersion: "100" });
+    write("100");
     await time.advance(10_000);
     assert.equal(kind(), "waiting");
-    expectations.observeWrite("ns/demo", POD, { resourceVersion: "110" });
+    write("110");
     relists[0]?.resolve();
     await settle();
     assert.equal(kind(), "waiting");

@@ -1,17 +1,10 @@
 import assert from "node:assert/strict";
-import { get } from "node:http";
 import { startHealthServer } from "./health-server.js";
 import { createRuntimeMetrics } from "./metrics.js";
 
-function read(url: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    get(url, (response) => {
-      let text = "";
-      response.setEncoding("utf8");
-      response.on("data", (part: string) => (text += part));
-      response.on("end", () => resolve(`${response.statusCode ?? 0} ${text}`));
-    }).on("error", reject);
-  });
+async function read(url: string): Promise<string> {
+  const response = await fetch(url);
+  return `${response.status} ${await response.text()}`;
 }
 
 describe("health server", () => {
@@ -22,7 +15,6 @@ describe("health server", () => {
     let problem: string | undefined = "the caches have no first list yet";
     const server = await startHealthServer({
       address: "127.0.0.1:0",
-      livenessProblem: () => undefined,
       readinessProblem: () => problem,
       registry: metrics.registry,
     });

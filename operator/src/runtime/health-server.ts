@@ -6,13 +6,9 @@ import type { Registry } from "prom-client";
 export interface HealthServerOptions {
   /** `host:port`; port 0 takes a free one. */
   readonly address: string;
-  /** Returns why the process is of no use any more and must be restarted; undefined while it is. */
-  readonly livenessProblem: () => string | undefined;
   /** Returns why the process cannot do its work yet; undefined when it can. A candidate that does not lead is ready. */
   readonly readinessProblem: () => string | undefined;
   readonly registry: Pick<Registry, "metrics" | "contentType">;
-  /** More pages, by path. */
-  readonly routes?: Readonly<Record<string, (query: URLSearchParams) => Promise<StatusPage> | StatusPage>>;
 }
 
 /** Serves `/livez`, `/readyz` and `/metrics` in plain HTTP. Throws UNAVAILABLE if the address is taken. */
@@ -24,14 +20,13 @@ export function startHealthServer(
   return startStatusServer({
     address: options.address,
     routes: {
-      "/livez": () => page(options.livenessProblem()),
+      "/livez": () => page(undefined),
       "/readyz": () => page(options.readinessProblem()),
       "/metrics": async () => ({
         status: 200,
         contentType: options.registry.contentType,
         body: await options.registry.metrics(),
       }),
-      ...options.routes,
     },
   });
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { silentLogger, type Scheduler } from "@rhea/common";
 import { createRandom, VirtualTime } from "@rhea/testkit";
-import { Informer, RESOURCES, type KubeClient, type KubeObject } from "../kube/index.js";
+import { Informer, RESOURCES, delay, type KubeClient, type KubeObject } from "../kube/index.js";
 import { createController } from "./controller.js";
 import { EventRecorder } from "./event-recorder.js";
-import { createExpectations } from "./expectations.js";
+import { Expectations } from "./expectations.js";
 import { WorkQueue } from "./work-queue.js";
 
 const HOUR_MS = 3_600_000;
@@ -13,16 +13,6 @@ const HOUR_MS = 3_600_000;
 function idleApiServer(scheduler: Scheduler) {
   let version = 100;
   const calls = { lists: 0, watches: 0, writes: 0 };
-  const sleep = (ms: number, signal: AbortSignal | undefined): Promise<void> =>
-    new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        signal?.removeEventListener("abort", end);
-        resolve();
-      };
-      const timer = scheduler.setTimer(ms, end);
-      signal?.addEventListener("abort", end);
-    });
   const write = async (): Promise<never> => {
     calls.writes += 1;
     throw new Error("no write is due");
@@ -33,10 +23,10 @@ function idleApiServer(scheduler: Scheduler) {
       const item = { metadata: { namespace: "ns", name: "demo", uid: resource.plural, resourceVersion: "90" } };
       return { items: [item as never], resourceVersion: String(version) };
     },
-    async *watch(_resource, { timeoutSeconds, signal }) {
+    async *watch(_resource, { timeoutSeconds, signal = assert.fail("it could not be closed") }) {
       calls.watches += 1;
-      for (let left = timeoutSeconds; left > 0 && signal?.aborted !== true; left -= 60) {
-        await sleep(Math.min(60, left) * 1_000, signal);
+      for (let left = timeoutSeconds; left > 0 && !signal.aborted; left -= 60) {
+        await delay(scheduler, Math.min(60, left) * 1_000, signal);
         version += 1;
         yield { type: "BOOKMARK", object: { metadata: { resourceVersion: String(version) } } as never };
       }
@@ -51,38 +41,19 @@ function idleApiServer(scheduler: Scheduler) {
 describe("an idle hour", () => {
   it("makes no write, one list per kind, and a watch per kind every five to ten minutes", async () => {
     const time = new VirtualTime();
-    const { clock, scheduler } = time;
-    const rng = createRandom(1);
-    const { client, calls } = idleApiServer(scheduler);
-    const queue = new WorkQueue({ clock, scheduler });
+    const { client, calls } = idleApiServer(time.scheduler);
+    const env = { client, clock: time.clock, scheduler: time.scheduler, rng: createRandom(1), logger: silentLogger };
+    const queue = new WorkQueue(env);
     const kinds = [RESOURCES.rheaClusters, RESOURCES.rheaStores, RESOURCES.pods, RESOURCES.nodes, RESOURCES.services];
-    const informers = kinds.map(
-      (resource) =>
-        new Informer<KubeObject>({
-          client,
-          resource,
-          clock,
-          scheduler,
-          rng,
-          logger: silentLogger,
-          onChange: () => queue.add("ns/demo"),
-        }),
-    );
-    const expectations = createExpectations({ clock, logger: silentLogger });
-    const recorder = new EventRecorder({
-      client,
-      clock,
-      scheduler,
-      logger: silentLogger,
-      controller: "c",
-      instance: "i",
-    });
+    const onChange = () => queue.add("ns/demo");
+    const informers = kinds.map((resource) => new Informer<KubeObject>({ ...env, resource, onChange }));
+    const expectations = new Expectations(env);
+    const recorder = new EventRecorder({ ...env, controller: "c", instance: "i" });
     let reconciles = 0;
     const controller = createController({
+      ...env,
       name: "rheacluster",
       queue,
-      clock,
-      logger: silentLogger,
       reconcile: async (key) => {
         reconciles += 1;
         assert.equal(expectations.satisfied(key, informers).kind, "satisfied");

@@ -6,8 +6,7 @@
  */
 export { createController } from "./controller.js";
 export { EventRecorder } from "./event-recorder.js";
-export { createExpectations } from "./expectations.js";
-export type { Expectations } from "./expectations.js";
+export { Expectations } from "./expectations.js";
 export { startHealthServer } from "./health-server.js";
 export { LeaderElection } from "./leader-election.js";
 export { createRuntimeMetrics } from "./metrics.js";

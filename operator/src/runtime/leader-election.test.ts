@@ -10,7 +10,6 @@ interface Candidate {
   readonly election: LeaderElection;
   readonly log: string[];
   fault: Fault;
-  signal: AbortSignal | undefined;
 }
 
 describe("leader election", () => {
@@ -30,16 +29,12 @@ describe("leader election", () => {
         namespace: "ns",
         name: "rhea-operator",
         identity,
-        onStartedLeading: (signal) => {
-          made.signal = signal;
-          log.push(`started at ${time.clock.monotonicMs()}`);
-        },
+        onStartedLeading: () => log.push(`started at ${time.clock.monotonicMs()}`),
         onStoppedLeading: () => void log.push(`stopped at ${time.clock.monotonicMs()}`),
         ...more,
       }),
       log,
       fault: "none",
-      signal: undefined,
     };
     candidates.push(made);
     return made;
@@ -66,9 +61,9 @@ describe("leader election", () => {
     await time.advance(60_000);
     assert.deepEqual(a.log, ["started at 0"]);
     assert.deepEqual(b.log, []);
-    assert.equal(b.election.leader, "a");
+    assert.equal(leases.lease?.spec?.holderIdentity, "a");
     assert.equal(leases.writes, 31);
-    assert.equal(leases.lease?.spec?.leaseDurationSeconds, 15);
+    assert.equal(leases.lease.spec.leaseDurationSeconds, 15);
     assert.match(leases.lease.spec.renewTime ?? "", /^2023-11-14T22:14:20\.000000Z$/);
   });
 
@@ -98,10 +93,9 @@ describe("leader election", () => {
     a.fault = "hang"; // the renewal at 4,000 and all later ones
     await time.advance(9_499);
     assert.equal(a.election.isLeader(), true);
-    assert.equal(a.signal?.aborted, false);
+    assert.deepEqual(a.log, ["started at 0"]);
     await time.advance(1);
     assert.equal(a.election.isLeader(), false);
-    assert.equal(a.signal.aborted, true);
     assert.deepEqual(a.log, ["started at 0", "stopped at 12000"]);
   });
 

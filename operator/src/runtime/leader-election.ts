@@ -1,6 +1,6 @@
 /** Leader election over a Lease, with client-go's rules and constants. */
 import { RheaError, type Clock, type Logger, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
-import { RESOURCES, type KubeClient, type Lease, type ObjectKey } from "../kube/index.js";
+import { RESOURCES, delay, type KubeClient, type Lease, type ObjectKey } from "../kube/index.js";
 import { microTime } from "./kube-time.js";
 
 /** Others leave a lease alone for this long after they saw it change. */
@@ -22,8 +22,8 @@ export interface LeaderElectionOptions {
   readonly name: string;
   /** Names this process; never the same for two processes, also over restarts: pod name and a random part. */
   readonly identity: string;
-  /** Called when this process starts to lead; the signal fires when it ceases to. Must not throw. */
-  readonly onStartedLeading: (signal: AbortSignal) => void;
+  /** Called when this process starts to lead. Must not throw. */
+  readonly onStartedLeading: () => void;
   /** Called when it ceases to lead. The lease is given back on close only after this has resolved, so that no two lead. */
   readonly onStoppedLeading: () => Promise<void> | void;
   readonly metrics?: { leads(name: string, isLeader: boolean): void } | undefined;
@@ -41,8 +41,7 @@ export class LeaderElection {
   /** The record last seen, and when it was seen to change. */
   #observed: { readonly lease: Lease; readonly record: string; readonly atMs: number } | undefined;
   /** Set while leading. */
-  #reign: { readonly controller: AbortController; renewedAtMs: number; deadline: TimerHandle } | undefined;
-  #wake: (() => void) | undefined;
+  #reign: { renewedAtMs: number; deadline: TimerHandle } | undefined;
   /** The end of the last reign: a new one waits for it. */
   #stopped: Promise<void> = Promise.resolve();
 
@@ -63,17 +62,10 @@ export class LeaderElection {
     return this.#reign !== undefined && this.#options.clock.monotonicMs() < this.#reign.renewedAtMs + RENEW_DEADLINE_MS;
   }
 
-  /** Identity of the leader last seen; undefined before the first look and while there is none. */
-  get leader(): string | undefined {
-    const holder = this.#observed?.lease.spec?.holderIdentity;
-    return holder === "" ? undefined : holder;
-  }
-
   /** Ceases to lead, gives the lease back and stops. */
   async close(): Promise<void> {
     const wasLeading = this.#reign !== undefined;
     this.#lifetime.abort();
-    this.#wake?.();
     await this.#running;
     this.#endReign("closing");
     await this.#stopped;
@@ -140,44 +132,33 @@ export class LeaderElection {
 
   #startReign(renewedAtMs: number): void {
     const { logger, identity, metrics } = this.#options;
-    const controller = new AbortController();
-    this.#reign = { controller, renewedAtMs, deadline: this.#deadlineTimer(renewedAtMs) };
-    logger.log("info", "leader election: leading", {
-      lease: this.#key.name,
-      identity,
-    });
+    this.#reign = { renewedAtMs, deadline: this.#deadlineTimer(renewedAtMs) };
+    logger.log("info", "leader election: leading", { lease: this.#key.name, identity });
     metrics?.leads(this.#options.name, true);
-    this.#options.onStartedLeading(controller.signal);
+    this.#options.onStartedLeading();
   }
 
   #deadlineTimer(renewedAtMs: number): TimerHandle {
-    return this.#options.scheduler.setTimer(
-      Math.max(0, renewedAtMs + RENEW_DEADLINE_MS - this.#options.clock.monotonicMs()),
-      () => {
-        this.#endReign(`not renewed for ${RENEW_DEADLINE_MS} ms`);
-      },
-    );
+    const { clock, scheduler } = this.#options;
+    const leftMs = Math.max(0, renewedAtMs + RENEW_DEADLINE_MS - clock.monotonicMs());
+    return scheduler.setTimer(leftMs, () => this.#endReign(`not renewed for ${RENEW_DEADLINE_MS} ms`));
   }
 
   #endReign(why: string): void {
     const { logger, identity, metrics } = this.#options;
     if (this.#reign === undefined) return;
-    const { controller, deadline } = this.#reign;
+    this.#reign.deadline.cancel();
     this.#reign = undefined;
-    deadline.cancel();
     logger.log(this.#lifetime.signal.aborted ? "info" : "warn", "leader election: no longer leading", {
       lease: this.#key.name,
       identity,
       why,
     });
     metrics?.leads(this.#options.name, false);
-    controller.abort(new RheaError("NOT_LEADER", `leader election ${this.#key.name}: ${why}`));
     this.#stopped = Promise.resolve()
       .then(this.#options.onStoppedLeading)
       .catch((thrown: unknown) => {
-        logger.log("error", "leader election: onStoppedLeading failed", {
-          error: RheaError.from(thrown).message,
-        });
+        logger.log("error", "leader election: onStoppedLeading failed", { error: RheaError.from(thrown).message });
       });
   }
 
@@ -213,14 +194,7 @@ export class LeaderElection {
     while (!this.#lifetime.signal.aborted) {
       await this.#attempt();
       const jitterMs = this.#reign === undefined ? this.#options.rng.int(Math.ceil(RETRY_PERIOD_MS * JITTER_RATIO)) : 0;
-      await new Promise<void>((resolve) => {
-        const timer = this.#options.scheduler.setTimer(RETRY_PERIOD_MS + jitterMs, resolve);
-        this.#wake = () => {
-          timer.cancel();
-          resolve();
-        };
-        if (this.#lifetime.signal.aborted) this.#wake();
-      });
+      await delay(this.#options.scheduler, RETRY_PERIOD_MS + jitterMs, this.#lifetime.signal).catch(() => undefined); // closed
     }
   }
 
@@ -233,20 +207,9 @@ export class LeaderElection {
       if (lease?.spec?.holderIdentity !== identity) return;
       const now = microTime(clock.wallMs());
       const { leaseTransitions } = lease.spec;
-      await client.replace(
-        RESOURCES.leases,
-        {
-          ...lease,
-          spec: {
-            holderIdentity: "",
-            leaseDurationSeconds: 1,
-            acquireTime: now,
-            renewTime: now,
-            ...(leaseTransitions === undefined ? {} : { leaseTransitions }),
-          },
-        },
-        { timeoutMs: RENEW_DEADLINE_MS / 2 },
-      );
+      const free = { holderIdentity: "", leaseDurationSeconds: 1, acquireTime: now, renewTime: now };
+      const spec = leaseTransitions === undefined ? free : { ...free, leaseTransitions };
+      await client.replace(RESOURCES.leases, { ...lease, spec }, { timeoutMs: RENEW_DEADLINE_MS / 2 });
     } catch (thrown) {
       logger.log("warn", "leader election: could not release the lease; a successor must wait for it to expire", {
         error: RheaError.from(thrown).message,

@@ -54,7 +54,7 @@ describe("work queue", () => {
     await time.advance(1);
     assert.equal(queue.depth, 1);
     await time.advance(10_000);
-    assert.deepEqual([queue.depth, queue.delayed], [1, 0]);
+    assert.deepEqual([queue.depth, time.delays], [1, []]);
   });
 
   it("doubles the delay of a key that fails, up to a minute, until it is forgotten", async () => {

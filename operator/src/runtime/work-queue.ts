@@ -97,11 +97,6 @@ export class WorkQueue {
     return this.#waiting.length;
   }
 
-  /** Keys whose delay runs. */
-  get delayed(): number {
-    return this.#delays.size;
-  }
-
   /** Drops all keys and delays and wakes the takers. */
   close(): void {
     this.#isClosed = true;

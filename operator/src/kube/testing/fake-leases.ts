@@ -1,6 +1,6 @@
 /** A Lease behind an API server, for tests: resource versions, conflicts, and calls that fail, hang or lose their answer. */
 import { RheaError, type Scheduler } from "@rhea/common";
-import type { CallOptions, KubeClient, Lease } from "../index.js";
+import { delay, type CallOptions, type KubeClient, type Lease } from "../index.js";
 
 type LeaseClient = Pick<KubeClient, "find" | "create" | "replace">;
 
@@ -22,16 +22,8 @@ export class FakeLeases {
       if (kind === "down") throw new RheaError("UNAVAILABLE", "no API server");
       const result = kind === "hang" ? undefined : act();
       if (kind === "none") return result as R;
-      return new Promise((_, reject) => {
-        const end = (error: RheaError): void => {
-          timer.cancel();
-          signal?.removeEventListener("abort", abort);
-          reject(error);
-        };
-        const abort = (): void => end(new RheaError("CANCELLED", "closing"));
-        const timer = this.#scheduler.setTimer(timeoutMs, () => end(new RheaError("DEADLINE_EXCEEDED", "silence")));
-        signal?.addEventListener("abort", abort);
-      });
+      await delay(this.#scheduler, timeoutMs, signal ?? new AbortController().signal);
+      throw new RheaError("DEADLINE_EXCEEDED", "silence");
     };
     const put = (lease: Lease): Lease => {
       this.writes += 1;

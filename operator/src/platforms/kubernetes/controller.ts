@@ -11,7 +11,7 @@ import {
 } from "../../kube/index.js";
 import {
   createController,
-  createExpectations,
+  Expectations,
   WorkQueue,
   type EventRecorder,
   type RuntimeMetrics,
@@ -77,7 +77,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     connectPd,
     certificates,
     events,
-    expectations: createExpectations({ clock, logger }),
+    expectations: new Expectations({ clock, logger }),
     metrics: metrics?.platform,
     memory: new Map(),
   };

@@ -11,7 +11,7 @@ import {
   type Resource,
 } from "../../kube/index.js";
 import type { MemberRecord, Observed, StoreRecord } from "../../plan/index.js";
-import { createExpectations } from "../../runtime/index.js";
+import { Expectations } from "../../runtime/index.js";
 import { INTENT_ANNOTATION, labelsOf, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
@@ -86,7 +86,7 @@ async function pass(
     logger: silentLogger,
     kube: { ...kube, applyStatus },
     events: { record: () => undefined },
-    expectations: createExpectations({ clock, logger: silentLogger }),
+    expectations: new Expectations({ clock, logger: silentLogger }),
     settings: { defaultImage: "rhea:1" },
     connectPd: () => pd,
   } as unknown as PlatformDeps;

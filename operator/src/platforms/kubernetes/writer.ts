@@ -88,8 +88,7 @@ export class Writer {
         preconditions: { uid, resourceVersion },
         gracePeriodSeconds: graceSeconds,
       });
-      const object = { ...keyOf(seen), resource, ...(uid === undefined ? {} : { uid }) };
-      if (outcome === "gone") this.#deps.expectations.observeWrite(this.#key, object, "deleted");
+      if (outcome === "gone") this.#deps.expectations.observeWrite(this.#key, resource, seen, "deleted");
       return outcome === "gone" ? "gone" : "leaving";
     } catch (error) {
       // It is not what it was decided by any more, a pod that runs by now perhaps: the next look decides anew.
@@ -113,10 +112,8 @@ export class Writer {
   }
 
   #wrote<T extends KubeObject>(resource: Resource<T>, result: T): void {
-    const { resourceVersion, uid } = result.metadata ?? {};
-    if (resourceVersion === undefined) return;
-    const object = { ...keyOf(result), resource, ...(uid === undefined ? {} : { uid }) };
-    this.#deps.expectations.observeWrite(this.#key, object, { resourceVersion });
+    if (result.metadata?.resourceVersion === undefined) return;
+    this.#deps.expectations.observeWrite(this.#key, resource, result, "written");
   }
 
   /** The caches choose by label: an object that is there and not seen may have lost its labels, or be somebody else's. */

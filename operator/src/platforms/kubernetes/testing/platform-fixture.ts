@@ -10,7 +10,7 @@ import {
   type ObjectKey,
   type Resource,
 } from "../../../kube/index.js";
-import { createExpectations } from "../../../runtime/index.js";
+import { Expectations } from "../../../runtime/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type RheaClusterObject } from "../deps.js";
 import { Writer } from "../writer.js";
@@ -59,7 +59,7 @@ export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
     spec: { stores: { replicas: 3 }, ...spec },
   };
   put(CLUSTERS, cluster);
-  const expectations = createExpectations({ clock: { monotonicMs: () => 0, wallMs: () => 0 }, logger: silentLogger });
+  const expectations = new Expectations({ clock: { monotonicMs: () => 0, wallMs: () => 0 }, logger: silentLogger });
   return {
     caches,
     writes,

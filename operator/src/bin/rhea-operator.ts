@@ -3,7 +3,6 @@ import { hostname } from "node:os";
 import { RheaError, type LogLevel } from "@rhea/common";
 import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainContext } from "@rhea/common/env-node";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
-import { makeSecret, planCertificates } from "../certificates/index.js";
 import { connectPd } from "../env-node/pd-connector.js";
 import { createKubeClient, loadKubeConfig } from "../kube/index.js";
 import { createPlatformMetrics, startOperator } from "../platforms/kubernetes/index.js";
@@ -78,10 +77,6 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     client,
     logger,
     connectPd,
-    certificates: {
-      plan: planCertificates,
-      makeSecret: (action, { nowMs, policy }) => makeSecret(action, { nowMs, policy, rng: nodeRng }),
-    },
     settings: { defaultImage: options.defaultImage },
     namespaces: options.watchNamespaces,
     workers: options.workers,

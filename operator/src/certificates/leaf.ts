@@ -29,7 +29,6 @@ export interface LeafAction {
 
 /** How a certificate's Secret stands. */
 interface Leaf {
-  readonly name: string;
   readonly exists: boolean;
   /** Whether its ca.crt is as it should be. */
   readonly trusts: boolean;
@@ -134,7 +133,6 @@ export function judgeLeaf(
     };
   }
   return {
-    name,
     exists: secret !== undefined,
     trusts,
     writtenMs,

@@ -112,8 +112,8 @@ describe("the plan of certificates", function () {
       const settled = plan(made, leaf);
       assert.deepEqual([settled.phase, words(settled), settled.blocked], ["steady", [], undefined]);
       assert.equal(settled.nextMs, NOW_MS + POLICY.leafValidMs - (POLICY.leafValidMs + 300_000) / 3);
-      assert.equal(settled.leaves[0]?.expiresInMs, POLICY.leafValidMs);
-      assert.equal(settled.ca?.expiresInMs, POLICY.caValidMs);
+      assert.equal(settled.nextExpiryMs, NOW_MS + POLICY.leafValidMs);
+      assert.equal(settled.caExpiresMs, NOW_MS + POLICY.caValidMs);
     });
 
     it("brings a new CA in beside one that was deleted while its certificates are in use", async () => {

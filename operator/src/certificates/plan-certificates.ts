@@ -38,16 +38,14 @@ export interface CaAction {
 /** One write. */
 export type CertificateAction = CaAction | LeafAction;
 
-/** When something expires. */
-export interface Expiry {
-  readonly name: string;
-  readonly notAfterMs: number;
-  /** From now; negative when it has expired. */
-  readonly expiresInMs: number;
+/** When the authority expires, and the first of the certificates; Unix milliseconds. Undefined where there is none. */
+export interface Expiries {
+  readonly caExpiresMs: number | undefined;
+  readonly nextExpiryMs: number | undefined;
 }
 
 /** What is to be done now, and how things stand. */
-export interface CertificatePlan {
+export interface CertificatePlan extends Expiries {
   /** Independent of each other. Empty: nothing to do before `nextMs`. */
   readonly actions: readonly CertificateAction[];
   readonly phase: "absent" | "steady" | "distributing" | "replacing" | "damaged";
@@ -55,8 +53,6 @@ export interface CertificatePlan {
   readonly blocked: string | undefined;
   /** When to look again although nothing changed. */
   readonly nextMs: number;
-  readonly ca: Expiry | undefined;
-  readonly leaves: readonly Expiry[];
 }
 
 type Given =
@@ -92,7 +88,7 @@ function decide(input: CertificateInput): CertificatePlan {
   const given = judgeGiven(input);
   const state = readAuthority(input.ca, given.kind === "usable" ? given.authority : undefined);
   const refusal = given.kind === "refused" ? given.reason : undefined;
-  const idle = { actions: [], nextMs: Infinity, ca: undefined, leaves: [], blocked: refusal };
+  const idle = { actions: [], nextMs: Infinity, caExpiresMs: undefined, nextExpiryMs: undefined, blocked: refusal };
   if (state.kind === "damaged") {
     const reason = `Secret ${input.caName}: ${state.reason}: restore it, or delete it to get a new CA`;
     return { ...idle, phase: "damaged", blocked: reason };
@@ -105,14 +101,9 @@ function decide(input: CertificateInput): CertificatePlan {
   const isDead = active.facts.notAfterMs <= nowMs;
   const trust = bundle(active.certificates, next?.certificates ?? [], old);
   const leaves = input.wanted.map((wanted) => judgeLeaf(wanted, input, active, trust));
-  const report = {
-    phase,
-    blocked: refusal,
-    ca: { name: input.caName, notAfterMs: active.facts.notAfterMs, expiresInMs: active.facts.notAfterMs - nowMs },
-    leaves: leaves.flatMap(({ name, notAfterMs }) =>
-      notAfterMs === undefined ? [] : [{ name, notAfterMs, expiresInMs: notAfterMs - nowMs }],
-    ),
-  } as const;
+  const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
+  const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
+  const report = { phase, blocked: refusal, caExpiresMs: active.facts.notAfterMs, nextExpiryMs } as const;
   const wantsNew = reasonForNew(input, given, active, next, old);
   if (wantsNew !== undefined) {
     return { ...report, actions: [distribute(input, given, wantsNew)], nextMs: nowMs };

@@ -2,14 +2,15 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Admin } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
-import type { PdCalls, PdTarget } from "../platforms/kubernetes/index.js";
+import type { PdTarget } from "../platforms/kubernetes/index.js";
 
 const TIMEOUT_MS = 3_000;
 
 /** Makes the calls to a PD. Certificates lie in a directory of its own, for this user only, until they are closed. */
-export function connectPd({ addresses, clusterId, dial, tls }: PdTarget): PdCalls {
+export function connectPd({ addresses, clusterId, dial, tls }: PdTarget): Admin {
   const directory = tls === undefined ? undefined : mkdtempSync(join(tmpdir(), "rhea-pd-"));
   const write = (name: string, text: string): string => {
     const path = join(directory ?? "", name);

@@ -16,7 +16,6 @@ const KINDS = [
 ] as const satisfies readonly Action["kind"][];
 
 type PdAction = Extract<Action, { readonly kind: (typeof KINDS)[number] }>;
-type Calls = Pick<Admin, Exclude<PdAction["kind"], "removePdMember" | "replacePeer"> | "removeMember" | "addOperation">;
 
 const OPERATOR = { origin: "operator" } as const;
 
@@ -26,7 +25,7 @@ export function asksPd(action: Action): action is PdAction {
 }
 
 /** @throws {RheaError} what PD answered */
-export function executeOnPd(pd: Calls, action: PdAction): Promise<unknown> {
+export function executeOnPd(pd: Admin, action: PdAction): Promise<unknown> {
   switch (action.kind) {
     case "removePdMember":
       return pd.removeMember(action.name, OPERATOR);

@@ -5,7 +5,7 @@
  * of Rhea's objects.
  */
 export { createController } from "./controller.js";
-export { EventRecorder } from "./event-recorder.js";
+export { EventRecorder, type EventInput } from "./event-recorder.js";
 export { Expectations } from "./expectations.js";
 export { startHealthServer } from "./health-server.js";
 export { LeaderElection } from "./leader-election.js";

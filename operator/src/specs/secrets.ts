@@ -1,22 +1,18 @@
 import type { Secret } from "../kube/index.js";
-import { metadataOf, serviceAddress, type ClusterIdentity, type Component } from "./identity.js";
+import { metadataOf, serviceAddress, type ClusterIdentity } from "./identity.js";
 
 /** Builds a secret of a cluster from plain text. */
 export function buildSecret(
   cluster: ClusterIdentity,
   name: string,
   data: Readonly<Record<string, string>>,
-  options: {
-    readonly annotations?: Readonly<Record<string, string>>;
-    readonly component?: Component;
-    readonly member?: string;
-  } = {},
+  annotations?: Readonly<Record<string, string>>,
 ): Secret {
-  const metadata = metadataOf(cluster, name, options.component, options.member);
+  const metadata = metadataOf(cluster, name);
   return {
     apiVersion: "v1",
     kind: "Secret",
-    metadata: options.annotations === undefined ? metadata : { ...metadata, annotations: { ...options.annotations } },
+    metadata: annotations === undefined ? metadata : { ...metadata, annotations: { ...annotations } },
     type: "Opaque",
     data: Object.fromEntries(
       Object.entries(data).map(([key, text]) => [key, Buffer.from(text, "utf8").toString("base64")]),

@@ -1,7 +1,7 @@
 /** One operator: the real leader election, informers, plan and executor, over connections that can fail. It can be killed between any two writes. */
-import { createAdmin } from "@rhea/client";
-import { InvariantError, RheaError } from "@rhea/common";
-import { startOperator, type PdCalls, type PdTarget } from "@rhea/operator/kubernetes";
+import { createAdmin, type Admin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { startOperator, type PdTarget } from "@rhea/operator/kubernetes";
 import { createProcessTime, type ProcessTime } from "@rhea/testkit";
 import { healthyConnection } from "../kubernetes/api-server/client-faults.js";
 import { createSimulatedClient, type SimulatedClient } from "../kubernetes/api-server/simulated-client.js";
@@ -15,10 +15,6 @@ const PD_CHANGES = [
   ...["removeMember", "transferPdLeader", "evictLeaders", "releaseLeaders", "setStoreLabels"],
 ] as const;
 const PD_READS = ["clusterInfo", "members", "stores", "regions", "operations"] as const;
-
-const noTls = (): never => {
-  throw new InvariantError("the clusters of simulated worlds have no TLS");
-};
 
 export class OperatorProcess {
   readonly name: string;
@@ -64,7 +60,6 @@ export class OperatorProcess {
       logger: world.loggerOf(name),
       identity: name,
       connectPd: (target) => this.#connectPd(target),
-      certificates: { plan: noTls, makeSecret: noTls },
       settings: { defaultImage: IMAGES.first },
       leaderElection: { namespace: SYSTEM, name: "rhea-operator" },
     });
@@ -100,7 +95,7 @@ export class OperatorProcess {
     this.kill();
   }
 
-  #connectPd({ addresses, clusterId, dial }: PdTarget): PdCalls {
+  #connectPd({ addresses, clusterId, dial }: PdTarget): Admin {
     this.#dial = dial;
     const environment = { ...this.time, net: this.#link.net, rng: this.#world.random };
     const admin = createAdmin({ pd: [...addresses], clusterId, timeoutMs: 3_000 }, environment);

@@ -1,49 +1,17 @@
 /** Informers and workers around the pass over one cluster. */
-import type { Clock, Logger, Rng, Scheduler } from "@rhea/common";
-import {
-  RESOURCES,
-  Informer,
-  type Change,
-  type KubeClient,
-  type KubeObject,
-  type Node,
-  type Resource,
-} from "../../kube/index.js";
-import {
-  createController,
-  Expectations,
-  WorkQueue,
-  type EventRecorder,
-  type RuntimeMetrics,
-} from "../../runtime/index.js";
+import type { Scheduler } from "@rhea/common";
+import { RESOURCES, Informer, type Change, type KubeObject, type Node, type Resource } from "../../kube/index.js";
+import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";
 import { CLUSTER_LABEL, MANAGED_BY, MANAGER } from "../../specs/index.js";
-import {
-  CLUSTERS,
-  STORES,
-  type CertificateMaker,
-  type OperatorSettings,
-  type PdCalls,
-  type PdTarget,
-  type PlatformDeps,
-} from "./deps.js";
+import { CLUSTERS, STORES, type PlatformDeps } from "./deps.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
 
 const WORKERS = 4;
 const MANAGED = `${MANAGED_BY}=${MANAGER}`;
 
-export interface ClusterControllerOptions {
-  readonly kube: KubeClient;
-  readonly clock: Clock;
+export interface ClusterControllerOptions extends Omit<PlatformDeps, "caches" | "expectations" | "memory" | "metrics"> {
   readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  readonly logger: Logger;
-  /** Asked right before each write. */
-  readonly isLeader: () => boolean;
-  readonly connectPd: (target: PdTarget) => PdCalls;
-  readonly certificates: CertificateMaker;
-  readonly events: Pick<EventRecorder, "record">;
-  readonly settings: OperatorSettings;
   /** Default all namespaces. */
   readonly namespace: string | undefined;
   /** Clusters that are worked on at the same time. Default 4. */
@@ -62,21 +30,14 @@ export interface ClusterController {
 
 /** Makes the controller. It writes nothing unless `isLeader` says so right then. */
 export function createClusterController(options: ClusterControllerOptions): ClusterController {
-  const { kube, clock, scheduler, logger, metrics, settings, isLeader, connectPd, certificates, events } = options;
+  const { clock, scheduler, logger, metrics } = options;
   const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.runtime.queue("rheacluster") });
   const caches = createCaches(options, queue);
   const informers = Object.values(caches);
   for (const informer of informers) metrics?.runtime.informer(informer);
   const deps: PlatformDeps = {
-    kube,
+    ...options,
     caches,
-    clock,
-    logger,
-    settings,
-    isLeader,
-    connectPd,
-    certificates,
-    events,
     expectations: new Expectations({ clock, logger }),
     metrics: metrics?.platform,
     memory: new Map(),

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import type { PdOperation } from "../../plan/index.js";
 import { operation } from "../../plan/testing/plan-fixture.js";
-import { memoryOf } from "./deps.js";
 import { tellRepairs } from "./events.js";
+import { ClusterMemory } from "./memory.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 const repair = (operationId: number, change: Partial<PdOperation> = {}) =>
@@ -21,9 +21,12 @@ describe("events of broken replicas", () => {
     const events = {
       record: ({ reason, note }: { reason: string; note: string }) => void notes.push(`${reason} ${note}`),
     };
-    const memory = memoryOf(new Map(), "ns/demo", "uid");
-    const look = (...operations: PdOperation[]) =>
-      tellRepairs({ events, logger: silentLogger }, makeFixture().objects(), operations, memory);
+    const pass = {
+      deps: { events, logger: silentLogger },
+      objects: makeFixture().objects(),
+      memory: new ClusterMemory("uid"),
+    };
+    const look = (...operations: PdOperation[]) => tellRepairs(pass, operations);
     const done = { isRunning: false, succeeded: true };
     look(repair(1), repair(2, { kind: "balance-region" }), repair(3, { ...done, finishedMsAgo: 300_000 }));
     look(repair(1, { ...done, finishedMsAgo: 2_000 }), repair(4));

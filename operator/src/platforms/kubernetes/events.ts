@@ -1,9 +1,9 @@
 /** Events of Kubernetes about what the operator does and what it holds back. */
-import type { KubeObject } from "../../kube/index.js";
+import { API_VERSION, KIND } from "../../api/index.js";
 import { describeStep, type Action, type Blocked, type PdOperation } from "../../plan/index.js";
-import { API_VERSION } from "../../api/index.js";
-import type { ClusterObjects } from "./cluster-objects.js";
-import type { ClusterMemory, PlatformDeps } from "./deps.js";
+import type { EventInput } from "../../runtime/index.js";
+import type { PlatformDeps } from "./deps.js";
+import type { Pass } from "./pass.js";
 
 /** A wait that is shorter is not worth an event. */
 const TELL_AFTER_MS = 10_000;
@@ -11,15 +11,11 @@ const TELL_AFTER_MS = 10_000;
 /** An operator that has just started tells nothing that ended before this. */
 const OLD_NEWS_MS = 60_000;
 
-type Deps = Pick<PlatformDeps, "events" | "logger">;
+type Teller = Pick<Pass, "objects" | "memory"> & { readonly deps: Pick<PlatformDeps, "events" | "logger"> };
 
 /** Records what was done, unless the pass before did the same. */
-export function tellActions(
-  { events, logger }: Deps,
-  objects: ClusterObjects,
-  actions: readonly Action[],
-  memory: ClusterMemory,
-): void {
+export function tellActions(pass: Teller, actions: readonly Action[]): void {
+  const { deps, objects, memory } = pass;
   const now = new Set<string>();
   for (const action of actions) {
     const what = describeStep(action);
@@ -27,21 +23,16 @@ export function tellActions(
     if (memory.lastActions.has(what)) continue;
     const note = `${what}: ${action.reason} (${action.proof})`;
     const kind = `${action.kind[0]?.toUpperCase() ?? ""}${action.kind.slice(1)}`;
-    logger.log("info", note, { cluster: objects.key });
-    events.record({ regarding: regarding(objects), type: "Normal", reason: kind, action: kind, note });
+    deps.logger.log("info", note, { cluster: objects.key });
+    record(pass, { type: "Normal", reason: kind, action: kind, note });
   }
   memory.lastActions = now;
 }
 
 /** Records what is held back, once it has been for a while: most waits are part of the way. */
-export function tellBlocked(
-  { events, logger }: Deps,
-  objects: ClusterObjects,
-  blocked: readonly Blocked[],
-  memory: ClusterMemory,
-  nowMs: number,
-): void {
-  const held = new Map<string, { readonly sinceMs: number; readonly isTold: boolean }>();
+export function tellBlocked(pass: Teller, blocked: readonly Blocked[], nowMs: number): void {
+  const { deps, objects, memory } = pass;
+  const held: typeof memory.held = new Map();
   for (const { object, reason } of blocked) {
     const shape = `${object}: ${reason.replace(/\d+(\.\d+)?/g, "0")}`;
     const { sinceMs, isTold } = memory.held.get(shape) ?? { sinceMs: nowMs, isTold: false };
@@ -49,25 +40,20 @@ export function tellBlocked(
     held.set(shape, { sinceMs, isTold: isTold || isDue });
     if (!isDue) continue;
     const note = `${object}: ${reason}`;
-    logger.log("info", "held back", { cluster: objects.key, what: note });
-    events.record({ regarding: regarding(objects), type: "Warning", reason: "Blocked", action: "Plan", note });
+    deps.logger.log("info", "held back", { cluster: objects.key, what: note });
+    record(pass, { type: "Warning", reason: "Blocked", action: "Plan", note });
   }
   memory.held = held;
 }
 
 /** Records that PD replaces a replica because it is broken: damaged, or other than the rest. Once each; what was over long before is no news. */
-export function tellRepairs(
-  { events, logger }: Deps,
-  objects: ClusterObjects,
-  operations: readonly PdOperation[],
-  memory: ClusterMemory,
-): void {
+export function tellRepairs(pass: Teller, operations: readonly PdOperation[]): void {
+  const { deps, objects, memory } = pass;
   const repairs = operations.filter(({ kind }) => kind === "rebuild-peer");
   for (const { operationId, reason: note, finishedMsAgo } of repairs) {
     if (memory.repairs.has(operationId) || finishedMsAgo > OLD_NEWS_MS) continue;
-    logger.log("warn", note, { cluster: objects.key });
-    events.record({
-      regarding: regarding(objects),
+    deps.logger.log("warn", note, { cluster: objects.key });
+    record(pass, {
       type: "Warning",
       reason: "ReplicaBroken",
       action: "ReplaceReplica",
@@ -77,13 +63,8 @@ export function tellRepairs(
   memory.repairs = new Set(repairs.map(({ operationId }) => operationId));
 }
 
-/** Objects from lists do not say what they are. */
-function regarding({ object, identity }: ClusterObjects): KubeObject {
-  const { name, namespace, uid } = identity;
-  const resourceVersion = object.metadata?.resourceVersion;
-  return {
-    apiVersion: API_VERSION,
-    kind: "RheaCluster",
-    metadata: { name, namespace, uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) },
-  };
+function record({ deps, objects }: Teller, event: Omit<EventInput, "regarding">): void {
+  // Objects from lists do not say what they are.
+  const regarding = { apiVersion: API_VERSION, kind: KIND, metadata: objects.object.metadata ?? {} };
+  deps.events.record({ ...event, regarding });
 }

@@ -1,4 +1,5 @@
 /** Does what the plan says, one action at a time. Every action may be repeated: names are fixed and what is done already is left alone. */
+import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
 import type { Action, MemberRecord, Observed } from "../../plan/index.js";
@@ -12,20 +13,14 @@ import {
   type Component,
 } from "../../specs/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
-import type { ClusterObjects } from "./cluster-objects.js";
-import { STORES, type PdCalls, type PlatformDeps } from "./deps.js";
+import { STORES, type PlatformDeps } from "./deps.js";
 import { claimsOf, hasLogVolume, volumesOf } from "./member-volumes.js";
-import type { Writer } from "./writer.js";
+import type { Pass } from "./pass.js";
 
-export interface ExecuteContext {
+export interface ExecuteContext extends Pick<Pass, "objects" | "observed" | "writer"> {
   readonly deps: Pick<PlatformDeps, "caches" | "kube" | "settings">;
-  readonly objects: ClusterObjects;
-  readonly observed: Observed;
-  readonly writer: Writer;
-  /** Whether what was seen still holds, so that the next action may be done. */
-  readonly isCurrent: () => boolean;
   /** Calls to PD; made when the first is needed. */
-  readonly pd: () => PdCalls;
+  readonly pd: () => Admin;
 }
 
 /** What was decided before a longer wait may not hold any more. */
@@ -133,7 +128,8 @@ async function stop(context: ExecuteContext, name: string): Promise<void> {
   const pod = objects.pods[component].get(name);
   if (pod === undefined) return;
   await confirmClaims(context, component, name);
-  await writer.remove(RESOURCES.pods, pod, forcedGrace(recordOf(context, name)));
+  // A node that does not exist any more stops nothing in order.
+  await writer.remove(RESOURCES.pods, pod, recordOf(context, name)?.host?.state === "gone" ? 0 : undefined);
 }
 
 /**
@@ -173,11 +169,6 @@ async function deleteMember(context: ExecuteContext, component: Component, name:
   if (secret !== undefined) await writer.remove(RESOURCES.secrets, secret);
   const own = objects.records.get(name);
   if (own !== undefined && isGone) await writer.remove(STORES, own);
-}
-
-/** A node that does not exist any more stops nothing in order. */
-function forcedGrace(record: MemberRecord | undefined): number | undefined {
-  return record?.host?.state === "gone" ? 0 : undefined;
 }
 
 function recordOf({ observed }: ExecuteContext, name: string): MemberRecord | undefined {

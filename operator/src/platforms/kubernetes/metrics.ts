@@ -1,32 +1,16 @@
 /** Gauges of clusters. */
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
+import type { Expiries } from "../../certificates/index.js";
+import type { ClusterIdentity } from "../../specs/index.js";
 
-/** When a cluster's authority expires, and the first of its certificates; Unix milliseconds. */
-interface Expiries {
-  readonly caExpiresMs: number | undefined;
-  readonly nextExpiryMs: number | undefined;
-}
+type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
 /** Shows what is known of each cluster. */
-export interface PlatformMetrics {
-  /** Sets the gauges of a cluster. */
-  show(
-    namespace: string,
-    name: string,
-    facts: {
-      readonly storesWanted: number;
-      readonly status: RheaClusterStatus;
-      readonly certificates: Expiries | undefined;
-      readonly wallMs: number;
-    },
-  ): void;
-  /** Drops the gauges of a cluster that is gone. */
-  forget(namespace: string, name: string): void;
-}
+export type PlatformMetrics = ReturnType<typeof createPlatformMetrics>;
 
 /** Makes the gauges in a registry that does not have them yet. */
-export function createPlatformMetrics(registry: Registry): PlatformMetrics {
+export function createPlatformMetrics(registry: Registry) {
   const gauge = (name: string, help: string) =>
     new Gauge({ name, help, labelNames: ["namespace", "name"] as const, registers: [registry] });
   const gauges = {
@@ -41,7 +25,13 @@ export function createPlatformMetrics(registry: Registry): PlatformMetrics {
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
   return {
-    show(namespace, name, { storesWanted, status, certificates, wallMs }) {
+    show(
+      { namespace, name }: Cluster,
+      storesWanted: number,
+      status: RheaClusterStatus,
+      expiries: Expiries | undefined,
+      wallMs: number,
+    ): void {
       const labels = { namespace, name };
       const ready = status.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True");
       gauges.wanted.set(labels, storesWanted);
@@ -53,11 +43,12 @@ export function createPlatformMetrics(registry: Registry): PlatformMetrics {
         gauges.short.set(labels, status.regions.underReplicated);
         gauges.dead.set(labels, status.regions.noQuorum);
       }
-      const { caExpiresMs, nextExpiryMs } = certificates ?? {};
+      const { caExpiresMs, nextExpiryMs } = expiries ?? {};
       if (caExpiresMs !== undefined) gauges.ca.set(labels, (caExpiresMs - wallMs) / 1000);
       if (nextExpiryMs !== undefined) gauges.expiry.set(labels, (nextExpiryMs - wallMs) / 1000);
     },
-    forget(namespace, name) {
+    /** Drops the gauges of a cluster that is gone. */
+    forget(namespace: string, name: string): void {
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
     },
   };

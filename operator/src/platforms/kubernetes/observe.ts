@@ -1,6 +1,7 @@
 import type { AutoscaleMemory, Observed, PdView } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
-import type { ClusterMemory, PlatformDeps } from "./deps.js";
+import type { PlatformDeps } from "./deps.js";
+import type { ClusterMemory } from "./memory.js";
 import { nextOrdinal, pdRecords, storeRecords } from "./records.js";
 import type { Times } from "./times.js";
 

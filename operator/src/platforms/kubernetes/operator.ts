@@ -78,9 +78,7 @@ export function startOperator(options: OperatorOptions): Operator {
     close() {
       closing ??= (async () => {
         await election.close();
-        await events.close().catch((error: unknown) => {
-          logger.log("warn", "events were lost", { error: RheaError.from(error).message });
-        });
+        await events.close();
       })();
       return closing;
     },

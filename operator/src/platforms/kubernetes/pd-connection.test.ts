@@ -1,50 +1,53 @@
 import assert from "node:assert/strict";
+import type { Admin } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
 import { labelsOf } from "../../specs/index.js";
-import { memoryOf, type PdCalls, type PdTarget } from "./deps.js";
+import type { PdTarget } from "./deps.js";
+import { ClusterMemory } from "./memory.js";
 import { pollPd } from "./pd-connection.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
-/** A PD with one running pod, which fails as `failWith` says. */
-function makePd() {
+/** A PD whose pods run, and are ready or not. */
+function makePd(ready: readonly boolean[] = [true]) {
   const fixture = makeFixture({ tls: { enabled: false } });
-  const state: Record<string, object> = { running: {} };
-  const setPod = (now: object) => {
+  const setPod = (ordinal: number, state: object) => {
+    const name = `demo-pd-${ordinal}`;
+    const isReady = ready[ordinal] === true;
     fixture.put(RESOURCES.pods, {
-      metadata: { name: "demo-pd-0", namespace: "ns", labels: labelsOf({ name: "demo" }, "pd", "demo-pd-0") },
-      spec: { containers: [] },
+      metadata: { name, namespace: "ns", labels: labelsOf({ name: "demo" }, "pd", name) },
       status: {
-        containerStatuses: [{ name: "pd", ready: true, restartCount: 0, image: "rhea:1", imageID: "", state: now }],
+        conditions: [{ type: "Ready", status: isReady ? "True" : "False" }],
+        containerStatuses: [{ name: "pd", ready: isReady, restartCount: 0, image: "rhea:1", imageID: "", state }],
       },
     });
   };
-  setPod(state);
+  for (const ordinal of ready.keys()) setPod(ordinal, { running: {} });
   let nowMs = 0;
   let failure: RheaError | undefined;
-  const answers = {
-    clusterInfo: () =>
-      failure === undefined
-        ? Promise.resolve({ bootstrapped: false, members: [], config: null })
-        : Promise.reject(failure),
-    stores: () => Promise.resolve([]),
-    operations: () => Promise.resolve([]),
-    close: () => undefined,
+  /** Who was asked first over each connection. */
+  const asked: string[] = [];
+  const connectPd = ({ addresses }: PdTarget) => {
+    asked.push(addresses[0]?.split(".", 1)[0] ?? "");
+    const info = { bootstrapped: false, members: [], config: null };
+    return {
+      clusterInfo: () => (failure === undefined ? Promise.resolve(info) : Promise.reject(failure)),
+      stores: () => Promise.resolve([]),
+      operations: () => Promise.resolve([]),
+      close: () => undefined,
+    } as unknown as Admin;
   };
-  const memory = memoryOf(new Map(), "ns/demo", "cluster-1");
-  const deps = {
-    caches: fixture.caches,
-    clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
-    connectPd: () => answers as unknown as PdCalls,
-    logger: silentLogger,
-  };
+  const memory = new ClusterMemory("cluster-1");
+  const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
   return {
     setPod,
-    /** Asks a second later. */
+    asked,
+    memory,
+    /** Asks a second later; whoever is asked fails with `error`. Returns what is told of it. */
     async poll(error?: RheaError): Promise<string | undefined> {
       nowMs += 1_000;
       failure = error;
-      await pollPd(deps, fixture.objects(), memory);
+      await pollPd({ caches: fixture.caches, clock, connectPd, logger: silentLogger }, fixture.objects(), memory);
       return memory.pdError?.text;
     },
   };
@@ -82,64 +85,22 @@ describe("what keeps PD from answering", () => {
     const pd = makePd();
     const text = await pd.poll(unavailable("x".repeat(1_000)));
     assert.equal(text?.length, 200);
-    pd.setPod({ waiting: {} });
+    pd.setPod(0, { waiting: {} });
     assert.equal(await pd.poll(unavailable("y")), undefined);
   });
 });
 
 describe("the member of PD that is asked", () => {
-  /** Three members whose pods are ready or not; `dead` ones never answer. Returns who was asked first, poll by poll. */
-  async function firstAsked(ready: readonly boolean[], dead: readonly number[], polls: number) {
-    const fixture = makeFixture({ tls: { enabled: false } });
-    for (const [ordinal, isReady] of ready.entries()) {
-      const name = `demo-pd-${ordinal}`;
-      fixture.put(RESOURCES.pods, {
-        metadata: { name, namespace: "ns", labels: labelsOf({ name: "demo" }, "pd", name) },
-        spec: { containers: [] },
-        status: {
-          conditions: [{ type: "Ready", status: isReady ? "True" : "False" }],
-          containerStatuses: [
-            { name: "pd", ready: isReady, restartCount: 0, image: "rhea:1", imageID: "", state: { running: {} } },
-          ],
-        },
-      });
-    }
-    const asked: string[] = [];
-    const memory = memoryOf(new Map(), "ns/demo", "cluster-1");
-    let nowMs = 0;
-    const deps = {
-      caches: fixture.caches,
-      clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
-      connectPd: ({ addresses }: PdTarget) => {
-        const name = addresses[0]?.split(".", 1)[0] ?? "";
-        asked.push(name);
-        const isDead = dead.some((ordinal) => name === `demo-pd-${ordinal}`);
-        const info = { bootstrapped: false, members: [], config: null };
-        return {
-          clusterInfo: () => (isDead ? Promise.reject(unavailable("silent")) : Promise.resolve(info)),
-          members: () => Promise.resolve([]),
-          stores: () => Promise.resolve([]),
-          operations: () => Promise.resolve([]),
-          close: () => undefined,
-        } as unknown as PdCalls;
-      },
-      logger: silentLogger,
-    };
-    for (let poll = 0; poll < polls; poll++) {
-      nowMs += 1_000;
-      await pollPd(deps, fixture.objects(), memory);
-    }
-    return { asked, hasView: memory.view !== undefined };
-  }
-
   it("is one whose pod is ready", async () => {
-    const { asked } = await firstAsked([false, true, true], [0], 1);
-    assert.deepEqual(asked, ["demo-pd-1"]);
+    const pd = makePd([false, true, true]);
+    await pd.poll();
+    assert.deepEqual(pd.asked, ["demo-pd-1"]);
   });
 
   it("is another one after each failure, so that one on a silent node keeps nobody from the others", async () => {
-    const { asked, hasView } = await firstAsked([true, true, true], [0, 1], 3);
-    assert.deepEqual(asked, ["demo-pd-0", "demo-pd-1", "demo-pd-2"]);
-    assert.equal(hasView, true);
+    const pd = makePd([true, true, true]);
+    for (const error of [unavailable("silent"), unavailable("silent"), undefined]) await pd.poll(error);
+    assert.deepEqual(pd.asked, ["demo-pd-0", "demo-pd-1", "demo-pd-2"]);
+    assert.notEqual(pd.memory.view, undefined);
   });
 });

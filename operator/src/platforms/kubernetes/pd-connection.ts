@@ -1,11 +1,12 @@
 /** PD's view of a cluster, asked over a connection that is kept. */
+import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import type { Secret } from "../../kube/index.js";
 import type { PdView } from "../../plan/index.js";
 import { PORTS, clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
-import type { ClusterMemory, PdCalls, PdCredentials, PdTarget, PlatformDeps } from "./deps.js";
+import type { PdTarget, PlatformDeps } from "./deps.js";
+import type { ClusterMemory } from "./memory.js";
 
 /** An answer older than this is asked for anew. Events of Kubernetes come in bursts. */
 const REUSE_MS = 400;
@@ -34,7 +35,7 @@ export async function pollPd(deps: Deps, objects: ClusterObjects, memory: Cluste
       const text = describeError(RheaError.from(error));
       deps.logger.log("debug", "pd is not responding", { cluster: objects.key, error: text });
       memory.pdError = holdError(memory.pdError, text, clock.monotonicMs());
-      dropPd(memory); // a fresh connection does not wait out the back-off of a broken one
+      memory.dropPd(); // a fresh connection does not wait out the back-off of a broken one
       memory.pdFailures++; // and begins with another member: the first may be on a node that is gone
     }
   }
@@ -58,43 +59,35 @@ function holdError(last: ClusterMemory["pdError"], text: string, nowMs: number):
 }
 
 /** Returns the calls to the cluster's PD, over a new connection when its members or the certificate have changed. */
-export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): PdCalls {
+export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): Admin {
   const target = targetOf(deps, objects, memory);
   const identity = [...[...target.addresses].sort(), target.tls?.cert ?? "", target.tls?.ca ?? ""].join(" ");
   if (memory.pd?.identity === identity) return memory.pd.calls;
-  dropPd(memory);
+  memory.dropPd();
   const calls = deps.connectPd(target);
   memory.pd = { identity, calls };
   return calls;
 }
 
-/** Closes the connection; the next call makes a new one. */
-export function dropPd(memory: ClusterMemory): void {
-  memory.pd?.calls.close();
-  memory.pd = undefined;
-}
-
-function canAnswer({ caches }: Deps, { pods, desired, identity }: ClusterObjects): boolean {
-  const secret = caches.secrets.store.get(`${identity.namespace}/${clientSecretName(identity)}`);
-  if (desired.tls.isEnabled && credentialsOf(secret) === undefined) return false;
+function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
+  const { pods, desired } = objects;
+  if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
   return [...pods.pd.values()].some(({ status }) => status?.containerStatuses?.[0]?.state?.running !== undefined);
 }
 
-function targetOf({ caches }: Deps, objects: ClusterObjects, memory: ClusterMemory): PdTarget {
+function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): PdTarget {
   const { identity, desired } = objects;
   const members = inOrderOfHope(objects, memory).map((name) => memberAddress(identity, "pd", name));
   const addresses = members.length > 0 ? members : [serviceAddress(identity, "pd")];
-  const secret = caches.secrets.store.get(`${identity.namespace}/${clientSecretName(identity)}`);
-  const tls = desired.tls.isEnabled ? credentialsOf(secret) : undefined;
   return {
     clusterId: identity.clusterId,
     addresses,
     dial: (address) => {
       const name = address.split(".", 1)[0] ?? "";
-      const podIP = caches.pods.store.get(`${identity.namespace}/${name}`)?.status?.podIP;
+      const podIP = deps.caches.pods.store.get(`${identity.namespace}/${name}`)?.status?.podIP;
       return podIP === undefined ? address : `${podIP.includes(":") ? `[${podIP}]` : podIP}:${PORTS.pd}`;
     },
-    ...(tls === undefined ? {} : { tls }),
+    tls: desired.tls.isEnabled ? credentialsOf(deps, objects) : undefined,
   };
 }
 
@@ -111,7 +104,8 @@ function inOrderOfHope({ pods }: ClusterObjects, { view, pdFailures }: ClusterMe
   return [...names.slice(first), ...names.slice(0, first)];
 }
 
-function credentialsOf(secret: Secret | undefined): PdCredentials | undefined {
+function credentialsOf({ caches }: Deps, { identity }: ClusterObjects): PdTarget["tls"] {
+  const secret = caches.secrets.store.get(`${identity.namespace}/${clientSecretName(identity)}`);
   const text = (name: string) => Buffer.from(secret?.data?.[name] ?? "", "base64").toString("utf8");
   const [ca, cert, key] = [text("ca.crt"), text("tls.crt"), text("tls.key")];
   return ca === "" || cert === "" || key === "" ? undefined : { ca, cert, key };

@@ -2,7 +2,7 @@
 import type { PersistentVolumeClaim, Pod, StorageClass } from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
 import { isOfAnother } from "./cluster-objects.js";
-import type { ContainerRun } from "./deps.js";
+import type { ContainerRun } from "./memory.js";
 import { findProblem } from "./pending.js";
 import type { Times } from "./times.js";
 

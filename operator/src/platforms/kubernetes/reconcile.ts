@@ -1,31 +1,24 @@
 /** One pass over one cluster: look, plan, keep the objects, do the actions, tell. Level-based: what an earlier pass did is seen, not remembered. */
 import { RheaError } from "@rhea/common";
-import { describeStep, plan, type Action, type Blocked, type Observed, type Plan } from "../../plan/index.js";
+import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
+import { asksPd } from "../pd-actions.js";
 import { keepCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
-import {
-  CLUSTERS,
-  STORES,
-  memoryOf,
-  type Caches,
-  type ClusterMemory,
-  type PdCalls,
-  type PlatformDeps,
-  type RheaClusterObject,
-} from "./deps.js";
+import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { tellActions, tellBlocked, tellRepairs } from "./events.js";
-import { asksPd } from "../pd-actions.js";
 import { execute, forgets, type ExecuteContext } from "./execute.js";
+import { ClusterMemory } from "./memory.js";
 import { findHiddenClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
-import { dropPd, pdCalls, pollPd } from "./pd-connection.js";
+import type { Pass } from "./pass.js";
+import { pdCalls, pollPd } from "./pd-connection.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 import { clusterStatus, storeStatus } from "./status.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
-import { takeTime, type Times } from "./times.js";
+import { takeTime } from "./times.js";
 import { Writer, endsPass, isNamespaceEnding } from "./writer.js";
 
 /** Time to the next look at PD, which tells nobody when something changes. Kubernetes does. */
@@ -65,7 +58,7 @@ export async function reconcileCluster(
   const writer = new Writer(deps, key, signal);
   const retained = await retainVolumes(before, forUpkeep(writer, clock));
   if (retained.isChanged) return { requeueAfterMs: 0 };
-  const memory = memoryOf(deps.memory, key, before.identity.uid);
+  const memory = memoryOf(deps, before);
   const view = await pollPd(deps, before, memory);
   const object = liveCluster(caches, key); // PD took its time: look again at what is free to read
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
@@ -75,18 +68,17 @@ export async function reconcileCluster(
   const decided = plan(observed, objects.desired, times.nowMs);
   if (decided.mode === "Reconcile" && (await findHiddenClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };
+  const pass: Pass = { deps, memory, times, objects, observed, plan: decided, writer };
   let outcome: Outcome;
   try {
-    outcome = await act(deps, objects, observed, decided, memory, writer, times);
+    outcome = await act(pass);
   } catch (error) {
     if (isNamespaceEnding(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
     throw error;
   }
-  const { failures, certificates } = outcome;
-  const blocked = [...outcome.blocked, ...retained.refused];
-  await writeStatus(deps, objects, observed, decided, { blocked, certificates }, memory, writer);
+  await writeStatus(pass, [...outcome.blocked, ...retained.refused], outcome.certificates);
   const isReady = decided.status.conditions.some(({ type, status }) => type === "Ready" && status === "True");
-  const isSettled = decided.actions.length === 0 && failures === 0 && (isReady || isAtRest(objects, decided));
+  const isSettled = decided.actions.length === 0 && outcome.failures === 0 && (isReady || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
 }
 
@@ -101,17 +93,25 @@ function liveCluster({ rheaclusters }: Pick<Caches, "rheaclusters">, key: string
   return object?.metadata?.deletionTimestamp === undefined ? object : undefined;
 }
 
+function memoryOf({ memory }: PlatformDeps, { key, identity }: ClusterObjects): ClusterMemory {
+  const known = memory.get(key);
+  if (known?.uid === identity.uid) return known;
+  known?.dropPd();
+  const fresh = new ClusterMemory(identity.uid);
+  memory.set(key, fresh);
+  return fresh;
+}
+
 /** Closes what is kept for a cluster that is gone. */
 export function forgetCluster({ memory, expectations, metrics }: PlatformDeps, key: string): void {
-  const known = memory.get(key);
-  if (known !== undefined) dropPd(known);
+  memory.get(key)?.dropPd();
   memory.delete(key);
   expectations.forget(key);
   const [namespace = "", name = ""] = key.split("/");
   metrics?.forget(namespace, name);
 }
 
-function isAtRest({ desired, pods }: ClusterObjects, { mode }: Plan): boolean {
+function isAtRest({ objects: { desired, pods }, plan: { mode } }: Pass): boolean {
   return mode !== "Reconcile" || (desired.suspend && pods.pd.size + pods.store.size === 0);
 }
 
@@ -121,41 +121,22 @@ interface Outcome {
   readonly certificates: CertificatesState | undefined;
 }
 
-async function act(
-  deps: PlatformDeps,
-  objects: ClusterObjects,
-  observed: Observed,
-  decided: Plan,
-  memory: ClusterMemory,
-  writer: Writer,
-  times: Times,
-): Promise<Outcome> {
-  const isAllowed = decided.mode === "Reconcile"; // else nothing but the status is written any more
-  const upkeep = forUpkeep(writer, deps.clock);
-  const { state, blocked } = await keepCertificates(
-    ...([deps, objects, observed, decided.actions, memory, times] as const),
-    isAllowed ? upkeep : undefined,
-  );
-  if (!isAllowed) return { failures: 0, blocked: [...decided.blocked, ...blocked], certificates: state };
-  const { unremembered, others } = await keepObjects(deps.caches, objects, observed, decided, upkeep);
-  const pd = (): PdCalls => {
+async function act(pass: Pass): Promise<Outcome> {
+  const { deps, memory, objects, observed, plan: decided } = pass;
+  const upkeep = { ...pass, writer: forUpkeep(pass.writer, deps.clock) };
+  const { state, blocked } = await keepCertificates(upkeep);
+  // In the other modes nothing but the status is written any more.
+  if (decided.mode !== "Reconcile")
+    return { failures: 0, blocked: [...decided.blocked, ...blocked], certificates: state };
+  const { unremembered, others } = await keepObjects(upkeep);
+  const pd = () => {
     memory.isViewOutdated = true;
     return pdCalls(deps, objects, memory);
   };
   const unlabelled = await syncLabels(observed, pd, deps.logger);
-  const context: ExecuteContext = {
-    deps,
-    objects,
-    observed,
-    writer,
-    isCurrent: () =>
-      deps.clock.monotonicMs() - times.nowMs <= MAX_PASS_MS &&
-      liveCluster(deps.caches, objects.key)?.metadata?.generation === objects.object.metadata?.generation,
-    pd,
-  };
   const actions =
     unremembered.length === 0 ? decided.actions : decided.actions.filter((action) => !forgets(action, observed));
-  const failed = await executeAll(deps, context, actions, memory);
+  const failed = await executeAll({ ...pass, pd }, actions);
   return {
     failures: failed.length,
     blocked: [...decided.blocked, ...blocked, ...unremembered, ...others, ...unlabelled, ...failed],
@@ -164,13 +145,7 @@ async function act(
 }
 
 /** Keeps the objects that are there whatever the plan does. One that is refused keeps back none of the others. */
-async function keepObjects(
-  caches: Caches,
-  objects: ClusterObjects,
-  observed: Observed,
-  decided: Plan,
-  writer: Writer,
-): Promise<Refused> {
+async function keepObjects({ deps: { caches }, objects, observed, plan: decided, writer }: Pass): Promise<Refused> {
   const services = await syncServices(caches, objects, observed, writer);
   const policies = await syncObjects(caches, objects, decided, writer);
   const members = await syncMembers(caches, objects, observed, writer);
@@ -185,19 +160,14 @@ async function keepObjects(
  * Does all actions; one that fails does not stop those after it, for they concern other things. What brings processes up comes first: it
  * needs no PD, and PD may be what is brought up. When PD does not answer, no further call to it is tried in this pass.
  */
-async function executeAll(
-  deps: PlatformDeps,
-  context: ExecuteContext,
-  actions: readonly Action[],
-  memory: ClusterMemory,
-): Promise<readonly Blocked[]> {
-  const { objects } = context;
+async function executeAll(context: Pass & ExecuteContext, actions: readonly Action[]): Promise<readonly Blocked[]> {
+  const { deps, memory, objects } = context;
   const failed: Blocked[] = [];
   const failures = new Map<string, string>();
   const done: Action[] = [];
   let isPdSilent = false;
   for (const action of [...actions.filter(starts), ...actions.filter((other) => !starts(other))]) {
-    if (!context.isCurrent()) break; // a call has taken long, or the user has changed his mind: look again first
+    if (!isCurrent(context)) break; // a call has taken long, or the user has changed his mind: look again first
     if (isPdSilent && asksPd(action)) continue;
     try {
       await execute(context, action);
@@ -214,8 +184,14 @@ async function executeAll(
     }
   }
   memory.failures = failures;
-  tellActions(deps, objects, done, memory);
+  tellActions(context, done);
   return failed;
+}
+
+/** Whether what was seen still holds, so that the next action may be done. */
+function isCurrent({ deps, times, objects }: Pass): boolean {
+  const generation = liveCluster(deps.caches, objects.key)?.metadata?.generation;
+  return deps.clock.monotonicMs() - times.nowMs <= MAX_PASS_MS && generation === objects.object.metadata?.generation;
 }
 
 function starts({ kind }: Action): boolean {
@@ -229,15 +205,12 @@ function objectOf(action: Action): string {
 }
 
 async function writeStatus(
-  { clock, metrics, ...deps }: PlatformDeps,
-  objects: ClusterObjects,
-  observed: Observed,
-  decided: Plan,
-  { blocked, certificates }: Pick<Outcome, "blocked" | "certificates">,
-  memory: ClusterMemory,
-  writer: Writer,
+  pass: Pass,
+  blocked: readonly Blocked[],
+  certificates: Outcome["certificates"],
 ): Promise<void> {
-  const times = takeTime(clock);
+  const { deps, memory, objects, observed, plan: decided, writer } = pass;
+  const times = takeTime(deps.clock);
   const { name, namespace } = objects.identity;
   for (const store of decided.status.stores) {
     const record = objects.records.get(store.name);
@@ -248,14 +221,9 @@ async function writeStatus(
     rememberWrite(memory, id, status, times.nowMs);
   }
   const status = clusterStatus({ objects, observed, plan: decided, blocked, certificates, times });
-  tellBlocked(deps, objects, blocked, memory, times.nowMs);
-  tellRepairs(deps, objects, observed.view?.operations ?? [], memory);
-  metrics?.show(namespace, name, {
-    storesWanted: objects.desired.storeReplicas,
-    status,
-    certificates,
-    wallMs: times.wallMs,
-  });
+  tellBlocked(pass, blocked, times.nowMs);
+  tellRepairs(pass, observed.view?.operations ?? []);
+  deps.metrics?.show(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
   if (!needsWrite(memory, "cluster", status, objects.object.status, times.nowMs)) return;
   await writer.applyStatus(CLUSTERS, { metadata: { name, namespace }, status });
   rememberWrite(memory, "cluster", status, times.nowMs);

@@ -21,9 +21,10 @@ import {
   type Component,
 } from "../../specs/index.js";
 import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
-import type { Caches, ContainerRun } from "./deps.js";
+import type { Caches } from "./deps.js";
 import { hostOf } from "./host.js";
 import { claimsOf, volumesOf } from "./member-volumes.js";
+import type { ContainerRun } from "./memory.js";
 import { processState } from "./process-state.js";
 import type { Times } from "./times.js";
 

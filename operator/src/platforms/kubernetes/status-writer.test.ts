@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
-import type { ClusterMemory } from "./deps.js";
+import { ClusterMemory } from "./memory.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 
-function memory(): Pick<ClusterMemory, "statuses"> {
-  return { statuses: new Map() };
+/** The memory of an operator that wrote `written` at time 0, or that has just started. */
+function memory(written?: object): ClusterMemory {
+  const known = new ClusterMemory("uid");
+  if (written !== undefined) rememberWrite(known, "cluster", written, 0);
+  return known;
 }
 
 const status = (leaders: number, state = "Up", message?: string) => ({
@@ -16,35 +19,30 @@ describe("writes of a status", () => {
   });
 
   it("happen at once when something happened", () => {
-    const known = memory();
-    rememberWrite(known, "cluster", status(1), 0);
+    const known = memory(status(1));
     assert.equal(needsWrite(known, "cluster", status(1, "Down"), status(1), 1), true);
   });
 
   it("take a field away that is no longer said", () => {
-    const known = memory();
-    rememberWrite(known, "cluster", status(1, "Up", "slow"), 0);
+    const known = memory(status(1, "Up", "slow"));
     assert.equal(needsWrite(known, "cluster", status(1), status(1, "Up", "slow"), 1), true);
     assert.equal(needsWrite(memory(), "cluster", status(1), status(1, "Up", "slow"), 1), true);
   });
 
   it("wait a little where only counts move, and are made then", () => {
-    const known = memory();
-    rememberWrite(known, "cluster", status(1), 0);
+    const known = memory(status(1));
     assert.equal(needsWrite(known, "cluster", status(2), status(1), 1_000), false);
     assert.equal(needsWrite(known, "cluster", status(2), status(1), 5_000), true);
   });
 
   it("do not wait when somebody else has changed the live one", () => {
-    const known = memory();
-    rememberWrite(known, "cluster", status(1), 0);
+    const known = memory(status(1));
     assert.equal(needsWrite(known, "cluster", status(1), status(1, "Hacked"), 1), true);
     assert.equal(needsWrite(known, "cluster", status(2), status(1, "Hacked"), 1), true);
   });
 
   it("are repeated as long as the live one does not show them", () => {
-    const known = memory();
-    rememberWrite(known, "cluster", status(1), 0);
+    const known = memory(status(1));
     assert.equal(needsWrite(known, "cluster", status(1), undefined, 1), true);
   });
 });

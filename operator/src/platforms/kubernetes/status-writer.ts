@@ -1,5 +1,5 @@
 /** Decides whether a status is worth a write. */
-import type { ClusterMemory } from "./deps.js";
+import type { ClusterMemory } from "./memory.js";
 import { isSubset } from "./subset.js";
 
 /** Counts that move all the time are written no more often than this. */
@@ -15,7 +15,7 @@ const TEXTS: ReadonlySet<string> = new Set(["message", "proof", "reason", "nextT
  * @param name kind and name, under which the last write is remembered
  */
 export function needsWrite(
-  memory: Pick<ClusterMemory, "statuses">,
+  memory: ClusterMemory,
   name: string,
   status: object,
   live: object | undefined,
@@ -30,12 +30,7 @@ export function needsWrite(
 }
 
 /** Remembers that a status was written. */
-export function rememberWrite(
-  memory: Pick<ClusterMemory, "statuses">,
-  name: string,
-  status: object,
-  nowMs: number,
-): void {
+export function rememberWrite(memory: ClusterMemory, name: string, status: object, nowMs: number): void {
   memory.statuses.set(name, { text: JSON.stringify(status), atMs: nowMs });
 }
 

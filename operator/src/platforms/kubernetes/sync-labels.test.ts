@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import type { Admin } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import type { Host, PdStore, StoreRecord } from "../../plan/index.js";
 import { observed, pdStore, record, view } from "../../plan/testing/plan-fixture.js";
-import type { PdCalls } from "./deps.js";
 import { syncLabels } from "./sync-labels.js";
 
 function inZone(zone?: string): { readonly host: Host } {
@@ -21,7 +21,7 @@ async function tell(
     told.push(`${storeId} ${JSON.stringify(labels)}`);
     return error === undefined ? Promise.resolve({}) : Promise.reject(error);
   };
-  const pd = () => ({ setStoreLabels }) as unknown as PdCalls;
+  const pd = () => ({ setStoreLabels }) as unknown as Admin;
   const seen = observed({ stores: records, view: view({ stores: known, ageMs }) });
   const blocked = await syncLabels(seen, pd, silentLogger);
   return { told, blocked };

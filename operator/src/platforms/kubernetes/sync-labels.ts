@@ -1,7 +1,7 @@
 /** Tells PD in which zone stores stand: on Kubernetes a store's process knows no more than its node's name. Says only what differs. */
+import type { Admin } from "@rhea/client";
 import { RheaError, type Logger } from "@rhea/common";
 import type { Blocked, Observed } from "../../plan/index.js";
-import type { PdCalls } from "./deps.js";
 
 const ZONE = "topology.kubernetes.io/zone";
 /** A view of PD that is older says that PD does not answer: it is not asked for more. */
@@ -11,7 +11,7 @@ const TIMEOUT_MS = 1_500;
 /** Brings PD's labels of stores in line with their nodes; returns what cannot be done. Never fails: a label can wait for the next pass. */
 export async function syncLabels(
   { stores, view }: Pick<Observed, "stores" | "view">,
-  pd: () => PdCalls,
+  pd: () => Admin,
   logger: Logger,
 ): Promise<readonly Blocked[]> {
   if (view === undefined || view.ageMs > MAX_VIEW_AGE_MS) return [];

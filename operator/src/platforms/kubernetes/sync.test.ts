@@ -40,7 +40,7 @@ function run(fixture: Fixture, action: Parameters<typeof execute>[1], seen: Obse
   const pd = () => assert.fail("PD is not asked");
   const deps = { caches: fixture.caches, kube: fixture.kube, settings: { defaultImage: "rhea:1" } };
   const { writer } = fixture;
-  return execute({ deps, objects: fixture.objects(), observed: seen, writer, isCurrent: () => true, pd }, action);
+  return execute({ deps, objects: fixture.objects(), observed: seen, writer, pd }, action);
 }
 
 const words = { reason: "", proof: "", undo: "" };

@@ -1,18 +1,10 @@
 /** Caches and a client in memory, for the tests beside it. What is written stands in the caches at once. */
 import { RheaError, silentLogger } from "@rhea/common";
 import type { RheaClusterSpec } from "../../../api/index.js";
-import {
-  RESOURCES,
-  objectKey,
-  type InformerView,
-  type KubeClient,
-  type KubeObject,
-  type ObjectKey,
-  type Resource,
-} from "../../../kube/index.js";
+import { objectKey, type KubeClient, type KubeObject, type ObjectKey, type Resource } from "../../../kube/index.js";
 import { Expectations } from "../../../runtime/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
-import { CLUSTERS, STORES, type Caches, type RheaClusterObject } from "../deps.js";
+import { CACHED, CLUSTERS, type Caches, type RheaClusterObject } from "../deps.js";
 import { Writer } from "../writer.js";
 
 /** What the tests drive. */
@@ -34,26 +26,17 @@ const KEY = `${NAMESPACE}/demo`;
 /** Makes a cluster `ns/demo` of nothing but its RheaCluster. */
 export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
   const { storeOf, put, find, writes, kube } = makeApiServer();
-  const view = <T extends KubeObject>(resource: Resource<T>): InformerView<T> => ({
-    resource,
-    store: storeOf(resource) as ReadonlyMap<string, KubeObject> as ReadonlyMap<string, T>,
-    hasSynced: true,
-    resourceVersion: "1000000",
-    relist: () => Promise.resolve(),
-  });
-  const caches: Caches = {
-    rheaclusters: view(CLUSTERS),
-    rheastores: view(STORES),
-    pods: view(RESOURCES.pods),
-    persistentvolumeclaims: view(RESOURCES.persistentVolumeClaims),
-    persistentvolumes: view(RESOURCES.persistentVolumes),
-    nodes: view(RESOURCES.nodes),
-    storageclasses: view(RESOURCES.storageClasses),
-    services: view(RESOURCES.services),
-    secrets: view(RESOURCES.secrets),
-    poddisruptionbudgets: view(RESOURCES.podDisruptionBudgets),
-    networkpolicies: view(RESOURCES.networkPolicies),
-  };
+  const views = Object.entries(CACHED).map(([plural, resource]) => [
+    plural,
+    {
+      resource,
+      store: storeOf(resource),
+      hasSynced: true,
+      resourceVersion: "1000000",
+      relist: () => Promise.resolve(),
+    },
+  ]);
+  const caches = Object.fromEntries(views) as Caches;
   const cluster: RheaClusterObject = {
     metadata: { name: "demo", namespace: NAMESPACE, uid: "cluster-1", generation: 1 },
     spec: { stores: { replicas: 3 }, ...spec },

@@ -8,6 +8,7 @@ import { delimiter, dirname, join, resolve } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node";
 import { RheaError } from "@rhea/common";
 import { parse } from "yaml";
+import { defined } from "../defined.js";
 
 const SERVICE_ACCOUNT_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
@@ -218,15 +219,15 @@ function createAgentCache(server: string) {
   return {
     agentFor(request: https.RequestOptions, isProxied: boolean): http.Agent {
       const { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized } = request;
-      const fingerprint = JSON.stringify([ca, cert, key, pfx, passphrase, servername, rejectUnauthorized].map(asText));
+      const tls = { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized };
+      const fingerprint = JSON.stringify(Object.values(tls).map(asText));
       if (current?.fingerprint === fingerprint) return current.agent;
-      const tls = definedOnly({ ca, cert, key, pfx, passphrase, servername, rejectUnauthorized });
       const agent =
         isProxied && request.agent instanceof http.Agent
           ? request.agent
           : server.startsWith("http:")
             ? new http.Agent({ keepAlive: true })
-            : new https.Agent({ keepAlive: true, ...tls });
+            : new https.Agent({ keepAlive: true, ...defined(tls) });
       // The old agent is not destroyed: requests on it may run; its idle connections are closed by the server.
       current = { fingerprint, agent };
       return agent;
@@ -240,10 +241,6 @@ function createAgentCache(server: string) {
 
 function asText(value: unknown): string {
   return Buffer.isBuffer(value) ? value.toString("base64") : String(value);
-}
-
-function definedOnly(options: Record<string, unknown>): https.AgentOptions {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
 function messageOf(cause: unknown): string {

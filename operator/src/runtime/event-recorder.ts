@@ -1,5 +1,6 @@
 /** Kubernetes Events: what `kubectl describe` shows at the end. */
 import { RheaError, type Clock, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
+import { defined } from "../defined.js";
 import { isKubeNotFound, RESOURCES, type KubeClient, type KubeEvent, type KubeObject } from "../kube/index.js";
 import { microTime } from "./kube-time.js";
 
@@ -236,14 +237,6 @@ function objectId({ kind, metadata }: KubeObject): string {
 }
 
 function referenceTo({ apiVersion, kind, metadata }: KubeObject): NonNullable<KubeEvent["regarding"]> {
-  return Object.fromEntries(
-    Object.entries({
-      apiVersion,
-      kind,
-      name: metadata?.name,
-      namespace: metadata?.namespace,
-      uid: metadata?.uid,
-      resourceVersion: metadata?.resourceVersion,
-    }).filter(([, value]) => value !== undefined),
-  );
+  const { name, namespace, uid, resourceVersion } = metadata ?? {};
+  return defined({ apiVersion, kind, name, namespace, uid, resourceVersion });
 }

@@ -1,9 +1,11 @@
 /** Events of Kubernetes about what the operator does and what it holds back. */
 import { API_VERSION, KIND } from "../../api/index.js";
+import { defined } from "../../defined.js";
 import { describeStep, type Action, type Blocked, type PdOperation } from "../../plan/index.js";
 import type { EventInput } from "../../runtime/index.js";
 import type { PlatformDeps } from "./deps.js";
 import type { Pass } from "./pass.js";
+import { withoutNumbers } from "./wording.js";
 
 /** A wait that is shorter is not worth an event. */
 const TELL_AFTER_MS = 10_000;
@@ -34,7 +36,7 @@ export function tellBlocked(pass: Teller, blocked: readonly Blocked[], nowMs: nu
   const { deps, objects, memory } = pass;
   const held: typeof memory.held = new Map();
   for (const { object, reason } of blocked) {
-    const shape = `${object}: ${reason.replace(/\d+(\.\d+)?/g, "0")}`;
+    const shape = `${object}: ${withoutNumbers(reason)}`;
     const { sinceMs, isTold } = memory.held.get(shape) ?? { sinceMs: nowMs, isTold: false };
     const isDue = !isTold && nowMs - sinceMs >= TELL_AFTER_MS;
     held.set(shape, { sinceMs, isTold: isTold || isDue });
@@ -64,7 +66,12 @@ export function tellRepairs(pass: Teller, operations: readonly PdOperation[]): v
 }
 
 function record({ deps, objects }: Teller, event: Omit<EventInput, "regarding">): void {
+  const { name, namespace, uid, resourceVersion } = objects.object.metadata ?? {};
   // Objects from lists do not say what they are.
-  const regarding = { apiVersion: API_VERSION, kind: KIND, metadata: objects.object.metadata ?? {} };
+  const regarding = {
+    apiVersion: API_VERSION,
+    kind: KIND,
+    metadata: defined({ name, namespace, uid, resourceVersion }),
+  };
   deps.events.record({ ...event, regarding });
 }

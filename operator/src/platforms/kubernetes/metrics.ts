@@ -3,6 +3,7 @@ import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
 import type { Expiries } from "../../certificates/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
+import { isReady } from "../conditions.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
@@ -33,10 +34,9 @@ export function createPlatformMetrics(registry: Registry) {
       wallMs: number,
     ): void {
       const labels = { namespace, name };
-      const ready = status.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True");
       gauges.wanted.set(labels, storesWanted);
       gauges.ready.set(labels, status.replicas ?? 0);
-      gauges.isReady.set(labels, ready === true ? 1 : 0);
+      gauges.isReady.set(labels, isReady(status) ? 1 : 0);
       gauges.isBlocked.set(labels, status.blocked?.length ?? 0);
       if (status.regions !== undefined) {
         gauges.regions.set(labels, status.regions.total);

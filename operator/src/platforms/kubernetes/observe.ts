@@ -1,3 +1,4 @@
+import { defined } from "../../defined.js";
 import type { AutoscaleMemory, Observed, PdView } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
@@ -15,15 +16,13 @@ export function observe(
 ): Observed {
   forgetRuns(objects, memory);
   const sources = { objects, caches, times, runs: memory.runs, goneNodes: memory.goneNodes, view };
-  const autoscale = autoscaleMemory(objects, times);
   return {
     pds: pdRecords(sources),
     stores: storeRecords(sources),
     nextOrdinal: nextOrdinal(sources, "store"),
     nextPdOrdinal: nextOrdinal(sources, "pd"),
     view,
-    ...(memory.pdError === undefined ? {} : { pdError: memory.pdError.text }),
-    ...(autoscale === undefined ? {} : { autoscale }),
+    ...defined({ pdError: memory.pdError?.text, autoscale: autoscaleMemory(objects, times) }),
     wallMs: times.wallMs,
   };
 }
@@ -31,13 +30,7 @@ export function observe(
 /** The status is the memory of autoscaling: it outlives this process. */
 function autoscaleMemory({ object }: ClusterObjects, times: Times): AutoscaleMemory | undefined {
   const told = object.status?.autoscale;
-  if (told === undefined) return undefined;
-  const lowSinceMs = times.since(told.lowSince);
-  const lastScaleMs = times.since(told.lastScaleAt);
-  return {
-    ...(lowSinceMs === undefined ? {} : { lowSinceMs }),
-    ...(lastScaleMs === undefined ? {} : { lastScaleMs }),
-  };
+  return told && defined({ lowSinceMs: times.since(told.lowSince), lastScaleMs: times.since(told.lastScaleAt) });
 }
 
 function forgetRuns({ pods }: ClusterObjects, { runs }: ClusterMemory): void {

@@ -3,10 +3,12 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import type { PdView } from "../../plan/index.js";
 import { PORTS, clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
+import { isReady } from "../conditions.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PdTarget, PlatformDeps } from "./deps.js";
 import type { ClusterMemory } from "./memory.js";
+import { withoutNumbers } from "./wording.js";
 
 /** An answer older than this is asked for anew. Events of Kubernetes come in bursts. */
 const REUSE_MS = 400;
@@ -53,8 +55,8 @@ function describeError(error: RheaError): string {
 
 /** Keeps the text while the same error is met now and then, with whatever numbers, so that the status does not change all the time. */
 function holdError(last: ClusterMemory["pdError"], text: string, nowMs: number): NonNullable<ClusterMemory["pdError"]> {
-  const shape = (words: string): string => words.replace(/\d+(\.\d+)?/g, "0");
-  if (last !== undefined && shape(last.text) === shape(text)) return { text: last.text, seenMs: nowMs };
+  if (last !== undefined && withoutNumbers(last.text) === withoutNumbers(text))
+    return { text: last.text, seenMs: nowMs };
   return last !== undefined && nowMs - last.seenMs < ERROR_HOLD_MS ? last : { text, seenMs: nowMs };
 }
 
@@ -94,11 +96,7 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): P
 /** Names the members: the ready ones first, of those the one that led last; each failure moves on to the next. */
 function inOrderOfHope({ pods }: ClusterObjects, { view, pdFailures }: ClusterMemory): readonly string[] {
   const leader = view?.value.members.find(({ isLeader }) => isLeader)?.name;
-  const rank = (name: string) => {
-    const conditions = pods.pd.get(name)?.status?.conditions ?? [];
-    const isReady = conditions.some(({ type, status }) => type === "Ready" && status === "True");
-    return (isReady ? 0 : 2) + (name === leader ? 0 : 1);
-  };
+  const rank = (name: string) => (isReady(pods.pd.get(name)?.status) ? 0 : 2) + (name === leader ? 0 : 1);
   const names = [...pods.pd.keys()].sort().sort((a, b) => rank(a) - rank(b));
   const first = names.length === 0 ? 0 : pdFailures % names.length;
   return [...names.slice(first), ...names.slice(0, first)];

@@ -1,6 +1,8 @@
 /** What a pod tells of its process. Pure but for the memory of runs, which the caller keeps. */
+import { defined } from "../../defined.js";
 import type { PersistentVolumeClaim, Pod, StorageClass } from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
+import { isReady } from "../conditions.js";
 import { isOfAnother } from "./cluster-objects.js";
 import type { ContainerRun } from "./memory.js";
 import { findProblem } from "./pending.js";
@@ -54,10 +56,6 @@ export function processState(facts: ProcessFacts): ProcessState {
   };
 }
 
-function isReady(pod: Pod): boolean {
-  return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") === true;
-}
-
 function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): ProcessState & { kind: "running" } {
   const { times, runs } = facts;
   const uid = pod.metadata?.uid ?? "";
@@ -69,12 +67,7 @@ function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): Pro
   const hasLasted = times.nowMs - sinceMs >= LASTING_RUN_MS;
   const failingSinceMs = hasLasted ? undefined : failingSince(facts, before, container.lastState?.terminated);
   runs.set(uid, { id, sinceMs, failingSinceMs });
-  return {
-    kind: "running",
-    sinceMs,
-    isReady: isReady(pod),
-    ...(failingSinceMs === undefined ? {} : { failingSinceMs }),
-  };
+  return { kind: "running", sinceMs, isReady: isReady(pod.status), ...defined({ failingSinceMs }) };
 }
 
 function ended(

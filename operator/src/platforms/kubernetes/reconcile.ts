@@ -1,6 +1,7 @@
 /** One pass over one cluster: look, plan, keep the objects, do the actions, tell. Level-based: what an earlier pass did is seen, not remembered. */
 import { RheaError } from "@rhea/common";
 import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
+import { isReady } from "../conditions.js";
 import { asksPd } from "../pd-actions.js";
 import { keepCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
@@ -77,8 +78,8 @@ export async function reconcileCluster(
     throw error;
   }
   await writeStatus(pass, [...outcome.blocked, ...retained.refused], outcome.certificates);
-  const isReady = decided.status.conditions.some(({ type, status }) => type === "Ready" && status === "True");
-  const isSettled = decided.actions.length === 0 && outcome.failures === 0 && (isReady || isAtRest(pass));
+  const isSettled =
+    decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
 }
 

@@ -20,6 +20,7 @@ import {
   serviceName,
   type Component,
 } from "../../specs/index.js";
+import { isReady } from "../conditions.js";
 import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
 import { hostOf } from "./host.js";
@@ -143,15 +144,14 @@ function isInitialised(
   // Any of its volumes: of a member that is being deleted the log may be all that is left.
   const claims = claimsOf(objects, component, name);
   if (claims.some(({ metadata }) => metadata?.annotations?.[INITIALISED_ANNOTATION] === "true")) return true;
-  const isReady = pod?.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") === true;
   if (component === "store") {
-    if (isReady) return true;
+    if (isReady(pod?.status)) return true;
     if (objects.records.get(name)?.status?.initialised === true) return true;
     return view?.stores.some((store) => store.name === name) === true;
   }
   if (view?.members.some((member) => member.name === name && (member.isVoter || member.isLeader)) === true) return true;
   // Caches and view are of different moments: a member that the view does not know yet has not left, it has just come.
-  if (isReady && view === undefined) return true;
+  if (isReady(pod?.status) && view === undefined) return true;
   const told = objects.object.status?.pd?.list?.find((member) => member.name === name);
   return told?.id !== undefined;
 }

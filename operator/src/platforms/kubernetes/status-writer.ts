@@ -1,6 +1,7 @@
 /** Decides whether a status is worth a write. */
 import type { ClusterMemory } from "./memory.js";
 import { isSubset } from "./subset.js";
+import { withoutNumbers } from "./wording.js";
 
 /** Counts that move all the time are written no more often than this. */
 const COUNTS_EVERY_MS = 5_000;
@@ -38,7 +39,7 @@ export function rememberWrite(memory: ClusterMemory, name: string, status: objec
 function shape(status: unknown): string {
   return JSON.stringify(status, (key, value: unknown) => {
     if (COUNTS.has(key) && typeof value === "number") return 0;
-    if (TEXTS.has(key) && typeof value === "string") return value.replace(/\d+(\.\d+)?/g, "0");
+    if (TEXTS.has(key) && typeof value === "string") return withoutNumbers(value);
     return value;
   });
 }

@@ -1,17 +1,19 @@
 /** The status of a RheaCluster: what the plan says, with the times and places that only the platform knows. */
 import type {
   BlockedStatus,
-  Condition,
   PdMemberStatus,
   RheaClusterStatus,
   RheaStoreStatus,
   StoreStatus,
 } from "../../api/index.js";
+import { defined } from "../../defined.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { clientSecretName, selectorOf, serviceAddress } from "../../specs/index.js";
+import { withTimes } from "../conditions.js";
 import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { formatTime, type Times } from "./times.js";
+import { withoutNumbers } from "./wording.js";
 
 export interface StatusInput {
   readonly objects: ClusterObjects;
@@ -28,7 +30,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
   const { objects, plan, blocked, certificates, times } = input;
   const { identity, object } = objects;
   const live = object.status;
-  const { conditions, pd, autoscale: autoscaleTold, ...told } = plan.status;
+  const { conditions, pd, autoscale: _autoscale, ...told } = plan.status;
   const store = serviceAddress(identity, "store");
   return {
     ...told,
@@ -36,12 +38,14 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
     selector: Object.entries(selectorOf(identity, "store"))
       .map(([key, value]) => `${key}=${value}`)
       .join(","),
-    conditions: withTimes(withBlocked(conditions, plan, blocked), live?.conditions ?? [], times),
+    conditions: withTimes(withBlocked(conditions, plan, blocked), live?.conditions ?? [], formatTime(times.wallMs)),
     pd: { ...pd, list: pd.list.map((member) => pdMember(input, member)) },
     blocked: blockedStatus(blocked, live?.blocked ?? [], times),
     endpoints: { pd: serviceAddress(identity, "pd"), stores: store, clientSecret: clientSecretName(identity) },
-    ...(certificates === undefined ? {} : { certificates: certificatesStatus(certificates) }),
-    ...autoscaleStatus(plan, autoscaleTold, times),
+    ...defined({
+      certificates: certificates && certificatesStatus(certificates),
+      autoscale: autoscaleStatus(plan, times),
+    }),
   };
 }
 
@@ -49,13 +53,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
 export function storeStatus(store: StoreStatus, observed: Observed): RheaStoreStatus {
   const { name: _name, id, pendingPeers: _pending, drainedRatio: _ratio, version: _version, ...rest } = store;
   const record = observed.stores.find(({ name }) => name === store.name);
-  const node = record?.host?.name;
-  return {
-    ...rest,
-    ...(id === undefined ? {} : { storeId: id }),
-    ...(node === undefined ? {} : { node }),
-    initialised: record?.initialised === true,
-  };
+  return { ...rest, ...defined({ storeId: id, node: record?.host?.name }), initialised: record?.initialised === true };
 }
 
 /** An id in the status is the last proof that a member has served, so it stays while the member is there. */
@@ -65,7 +63,7 @@ function pdMember({ observed, objects }: StatusInput, member: PdMemberStatus): P
     observed.view?.members.find((other) => other.name === name)?.memberId ??
     objects.object.status?.pd?.list?.find((other) => other.name === name)?.id;
   const node = observed.pds.find((other) => other.name === name)?.host?.name;
-  return { ...member, ...(id === undefined ? {} : { id }), ...(node === undefined ? {} : { node }) };
+  return { ...member, ...defined({ id, node }) };
 }
 
 /**
@@ -90,25 +88,15 @@ function withBlocked(
   });
 }
 
-function withTimes(
-  conditions: Plan["status"]["conditions"],
-  live: readonly Condition[],
-  { wallMs }: Times,
-): readonly Condition[] {
-  return conditions.map((condition) => {
-    const before = live.find(({ type }) => type === condition.type);
-    const isSame = before?.status === condition.status;
-    return { ...condition, lastTransitionTime: isSame ? before.lastTransitionTime : formatTime(wallMs) };
-  });
-}
-
 function blockedStatus(
   blocked: readonly Blocked[],
   live: readonly BlockedStatus[],
   times: Times,
 ): readonly BlockedStatus[] {
   return blocked.map(({ object, reason, nextTryMs }) => {
-    const before = live.find((entry) => entry.object === object && shape(entry.reason) === shape(reason));
+    const before = live.find(
+      (entry) => entry.object === object && withoutNumbers(entry.reason) === withoutNumbers(reason),
+    );
     return {
       object,
       reason,
@@ -125,34 +113,14 @@ function steady(before: string | undefined, monotonicMs: number, times: Times): 
   return isSame ? before : formatTime(unixMs);
 }
 
-function autoscaleStatus(
-  { autoscale }: Plan,
-  told: Plan["status"]["autoscale"],
-  times: Times,
-): Pick<RheaClusterStatus, "autoscale"> {
-  if (autoscale === undefined && told === undefined) return {};
-  const { lowSinceMs, lastScaleMs } = autoscale ?? {};
-  return {
-    autoscale: {
-      ...told,
-      ...(lowSinceMs === undefined ? {} : { lowSince: times.timestamp(lowSinceMs) }),
-      ...(lastScaleMs === undefined ? {} : { lastScaleAt: times.timestamp(lastScaleMs) }),
-    },
-  };
+function autoscaleStatus({ autoscale, status }: Plan, times: Times): RheaClusterStatus["autoscale"] {
+  if (autoscale === undefined && status.autoscale === undefined) return undefined;
+  const timeOf = (ms: number | undefined) => (ms === undefined ? undefined : times.timestamp(ms));
+  const moments = { lowSince: timeOf(autoscale?.lowSinceMs), lastScaleAt: timeOf(autoscale?.lastScaleMs) };
+  return { ...status.autoscale, ...defined(moments) };
 }
 
-function certificatesStatus({
-  caExpiresMs,
-  nextExpiryMs,
-  rotation,
-}: CertificatesState): NonNullable<RheaClusterStatus["certificates"]> {
-  return {
-    ...(caExpiresMs === undefined ? {} : { caExpiresAt: formatTime(caExpiresMs) }),
-    ...(nextExpiryMs === undefined ? {} : { nextExpiryAt: formatTime(nextExpiryMs) }),
-    ...(rotation === undefined ? {} : { rotation }),
-  };
-}
-
-function shape(text: string): string {
-  return text.replace(/\d+(\.\d+)?/g, "0");
+function certificatesStatus({ caExpiresMs, nextExpiryMs, rotation }: CertificatesState) {
+  const timeOf = (ms: number | undefined) => (ms === undefined ? undefined : formatTime(ms));
+  return defined({ caExpiresAt: timeOf(caExpiresMs), nextExpiryAt: timeOf(nextExpiryMs), rotation });
 }

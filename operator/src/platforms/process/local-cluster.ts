@@ -8,7 +8,7 @@ import { createSourceReader, type ClusterSource, type SourceReader } from "./clu
 import { refuseLostState, requireCluster, requirePlace } from "./data-dir.js";
 import { takeInFound } from "./found-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
-import { createConditionTimes, describeCluster, type LocalStatus } from "./local-status.js";
+import { describeCluster, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
 import { countProcesses } from "./maintenance.js";
 import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
@@ -144,7 +144,6 @@ class Operator implements LocalCluster {
   readonly #lock: DataDirLock;
   readonly #reader: SourceReader;
   readonly #platform: Platform;
-  readonly #times = createConditionTimes(nodeClock);
   readonly #alarm = createAlarm();
   readonly #listeners = new Set<(status: LocalStatus, look: number) => void>();
   /** Actions that failed when they were tried last, by description. */
@@ -325,7 +324,7 @@ class Operator implements LocalCluster {
   }
 
   #publish(decided: Plan, look: number): void {
-    const status = describeCluster(this.#platform, this.#layout, decided, this.#times, [...this.#failures.values()]);
+    const status = describeCluster(this.#platform, this.#layout, decided, this.#status, [...this.#failures.values()]);
     this.#status = status;
     this.#options.onStatus?.(status);
     for (const listener of [...this.#listeners]) listener(status, look);

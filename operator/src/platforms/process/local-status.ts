@@ -1,6 +1,6 @@
-import type { Clock } from "@rhea/common";
 import type { Condition } from "../../api/index.js";
 import { describeBlocked, type Plan, type ProcessState } from "../../plan/index.js";
+import { isReady, withTimes } from "../conditions.js";
 import type { Layout } from "./layout.js";
 import { addressOf } from "./data-files.js";
 import type { Platform } from "./platform.js";
@@ -35,33 +35,15 @@ export interface LocalStatus {
   readonly problems: readonly string[];
 }
 
-/** Gives conditions the time since when they hold. */
-export interface ConditionTimes {
-  stamp(conditions: Plan["status"]["conditions"]): readonly Condition[];
-}
-
-export function createConditionTimes(clock: Clock): ConditionTimes {
-  const since = new Map<string, { readonly status: string; readonly time: string }>();
-  return {
-    stamp: (conditions) =>
-      conditions.map((condition) => {
-        const before = since.get(condition.type);
-        const time = before?.status === condition.status ? before.time : new Date(clock.wallMs()).toISOString();
-        since.set(condition.type, { status: condition.status, time });
-        return { ...condition, lastTransitionTime: time };
-      }),
-  };
-}
-
-/** Puts a plan's status and the processes together. */
+/** Puts a plan's status and the processes together. Conditions that held in `before` keep their times. */
 export function describeCluster(
   platform: Platform,
   layout: Layout,
   { status, blocked }: Plan,
-  times: ConditionTimes,
+  before: LocalStatus | undefined,
   problems: readonly string[],
 ): LocalStatus {
-  const conditions = times.stamp(status.conditions);
+  const conditions = withTimes(status.conditions, before?.cluster.conditions ?? [], new Date().toISOString());
   const { state, supervisor } = platform;
   const placeOf = ({ name, port, statusPort }: { name: string; port: number; statusPort: number }) => ({
     name,
@@ -95,7 +77,7 @@ export function describeCluster(
     name: state.name,
     dataDir: layout.root,
     pd: pdAddresses(state),
-    isReady: conditions.some(({ type, status: value }) => type === "Ready" && value === "True"),
+    isReady: isReady(status),
     cluster: { ...status, conditions },
     processes: [...pdRows, ...storeRows],
     problems: [

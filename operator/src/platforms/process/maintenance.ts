@@ -4,7 +4,7 @@ import { nodeClock } from "@rhea/common/env-node";
 import { resolveCluster } from "../../api/index.js";
 import { plan } from "../../plan/index.js";
 import { layoutOf, type Layout } from "./layout.js";
-import { createConditionTimes, describeCluster, type LocalStatus } from "./local-status.js";
+import { describeCluster, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
 import { Platform } from "./platform.js";
@@ -43,7 +43,7 @@ export async function inspectLocalCluster(dataDir: string): Promise<Inspection |
     const decided = plan(await platform.observe(desired), desired, clock.monotonicMs());
     const operatorPid = lockHolder(layout)?.pid;
     const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // nobody acts
-    return { status: describeCluster(platform, layout, shown, createConditionTimes(clock), []), operatorPid };
+    return { status: describeCluster(platform, layout, shown, undefined, []), operatorPid };
   } finally {
     platform.close();
   }

@@ -1,0 +1,22 @@
+/** Conditions, of clusters and of Kubernetes' own objects. */
+import type { Condition } from "../api/index.js";
+import type { Plan } from "../plan/index.js";
+
+/** Whether the condition Ready is true. */
+export function isReady(
+  status: { readonly conditions?: readonly { type: string; status: string }[] } | undefined,
+): boolean {
+  return status?.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True") === true;
+}
+
+/** Gives conditions the time since when they hold: `now`, unless they held `before`. */
+export function withTimes(
+  conditions: Plan["status"]["conditions"],
+  before: readonly Condition[],
+  now: string,
+): readonly Condition[] {
+  return conditions.map((condition) => {
+    const same = before.find(({ type, status }) => type === condition.type && status === condition.status);
+    return { ...condition, lastTransitionTime: same?.lastTransitionTime ?? now };
+  });
+}

@@ -14,36 +14,30 @@ export type SourceReading =
   | { readonly kind: "refused"; readonly message: string };
 
 /** Reads a source again and again and reports each change of its content once. */
-export interface SourceReader {
-  read(previous: RheaCluster | undefined): SourceReading;
-}
+export type SourceReader = (previous: RheaCluster | undefined) => SourceReading;
 
 /** Makes a reader. It compares content, not times: editors save in many ways. */
 export function createSourceReader(source: ClusterSource): SourceReader {
   if ("cluster" in source) {
     let isRead = false;
-    return {
-      read: () => {
-        if (isRead) return { kind: "unchanged" };
-        isRead = true;
-        return { kind: "accepted", cluster: source.cluster };
-      },
+    return () => {
+      if (isRead) return { kind: "unchanged" };
+      isRead = true;
+      return { kind: "accepted", cluster: source.cluster };
     };
   }
   const { file } = source;
   let last: FileReading | undefined;
-  return {
-    read: (previous) => {
-      const reading = readFile(file);
-      if (reading.text === last?.text && reading.problem === last?.problem) return { kind: "unchanged" };
-      last = reading;
-      if (reading.text === undefined) return { kind: "refused", message: reading.problem };
-      try {
-        return { kind: "accepted", cluster: parseClusterFile(file, reading.text, previous) };
-      } catch (error) {
-        return { kind: "refused", message: RheaError.from(error).message };
-      }
-    },
+  return (previous) => {
+    const reading = readFile(file);
+    if (reading.text === last?.text && reading.problem === last?.problem) return { kind: "unchanged" };
+    last = reading;
+    if (reading.text === undefined) return { kind: "refused", message: reading.problem };
+    try {
+      return { kind: "accepted", cluster: parseClusterFile(file, reading.text, previous) };
+    } catch (error) {
+      return { kind: "refused", message: RheaError.from(error).message };
+    }
   };
 }
 

@@ -155,21 +155,21 @@ describe("cluster source", () => {
   it("reports each change of content once, refused ones too", () => {
     const reader = createSourceReader({ file });
     writeFileSync(file, CLUSTER);
-    const first = reader.read(undefined);
+    const first = reader(undefined);
     assert.ok(first.kind === "accepted");
-    assert.equal(reader.read(first.cluster).kind, "unchanged");
+    assert.equal(reader(first.cluster).kind, "unchanged");
     writeFileSync(file, CLUSTER.replace("replicas: 3", "replicas: 2"));
-    const second = reader.read(first.cluster);
+    const second = reader(first.cluster);
     assert.ok(second.kind === "refused");
     assert.match(second.message, /stores\.replicas must be at least regions\.replicas/);
-    assert.equal(reader.read(first.cluster).kind, "unchanged");
+    assert.equal(reader(first.cluster).kind, "unchanged");
     writeFileSync(file, CLUSTER);
-    assert.equal(reader.read(first.cluster).kind, "accepted");
+    assert.equal(reader(first.cluster).kind, "accepted");
   });
 });
 
 describe("cluster source that is no text", () => {
-  const readOnce = (file: string) => createSourceReader({ file }).read(undefined);
+  const readOnce = (file: string) => createSourceReader({ file })(undefined);
 
   it("is refused at the first look and when it becomes so, with the cause", () => {
     const folder = mkdtempSync(join(tmpdir(), "rhea-source-"));
@@ -183,14 +183,14 @@ describe("cluster source that is no text", () => {
       assert.match(directory.message, /cannot be read: EISDIR/);
       writeFileSync(file, CLUSTER);
       const reader = createSourceReader({ file });
-      assert.equal(reader.read(undefined).kind, "accepted");
+      assert.equal(reader(undefined).kind, "accepted");
       writeFileSync(file, Buffer.from([0xff, 0xfe, 0x00]));
-      const garbage = reader.read(undefined);
+      const garbage = reader(undefined);
       assert.ok(garbage.kind === "refused");
       assert.match(garbage.message, /cluster\.yaml:1:1: the file is not UTF-8 text/);
       rmSync(file);
-      assert.equal(reader.read(undefined).kind, "refused");
-      assert.equal(reader.read(undefined).kind, "unchanged");
+      assert.equal(reader(undefined).kind, "refused");
+      assert.equal(reader(undefined).kind, "unchanged");
     } finally {
       rmSync(folder, { recursive: true });
     }

@@ -5,11 +5,8 @@
  * It runs on one machine and knows nothing of Kubernetes.
  */
 export { startLocalCluster } from "./local-cluster.js";
-export type { LocalCluster, LocalClusterOptions } from "./local-cluster.js";
-export type { ClusterSource } from "./cluster-source.js";
+export type { LocalCluster } from "./local-cluster.js";
 export type { LocalStatus, ProcessRow } from "./local-status.js";
 export { inspectLocalCluster, resetLocalCluster, stopLocalCluster } from "./maintenance.js";
-export type { Inspection } from "./maintenance.js";
-export type { Programs } from "./platform-options.js";
 export { pickPort } from "./ports.js";
 export { renderHints, renderStatus } from "./status-table.js";

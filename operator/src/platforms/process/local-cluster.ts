@@ -1,4 +1,4 @@
-import { InvariantError, RheaError, drawClusterId, writeError, type Logger } from "@rhea/common";
+import { InvariantError, RheaError, drawClusterId, writeError } from "@rhea/common";
 import { nodeClock, nodeRng } from "@rhea/common/env-node";
 import { fieldsWithoutLocalEffect, resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
@@ -35,7 +35,6 @@ export interface LocalClusterOptions {
   readonly ports?: "default" | "free";
   /** Default: the built programs of this project. */
   readonly programs?: Programs;
-  readonly logger?: Logger;
   /** Hears in one line each what happens. */
   readonly onEvent?: (line: string) => void;
   /** Hears every new status. */
@@ -118,7 +117,7 @@ async function resume(layout: Layout, before: OperatorState, place: PlaceAnswer 
 
 function firstReading(reader: SourceReader, layout: Layout): RheaCluster {
   const before = readState(layout);
-  const reading = reader.read(before?.accepted);
+  const reading = reader(before?.accepted);
   if (reading.kind === "refused") throw new RheaError("INVALID_CONFIG", reading.message);
   if (reading.kind === "unchanged")
     throw new RheaError("INTERNAL", "the first reading of a cluster cannot be unchanged");
@@ -174,7 +173,6 @@ class Operator implements LocalCluster {
       state,
       ports: options.ports ?? "default",
       programs: options.programs ?? BUILT_PROGRAMS,
-      clock: nodeClock,
       onEvent: (line) => this.#tell(line),
       onEnd: () => this.#alarm.ring(),
     });
@@ -291,7 +289,7 @@ class Operator implements LocalCluster {
   async #takeOverFile(): Promise<void> {
     const platform = this.#platform;
     const { accepted, generation } = platform.state;
-    const reading = this.#reader.read(accepted);
+    const reading = this.#reader(accepted);
     if (reading.kind === "unchanged") return;
     const refusal = reading.kind === "refused" ? reading.message : refusalOfName(reading.cluster, platform.state);
     if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
@@ -337,7 +335,6 @@ class Operator implements LocalCluster {
   }
 
   #tell(line: string): void {
-    this.#options.logger?.log("info", line);
     this.#options.onEvent?.(line);
   }
 }

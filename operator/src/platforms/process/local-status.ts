@@ -1,10 +1,11 @@
-import type { Condition } from "../../api/index.js";
+import type { Condition, StoreStatus } from "../../api/index.js";
 import { describeBlocked, type Plan, type ProcessState } from "../../plan/index.js";
 import { isReady, withTimes } from "../conditions.js";
 import type { Layout } from "./layout.js";
 import { addressOf } from "./data-files.js";
 import type { Platform } from "./platform.js";
 import { pdAddresses } from "./process-config.js";
+import type { ProcessEntry } from "./state-file.js";
 
 /** A process for people. */
 export interface ProcessRow {
@@ -45,33 +46,27 @@ export function describeCluster(
 ): LocalStatus {
   const conditions = withTimes(status.conditions, before?.cluster.conditions ?? [], new Date().toISOString());
   const { state, supervisor } = platform;
-  const placeOf = ({ name, port, statusPort }: { name: string; port: number; statusPort: number }) => ({
+  const rowOf = ({ name, port, statusPort }: ProcessEntry, word: string, store?: StoreStatus) => ({
     name,
+    state: word,
     pid: supervisor.identity(name)?.pid,
     address: addressOf(port),
     statusAddress: addressOf(statusPort),
+    regions: store?.regions,
+    leaders: store?.leaders,
     logPath: layout.logFile(name),
   });
   const pdRows = state.pds.map((entry): ProcessRow => {
     const member = status.pd.list.find(({ name }) => name === entry.name);
-    const process = supervisor.state(entry.name);
-    const word = member === undefined || process.kind !== "running" ? STATE_WORDS[process.kind] : member.state;
-    const dataPath = layout.pdDir(entry.name);
-    return { ...placeOf(entry), role: "pd", state: word, regions: undefined, leaders: undefined, dataPath };
+    const { kind } = supervisor.state(entry.name);
+    const word = member === undefined || kind !== "running" ? STATE_WORDS[kind] : member.state;
+    return { ...rowOf(entry, word), role: "pd", dataPath: layout.pdDir(entry.name) };
   });
   const storeRows = state.stores.map((entry): ProcessRow => {
     const store = status.stores.find(({ name }) => name === entry.name);
-    const process = supervisor.state(entry.name);
-    const word = store === undefined || process.kind === "stopped" ? STATE_WORDS[process.kind] : store.state;
-    const dataPath = layout.storeDir(entry.name);
-    return {
-      ...placeOf(entry),
-      role: "store",
-      state: word,
-      regions: store?.regions,
-      leaders: store?.leaders,
-      dataPath,
-    };
+    const { kind } = supervisor.state(entry.name);
+    const word = store === undefined || kind === "stopped" ? STATE_WORDS[kind] : store.state;
+    return { ...rowOf(entry, word, store), role: "store", dataPath: layout.storeDir(entry.name) };
   });
   return {
     name: state.name,

@@ -17,7 +17,6 @@ const POLL_MS = 100;
 const lookOnly = {
   ports: "default",
   programs: BUILT_PROGRAMS,
-  clock: nodeClock,
   onEvent: () => undefined,
   onEnd: () => undefined,
   isReadOnly: true,
@@ -35,12 +34,11 @@ export async function inspectLocalCluster(dataDir: string): Promise<Inspection |
   const layout = layoutOf(dataDir);
   const state = readState(layout);
   if (state === undefined) return undefined;
-  const clock = nodeClock;
   const platform = new Platform({ ...lookOnly, layout, state });
   try {
     platform.adopt();
     const desired = resolveCluster(state.accepted, state.generation);
-    const decided = plan(await platform.observe(desired), desired, clock.monotonicMs());
+    const decided = plan(await platform.observe(desired), desired, nodeClock.monotonicMs());
     const operatorPid = lockHolder(layout)?.pid;
     const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // nobody acts
     return { status: describeCluster(platform, layout, shown, undefined, []), operatorPid };

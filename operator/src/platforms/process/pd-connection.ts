@@ -1,6 +1,6 @@
 import type { Admin } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";
-import type { Clock } from "@rhea/common";
+import { nodeClock } from "@rhea/common/env-node";
 import type { Observed, PdView } from "../../plan/index.js";
 import { readPdView } from "../pd-view.js";
 import { pdAddresses } from "./process-config.js";
@@ -11,16 +11,11 @@ const ACTION_TIMEOUT_MS = 5_000;
 
 /** The connection to a local cluster's PD, which follows its addresses, and what PD said last. */
 export class PdConnection {
-  readonly #clock: Clock;
   #open: { readonly addresses: string; readonly admin: Admin } | undefined;
   #last: { readonly view: PdView; readonly atMs: number } | undefined;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
   get view(): Observed["view"] {
-    return this.#last && { ...this.#last.view, ageMs: this.#clock.monotonicMs() - this.#last.atMs };
+    return this.#last && { ...this.#last.view, ageMs: nodeClock.monotonicMs() - this.#last.atMs };
   }
 
   admin(state: OperatorState): Admin {
@@ -35,7 +30,7 @@ export class PdConnection {
 
   /** Returns a new view, or undefined if PD does not answer: the old one then ages. */
   async refresh(state: OperatorState): Promise<PdView | undefined> {
-    const atMs = this.#clock.monotonicMs();
+    const atMs = nodeClock.monotonicMs();
     try {
       this.#last = { view: await readPdView(this.admin(state), VIEW_TIMEOUT_MS), atMs };
       return this.#last.view;

@@ -1,5 +1,4 @@
 import { fileURLToPath } from "node:url";
-import type { Clock } from "@rhea/common";
 import type { Layout } from "./layout.js";
 import type { OperatorState } from "./state-file.js";
 
@@ -21,7 +20,6 @@ export interface PlatformOptions {
   /** `default`: 7400 and upwards, with a free one where such a port is busy; `free`: any free ones. */
   readonly ports: "default" | "free";
   readonly programs: Programs;
-  readonly clock: Clock;
   /** Hears, in one line, what people may want to know. */
   readonly onEvent: (line: string) => void;
   /** Called when a process ended. */

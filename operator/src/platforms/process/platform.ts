@@ -1,11 +1,12 @@
 import { rmSync } from "node:fs";
 import { sep } from "node:path";
 import { RheaError } from "@rhea/common";
+import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
 import type { Action, AutoscaleMemory, Observed, ProcessState } from "../../plan/index.js";
-import { directoryState, requireDirectory, writeClusterFile } from "./data-files.js";
-import { createLauncher, type Launcher } from "./launcher.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
+import { directoryState, requireDirectory, writeClusterFile } from "./data-files.js";
+import { launch, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
 import { describeDifference, pdConfig, storeConfig, startedWith } from "./process-config.js";
@@ -20,21 +21,18 @@ const STOP_GRACE_MS = 15_000;
 export class Platform {
   readonly #options: PlatformOptions;
   #state: OperatorState;
-  readonly #pd: PdConnection;
+  readonly #pd = new PdConnection();
   #autoscale: AutoscaleMemory | undefined;
   readonly supervisor: Supervisor;
-  readonly #launcher: Launcher;
 
   constructor(options: PlatformOptions) {
     this.#options = options;
     this.#state = options.state;
-    this.#pd = new PdConnection(options.clock);
-    this.supervisor = new Supervisor(options.clock, (name, ended) => {
+    this.supervisor = new Supervisor(nodeClock, (name, ended) => {
       if (ended.kind === "exited")
         options.onEvent(`${name} ${describeExit(ended)}; its log: ${options.layout.logFile(name)}`);
       options.onEnd();
     });
-    this.#launcher = createLauncher(options, this.supervisor);
   }
 
   get state(): OperatorState {
@@ -43,7 +41,7 @@ export class Platform {
 
   /** Takes over the processes that run on this very directory; returns how many. */
   adopt(): number {
-    const { programs, layout, clock, onEvent } = this.#options;
+    const { programs, layout, onEvent } = this.#options;
     let count = 0;
     for (const { name, process, program } of [
       ...this.#state.pds.map((entry) => ({ ...entry, program: programs.pd })),
@@ -52,7 +50,7 @@ export class Platform {
       const found = findProcess(program, layout.configFile(name));
       if (found === undefined) continue;
       const isKnown = process?.pid === found.pid && process.startToken === found.startToken;
-      if (!this.supervisor.adopt(name, found, isKnown ? clock.wallMs() - process.startedAt : 0)) continue;
+      if (!this.supervisor.adopt(name, found, isKnown ? nodeClock.wallMs() - process.startedAt : 0)) continue;
       onEvent(`${name} is already running as process ${found.pid}`);
       count++;
     }
@@ -61,7 +59,7 @@ export class Platform {
 
   /** Looks at processes and directories, and asks PD if it runs. Never fails: what does not answer is absent. */
   async observe(desired: DesiredCluster): Promise<Observed> {
-    const { layout, clock } = this.#options;
+    const { layout } = this.#options;
     await this.#refreshView();
     return {
       pds: this.#state.pds.map((entry) => ({
@@ -74,7 +72,7 @@ export class Platform {
       })),
       nextPdOrdinal: this.#state.nextPdOrdinal,
       ...(this.#autoscale === undefined ? {} : { autoscale: this.#autoscale }),
-      wallMs: clock.wallMs(),
+      wallMs: nodeClock.wallMs(),
       stores: this.#state.stores.map((entry) => ({
         name: entry.name,
         ordinal: entry.ordinal,
@@ -99,9 +97,9 @@ export class Platform {
   /** @throws {RheaError} what PD or the machine answered */
   async execute(action: Action, desired: DesiredCluster): Promise<void> {
     if (asksPd(action)) {
-      if (action.kind === "drainStore") await this.#updateStore(action.name, { drainedByOperator: true });
+      if (action.kind === "drainStore") await this.#updateEntry(action.name, { drainedByOperator: true });
       await executeOnPd(this.#pd.admin(this.#state), action);
-      if (action.kind === "cancelDrain") await this.#updateStore(action.name, { drainedByOperator: false });
+      if (action.kind === "cancelDrain") await this.#updateEntry(action.name, { drainedByOperator: false });
       return;
     }
     switch (action.kind) {
@@ -117,7 +115,7 @@ export class Platform {
       case "startPd":
         return this.#startPd(action.name, action.isFirst, desired);
       case "deletePd":
-        return this.#deletePd(action.name);
+        return this.#delete(action.name, this.#options.layout.pdDir(action.name));
       case "addStore": {
         const { name, ordinal } = action;
         const entry: StoreEntry = { ...newEntry(name, ordinal), drainedByOperator: false };
@@ -134,7 +132,7 @@ export class Platform {
         this.#stopInBackground(action.name);
         return;
       case "deleteStore":
-        return this.#deleteStore(action.name);
+        return this.#delete(action.name, this.#options.layout.storeDir(action.name));
     }
   }
 
@@ -160,30 +158,16 @@ export class Platform {
     this.#pd.close();
   }
 
-  #updateStore(name: string, change: Partial<StoreEntry>): Promise<void> {
-    return this.update({
-      stores: this.#state.stores.map((entry) => (entry.name === name ? { ...entry, ...change } : entry)),
-    });
+  /** Changes the entry of a store or of a PD member: no two have the same name. */
+  #updateEntry(name: string, change: Partial<PdEntry & StoreEntry>): Promise<void> {
+    const changed = <T extends ProcessEntry>(entry: T): T => (entry.name === name ? { ...entry, ...change } : entry);
+    return this.update({ pds: this.#state.pds.map(changed), stores: this.#state.stores.map(changed) });
   }
 
-  #storeEntryOf(name: string): StoreEntry {
-    const entry = this.#state.stores.find((candidate) => candidate.name === name);
-    if (entry === undefined)
-      throw new RheaError("NOT_FOUND", `store ${name} has no record in ${this.#options.layout.stateFile}`);
-    return entry;
-  }
-
-  #updatePd(name: string, change: Partial<PdEntry>): Promise<void> {
-    return this.update({
-      pds: this.#state.pds.map((entry) => (entry.name === name ? { ...entry, ...change } : entry)),
-    });
-  }
-
-  #pdEntryOf(name: string): PdEntry {
-    const entry = this.#state.pds.find((candidate) => candidate.name === name);
-    if (entry === undefined)
-      throw new RheaError("NOT_FOUND", `PD member ${name} has no record in ${this.#options.layout.stateFile}`);
-    return entry;
+  #entryOf(what: "store" | "PD member", name: string): ProcessEntry {
+    const entry = (what === "store" ? this.#state.stores : this.#state.pds).find((other) => other.name === name);
+    if (entry !== undefined) return entry;
+    throw new RheaError("NOT_FOUND", `${what} ${name} has no record in ${this.#options.layout.stateFile}`);
   }
 
   /** Asks PD if it runs, and records who it knows as initialised. */
@@ -220,34 +204,34 @@ export class Platform {
 
   async #startPd(name: string, isFirst: boolean, desired: DesiredCluster): Promise<void> {
     const { layout, programs } = this.#options;
-    if (this.#pdEntryOf(name).initialised) requireDirectory(name, layout.pdDir(name));
+    const { initialised, ordinal } = this.#entryOf("PD member", name);
+    if (initialised) requireDirectory(name, layout.pdDir(name));
     else if (isFirst) await this.#takePlaceOfLost(name);
-    const entry = this.#pdEntryOf(name);
-    await this.#updatePd(name, await this.#launcher.withPorts(this.#state, entry, 7400 + 2 * (entry.ordinal % 5)));
-    const process = await this.#launcher.run(
-      name,
-      programs.pd,
-      pdConfig(layout, this.#state, this.#pdEntryOf(name), desired, isFirst),
-    );
-    await this.#updatePd(name, { process, settings: {}, joins: !isFirst });
+    const entry = await this.#takePorts(this.#entryOf("PD member", name), 7400 + 2 * (ordinal % 5));
+    const config = pdConfig(layout, this.#state, entry, desired, isFirst);
+    const process = await launch(layout, this.supervisor, name, programs.pd, config);
+    await this.#updateEntry(name, { process, settings: {}, joins: !isFirst });
     writeClusterFile(layout, this.#state);
   }
 
   async #startStore(name: string, desired: DesiredCluster): Promise<void> {
     const { layout, programs } = this.#options;
-    const entry = this.#storeEntryOf(name);
-    if (entry.initialised) requireDirectory(name, layout.storeDir(name));
-    await this.#updateStore(name, await this.#launcher.withPorts(this.#state, entry, 7410 + 10 * entry.ordinal));
-    const process = await this.#launcher.run(
-      name,
-      programs.store,
-      storeConfig(layout, this.#state, this.#storeEntryOf(name), desired),
-    );
-    await this.#updateStore(name, { process, settings: startedWith(this.#state, desired) });
+    const before = this.#entryOf("store", name);
+    if (before.initialised) requireDirectory(name, layout.storeDir(name));
+    const entry = await this.#takePorts(before, 7410 + 10 * before.ordinal);
+    const config = storeConfig(layout, this.#state, entry, desired);
+    const process = await launch(layout, this.supervisor, name, programs.store, config);
+    await this.#updateEntry(name, { process, settings: startedWith(this.#state, desired) });
     writeClusterFile(layout, this.#state);
   }
 
-  #deleteFiles(name: string, directory: string): void {
+  async #takePorts(before: ProcessEntry, usualPort: number): Promise<ProcessEntry> {
+    const entry = await withPorts(this.#options, this.#state, before, usualPort);
+    await this.#updateEntry(entry.name, entry);
+    return entry;
+  }
+
+  async #delete(name: string, directory: string): Promise<void> {
     const { layout } = this.#options;
     if (!directory.startsWith(layout.root + sep))
       throw new RheaError("INTERNAL", `${directory} lies outside ${layout.root}`);
@@ -260,19 +244,8 @@ export class Platform {
     rmSync(directory, { recursive: true, force: true });
     rmSync(layout.configFile(name), { force: true });
     this.supervisor.forget(name);
-  }
-
-  async #deleteStore(name: string): Promise<void> {
-    const { layout } = this.#options;
-    this.#deleteFiles(name, layout.storeDir(name));
-    await this.update({ stores: this.#state.stores.filter((entry) => entry.name !== name) });
-    writeClusterFile(layout, this.#state);
-  }
-
-  async #deletePd(name: string): Promise<void> {
-    const { layout } = this.#options;
-    this.#deleteFiles(name, layout.pdDir(name));
-    await this.update({ pds: this.#state.pds.filter((entry) => entry.name !== name) });
+    const stays = (entry: ProcessEntry) => entry.name !== name;
+    await this.update({ pds: this.#state.pds.filter(stays), stores: this.#state.stores.filter(stays) });
     writeClusterFile(layout, this.#state);
   }
 

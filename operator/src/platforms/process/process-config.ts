@@ -11,11 +11,7 @@ export function pdAddresses({ pds }: Pick<OperatorState, "pds">): readonly strin
 }
 
 /** What every process is told. Ids are text in a list of settings. */
-function settingsOf(
-  layout: Layout,
-  { clusterId, copyOf }: OperatorState,
-  { name, port, statusPort }: ProcessEntry | PdEntry,
-) {
+function settingsOf(layout: Layout, { clusterId, copyOf }: OperatorState, { name, port, statusPort }: ProcessEntry) {
   const addresses = { address: `${HOST}:${port}`, statusAddress: `${HOST}:${statusPort}` };
   return { clusterId, copyOf: copyOf?.map(String), name, ...addresses, clusterKeyFile: layout.keyFile };
 }

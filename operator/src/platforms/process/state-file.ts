@@ -14,6 +14,7 @@ export const SHARED_CLUSTER_ID = 1;
 /** What is kept of a process across runs of the operator. */
 export interface ProcessEntry {
   readonly name: string;
+  readonly ordinal: number;
   readonly port: number;
   readonly statusPort: number;
   /** Whether it has ever served: from then on an empty directory is a lost disk. */
@@ -25,13 +26,11 @@ export interface ProcessEntry {
 }
 
 export interface PdEntry extends ProcessEntry {
-  readonly ordinal: number;
   /** Its process was started to join others. */
   readonly joins?: boolean;
 }
 
 export interface StoreEntry extends ProcessEntry {
-  readonly ordinal: number;
   readonly drainedByOperator: boolean;
 }
 
@@ -97,7 +96,10 @@ export function readState(layout: Layout): OperatorState | undefined {
   );
 }
 
-function parse(text: string, file: string): Partial<OperatorState> & { readonly format: number } {
+/** What a state file holds, before it is checked. */
+type Unchecked = Partial<OperatorState> & { readonly format: number; readonly pd?: Omit<PdEntry, "ordinal"> };
+
+function parse(text: string, file: string): Unchecked {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -105,15 +107,13 @@ function parse(text: string, file: string): Partial<OperatorState> & { readonly 
     throw corrupt(file, "is not JSON", cause);
   }
   if (typeof value === "object" && value !== null && "format" in value && typeof value.format === "number") {
-    return value as Partial<OperatorState> & { readonly format: number };
+    return value as Unchecked;
   }
   throw corrupt(file, "has no format number");
 }
 
 /** Reads a state of format 1 as one of this format. */
-function withMembers(
-  state: Partial<OperatorState> & { readonly format: number; readonly pd?: ProcessEntry },
-): typeof state {
+function withMembers(state: Unchecked): Unchecked {
   if (state.format !== 1) return state;
   const { pd, ...rest } = state;
   return { ...rest, format: FORMAT, nextPdOrdinal: 1, pds: pd === undefined ? [] : [{ ...pd, ordinal: 0 }] };
@@ -128,9 +128,7 @@ function isComplete(state: Partial<OperatorState>): state is OperatorState {
     [clusterId, generation, nextOrdinal, nextPdOrdinal].every(Number.isSafeInteger) &&
     typeof accepted === "object" &&
     (accepted as unknown) !== null &&
-    [pds, stores].every(
-      (entries) => Array.isArray(entries) && entries.every((entry: Partial<PdEntry> | null) => isEntry(entry)),
-    )
+    [pds, stores].every((entries) => Array.isArray(entries) && entries.every(isEntry))
   );
 }
 
@@ -143,10 +141,7 @@ function isEntry(entry: Partial<PdEntry> | null): boolean {
 function corrupt(file: string, what: string, cause?: unknown): RheaError {
   const reset = `npm start -- --reset --data-dir ${dirname(dirname(file))}`;
   const advice = `restore it; to start over, save the data with rheactl offline data export, then ${reset}`;
-  return new RheaError("CORRUPTION", `${file} ${what}: ${advice}`, {
-    details: { file },
-    cause,
-  });
+  return new RheaError("CORRUPTION", `${file} ${what}: ${advice}`, { details: { file }, cause });
 }
 
 /** Writes the state durably. */

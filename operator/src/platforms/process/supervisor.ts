@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, renameSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { RheaError, type Clock } from "@rhea/common";
@@ -169,11 +170,8 @@ async function spawnDetached(
       stdio: ["ignore", log, log],
       env: command.env,
     });
-    await new Promise<void>((resolve, reject) => {
-      child.once("spawn", resolve);
-      child.once("error", (cause) =>
-        reject(new RheaError("UNAVAILABLE", `${name} cannot be started: ${cause.message}`, { cause })),
-      );
+    await once(child, "spawn").catch((cause: unknown) => {
+      throw new RheaError("UNAVAILABLE", `${name} cannot be started: ${(cause as Error).message}`, { cause });
     });
     child.on("error", () => undefined); // a failed signal; the end of a process comes as `exit`
     const pid = child.pid ?? 0;

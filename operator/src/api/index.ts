@@ -16,7 +16,7 @@ export {
 } from "./process-settings.js";
 export type { ProcessSettings } from "./process-settings.js";
 export { resolveCluster } from "./resolve.js";
-export type { DesiredCluster, PodDemand } from "./resolve.js";
+export type { DesiredCluster, PodDemand, StorageDemand } from "./resolve.js";
 export { API_VERSION, KIND } from "./gen/rhea-cluster.js";
 export { STORE_KIND } from "./gen/rhea-store.js";
 export type {
@@ -30,5 +30,4 @@ export type {
   StoreStatus,
 } from "./gen/rhea-cluster.js";
 export { RULE_CASES } from "./rule-cases.js";
-export type { RuleCase } from "./rule-cases.js";
 export type { RheaStore, RheaStoreSpec, RheaStoreStatus } from "./gen/rhea-store.js";

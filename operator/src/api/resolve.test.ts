@@ -22,8 +22,8 @@ describe("defaults", () => {
   it("are those of the CRD's descriptions", () => {
     const cluster = resolved({});
     assert.equal(cluster.pdReplicas, 3);
-    assert.equal(cluster.pdStorage.sizeBytes, 2 ** 30);
-    assert.deepEqual(cluster.storeStorage, { size: "10Gi", sizeBytes: 10 * 2 ** 30 });
+    assert.equal(cluster.pdStorage.size, "1Gi");
+    assert.deepEqual(cluster.storeStorage, { size: "10Gi" });
     assert.equal(cluster.storageBytes, undefined);
     assert.equal(cluster.logStorage, undefined);
     assert.deepEqual(cluster.storePod, {
@@ -73,7 +73,7 @@ describe("defaults", () => {
 
   it("leave the volume for the log its own size", () => {
     const { logStorage } = resolved({ stores: { logStorage: { className: "fast" } } });
-    assert.deepEqual(logStorage, { size: "10Gi", sizeBytes: 10 * 2 ** 30, className: "fast" });
+    assert.deepEqual(logStorage, { size: "10Gi", className: "fast" });
   });
 });
 

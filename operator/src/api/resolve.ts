@@ -13,7 +13,6 @@ import { quantityBytes } from "./quantity.js";
 
 /** A volume of every process of one kind. */
 export interface StorageDemand {
-  readonly sizeBytes: number;
   /** As the user wrote it, a Kubernetes quantity. */
   readonly size: string;
   /** Absent: the platform's default. */
@@ -170,11 +169,7 @@ function imageOf(version: string | undefined, defaultImage: string | undefined):
 
 function storageOf(spec: StorageSpec | undefined, defaultSize: string): StorageDemand {
   const size = spec?.size ?? defaultSize;
-  return {
-    size,
-    sizeBytes: quantityBytes(size),
-    ...(spec?.className === undefined ? {} : { className: spec.className }),
-  };
+  return { size, ...(spec?.className === undefined ? {} : { className: spec.className }) };
 }
 
 function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): PodDemand {

@@ -31,9 +31,9 @@ export interface CertificateFacts {
 const MEMORY = 4_096;
 
 /** Remembers a function of texts. By their hash, so that it keeps no keys. */
-function remember<T>(judge: (one: string, other: string) => T): (one: string, other: string) => T {
+function remember<T>(judge: (one: string, other: string) => T): (one: string, other?: string) => T {
   const known = new Map<string, T>();
-  return (one, other) => {
+  return (one, other = "") => {
     const key = createHash("sha256").update(`${one.length} ${one}${other}`).digest("base64");
     const before = known.get(key);
     if (before !== undefined) return before;
@@ -71,11 +71,7 @@ export function canonicalAddress(address: string): string {
 }
 
 /** Describes the first certificate of a PEM text. Throws for a text without one. */
-export function describe(certPem: string): CertificateFacts {
-  return described(certPem, "");
-}
-
-const described = remember((certPem): CertificateFacts => {
+export const describe = remember((certPem): CertificateFacts => {
   const certificate = new X509Certificate(certPem);
   const names = (certificate.subjectAltName ?? "").split(", ");
   const namesOf = (prefix: string): string[] =>

@@ -1,5 +1,5 @@
 /** Makes certificate authorities and certificates: ECDSA P-256, by @peculiar/x509, which is loaded when the first one is made. */
-import { createPrivateKey, webcrypto } from "node:crypto";
+import { KeyObject, createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
 import { RheaError, type Rng } from "@rhea/common";
 import { describe, type Usage } from "./facts.js";
@@ -32,13 +32,7 @@ function serialNumber(rng: Rng): string {
 
 async function newKey(): Promise<{ pair: webcrypto.CryptoKeyPair; keyPem: string }> {
   const pair = await webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
-  const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", pair.privateKey));
-  return { pair, keyPem: pem("PRIVATE KEY", der) };
-}
-
-function pem(label: string, der: Buffer): string {
-  const lines = der.toString("base64").match(/.{1,64}/g) ?? [];
-  return `-----BEGIN ${label}-----\n${lines.join("\n")}\n-----END ${label}-----\n`;
+  return { pair, keyPem: KeyObject.from(pair.privateKey).export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
 /** Names may hold anything; quotes and backslashes would end the text form. */
@@ -46,37 +40,21 @@ function commonNameOf(name: string): string {
   return `CN="${name.replace(/[\\"]/g, "")}"`;
 }
 
-/** The authority's key in the form that signs; a given one may be RSA or of another curve. */
-async function signerOf(ca: KeyPair): Promise<{
-  signingKey: webcrypto.CryptoKey;
-  signingAlgorithm: { name: string; hash: string; namedCurve?: string };
-}> {
-  const key = createPrivateKey(ca.keyPem);
-  const der = key.export({ type: "pkcs8", format: "der" });
-  const curves: Readonly<Record<string, [curve: string, hash: string]>> = {
-    prime256v1: ["P-256", "SHA-256"],
-    secp384r1: ["P-384", "SHA-384"],
-    secp521r1: ["P-521", "SHA-512"],
-  };
-  const curve = curves[key.asymmetricKeyDetails?.namedCurve ?? ""];
-  if (key.asymmetricKeyType === "rsa") {
-    const signingAlgorithm = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
-    return {
-      signingKey: await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]),
-      signingAlgorithm,
-    };
-  }
-  if (curve === undefined) {
-    throw new RheaError(
-      "INVALID_ARGUMENT",
-      `the CA's key is ${key.asymmetricKeyType ?? "unknown"}: RSA or ECDSA with P-256, P-384 or P-521 is needed`,
-    );
-  }
-  const signingAlgorithm = { name: "ECDSA", namedCurve: curve[0], hash: curve[1] };
-  return {
-    signingKey: await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]),
-    signingAlgorithm,
-  };
+const CURVES: Readonly<Record<string, { readonly namedCurve: string; readonly hash: string }>> = {
+  prime256v1: { namedCurve: "P-256", hash: "SHA-256" },
+  secp384r1: { namedCurve: "P-384", hash: "SHA-384" },
+  secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
+};
+
+/** How an authority's key signs; a given one may be RSA or of another curve. */
+function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject) {
+  if (type === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
+  const curve = CURVES[details?.namedCurve ?? ""];
+  if (curve !== undefined) return { name: "ECDSA", ...curve };
+  throw new RheaError(
+    "INVALID_ARGUMENT",
+    `the CA's key is ${type ?? "unknown"}: RSA or ECDSA with P-256, P-384 or P-521 is needed`,
+  );
 }
 
 /**
@@ -135,7 +113,10 @@ export async function issue(
   const x509 = await load();
   const { pair, keyPem } = await newKey();
   const authority = new x509.X509Certificate(ca.certPem);
-  const { signingKey, signingAlgorithm } = await signerOf(ca);
+  const caKey = createPrivateKey(ca.keyPem);
+  const signingAlgorithm = algorithmOf(caKey);
+  const der = caKey.export({ type: "pkcs8", format: "der" });
+  const signingKey = await webcrypto.subtle.importKey("pkcs8", der, signingAlgorithm, false, ["sign"]);
   const purposes = {
     server: [x509.ExtendedKeyUsage.serverAuth],
     client: [x509.ExtendedKeyUsage.clientAuth],

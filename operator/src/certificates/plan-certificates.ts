@@ -171,31 +171,22 @@ function begin(input: CertificateInput, given: Given): CaAction {
     }),
   );
   const [first, ...others] = found;
-  const authority = given.kind === "usable" ? given.authority.certificates.join("") : undefined;
-  if (first === undefined) {
-    const data = authority === undefined ? {} : { "ca.crt": authority };
-    return {
-      ...common,
-      step: "create",
-      reason: "there is none",
-      data,
-      make: authority === undefined ? "ca" : undefined,
-    };
-  }
+  if (first === undefined) return { ...common, step: "create", reason: "there is none", ...bringIn("ca", given, {}) };
   const data = { "ca.crt": first, ...(others.length === 0 ? {} : { "old-ca.crt": others.join("") }) };
   const reason = `Secret ${input.caName} is gone, but certificates of its CA are in use`;
-  return authority === undefined
-    ? { ...common, step: "distribute", reason, data, make: "next-ca" }
-    : { ...common, step: "distribute", reason, data: { ...data, "next-ca.crt": authority }, make: undefined };
+  return { ...common, step: "distribute", reason, ...bringIn("next-ca", given, data) };
+}
+
+/** Puts a new authority beside `data`: the user's where there is one, else one that is to be made. */
+function bringIn(as: "ca" | "next-ca", given: Given, data: CaAction["data"]): Pick<CaAction, "data" | "make"> {
+  if (given.kind !== "usable") return { data, make: as };
+  return { data: { ...data, [`${as}.crt`]: given.authority.certificates.join("") }, make: undefined };
 }
 
 function distribute(input: CertificateInput, given: Given, reason: string): CaAction {
   const { "next-ca.crt": _crt, "next-ca.key": _key, ...data } = input.ca?.data ?? {};
   const common = { kind: "write-ca", step: "distribute", name: input.caName, reason } as const;
-  const annotations = fulfilled(input);
-  if (given.kind !== "usable") return { ...common, annotations, data, make: "next-ca" };
-  const authority = given.authority.certificates.join("");
-  return { ...common, annotations, data: { ...data, "next-ca.crt": authority }, make: undefined };
+  return { ...common, annotations: fulfilled(input), ...bringIn("next-ca", given, data) };
 }
 
 function activate(input: CertificateInput): CaAction {

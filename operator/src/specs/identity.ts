@@ -1,6 +1,7 @@
 /** What a cluster and its parts are called, and how their objects are marked. The names are a contract with users: see operator/README.md. */
 import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { createHash } from "node:crypto";
+import { API_VERSION, KIND } from "../api/index.js";
 import type { KubeObject, ObjectMeta } from "../kube/index.js";
 
 /** What every object of a cluster is derived from. */
@@ -14,6 +15,8 @@ export interface ClusterIdentity {
   /** Clusters of which its volumes are copies; absent: none. */
   readonly copyOf?: readonly number[];
 }
+
+type Named = Pick<ClusterIdentity, "name">;
 
 /** The two kinds of processes. */
 export type Component = "store" | "pd";
@@ -59,22 +62,19 @@ export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
 /** Annotation of pods: what the user had asked for when the pod was made (JSON of text to text). */
 export const INTENT_ANNOTATION = "rheakv.io/intent";
 
-/** The API of the custom resources. */
-export const API_VERSION = "rheakv.io/v1alpha1";
-
 /** Computes the id that earlier versions gave to a cluster: the first 48 bits of a hash of `namespace/name`, at least 1. */
 export function idOfNamedPlace(namespace: string, name: string): number {
   return Math.max(1, createHash("sha256").update(`${namespace}/${name}`).digest().readUIntBE(0, 6));
 }
 
 /** Returns the cluster's id that an object names; undefined if it names none. */
-export function namedClusterId({ metadata }: Pick<KubeObject, "metadata">): number | undefined {
+export function namedClusterId({ metadata }: KubeObject): number | undefined {
   const id = Number(metadata?.annotations?.[CLUSTER_ID_ANNOTATION] ?? 0);
   return Number.isSafeInteger(id) && id > 0 ? id : undefined;
 }
 
 /** Returns the ids that an object names as those of which it is a copy. */
-export function namedOriginals({ metadata }: Pick<KubeObject, "metadata">): readonly number[] {
+export function namedOriginals({ metadata }: KubeObject): readonly number[] {
   const ids = (metadata?.annotations?.[COPY_OF_ANNOTATION] ?? "").split(",").map(Number);
   return ids.filter((id) => Number.isSafeInteger(id) && id > 0);
 }
@@ -82,7 +82,7 @@ export function namedOriginals({ metadata }: Pick<KubeObject, "metadata">): read
 type Place = Pick<ClusterIdentity, "name" | "namespace">;
 
 /** Whether a claim is a copy of one that another cluster has. */
-export function isCopiedFrom({ metadata }: Pick<KubeObject, "metadata">, { namespace, name }: Place): boolean {
+export function isCopiedFrom({ metadata }: KubeObject, { namespace, name }: Place): boolean {
   const place = metadata?.annotations?.[PLACE_ANNOTATION];
   return place !== undefined && place !== `${namespace}/${name}`;
 }
@@ -97,18 +97,14 @@ export function claimAnnotations({ namespace, name, clusterId, copyOf = [] }: Cl
 }
 
 /** Returns the ordinal in a member's name; undefined if the name is none of this cluster and component. */
-export function ordinalOf(
-  cluster: Pick<ClusterIdentity, "name">,
-  component: Component,
-  name: string,
-): number | undefined {
+export function ordinalOf(cluster: Named, component: Component, name: string): number | undefined {
   const prefix = `${cluster.name}-${component}-`;
   const digits = name.startsWith(prefix) ? name.slice(prefix.length) : "";
   return /^(0|[1-9][0-9]{0,8})$/.test(digits) ? Number(digits) : undefined;
 }
 
 /** Returns the name of the headless service that gives pods their names in DNS. */
-export function serviceName(cluster: Pick<ClusterIdentity, "name">, component: Component): string {
+export function serviceName(cluster: Named, component: Component): string {
   return component === "pd" ? `${cluster.name}-pd` : `${cluster.name}-stores`;
 }
 
@@ -123,17 +119,17 @@ export function tlsSecretName(member: string): string {
 }
 
 /** Returns the name of what applications mount: certificate authority, certificate, key, addresses. */
-export function clientSecretName(cluster: Pick<ClusterIdentity, "name">): string {
+export function clientSecretName(cluster: Named): string {
   return `${cluster.name}-client`;
 }
 
 /** Returns the name of the same for one of `spec.users`. */
-export function userSecretName(cluster: Pick<ClusterIdentity, "name">, user: string): string {
+export function userSecretName(cluster: Named, user: string): string {
   return `${cluster.name}-user-${user}`;
 }
 
 /** Returns the name of the certificate authority's secret. */
-export function caSecretName(cluster: Pick<ClusterIdentity, "name">): string {
+export function caSecretName(cluster: Named): string {
   return `${cluster.name}-ca`;
 }
 
@@ -157,7 +153,7 @@ export function serviceAddress(cluster: ClusterIdentity, component: Component): 
 }
 
 /** Returns the labels by which services, budgets and policies choose pods. They never change, so they are few. */
-export function selectorOf(cluster: Pick<ClusterIdentity, "name">, component?: Component): Record<string, string> {
+export function selectorOf(cluster: Named, component?: Component): Record<string, string> {
   return {
     [CLUSTER_LABEL]: cluster.name,
     ...(component === undefined ? {} : { [COMPONENT_LABEL]: component }),
@@ -165,11 +161,7 @@ export function selectorOf(cluster: Pick<ClusterIdentity, "name">, component?: C
 }
 
 /** Returns all labels of an object of a cluster, of a component, of a member. */
-export function labelsOf(
-  cluster: Pick<ClusterIdentity, "name">,
-  component?: Component,
-  member?: string,
-): Record<string, string> {
+export function labelsOf(cluster: Named, component?: Component, member?: string): Record<string, string> {
   return {
     "app.kubernetes.io/name": "rhea",
     "app.kubernetes.io/instance": cluster.name,
@@ -183,7 +175,7 @@ type OwnerReferences = NonNullable<ObjectMeta["ownerReferences"]>;
 
 /** Returns the reference by which an object goes when its cluster goes. It blocks nothing. */
 export function ownedBy(cluster: Pick<ClusterIdentity, "name" | "uid">): OwnerReferences {
-  return [{ apiVersion: API_VERSION, kind: "RheaCluster", name: cluster.name, uid: cluster.uid, controller: true }];
+  return [{ apiVersion: API_VERSION, kind: KIND, name: cluster.name, uid: cluster.uid, controller: true }];
 }
 
 /** Returns the metadata of an object that goes with its cluster. */

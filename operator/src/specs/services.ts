@@ -18,7 +18,6 @@ import {
 export function buildService(cluster: ClusterIdentity, component: Component, nextOrdinal: number): Service {
   const metadata = metadataOf(cluster, serviceName(cluster, component), component);
   const port = (name: string, number: number) => ({ name, port: number, targetPort: number, protocol: "TCP" });
-  const isPd = component === "pd";
   return {
     apiVersion: "v1",
     kind: "Service",
@@ -28,7 +27,7 @@ export function buildService(cluster: ClusterIdentity, component: Component, nex
       clusterIP: "None",
       publishNotReadyAddresses: true,
       selector: selectorOf(cluster, component),
-      ports: [port("grpc", isPd ? PORTS.pd : PORTS.store), port("status", isPd ? PORTS.pdStatus : PORTS.storeStatus)],
+      ports: [port("grpc", PORTS[component]), port("status", PORTS[`${component}Status`])],
     },
   };
 }

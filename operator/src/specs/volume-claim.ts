@@ -1,3 +1,4 @@
+import type { StorageDemand } from "../api/index.js";
 import type { PersistentVolumeClaim } from "../kube/index.js";
 import {
   MADE_EMPTY_ANNOTATION,
@@ -9,14 +10,6 @@ import {
   type Component,
 } from "./identity.js";
 
-/** How large a volume is and of which class. */
-export interface VolumeSize {
-  /** A Kubernetes quantity. */
-  readonly size: string;
-  /** Absent: the cluster's default class. */
-  readonly className?: string | undefined;
-}
-
 /**
  * Builds the claim of a member's volume.
  *
@@ -27,7 +20,7 @@ export function buildVolumeClaim(
   component: Component,
   member: string,
   volume: "data" | "log",
-  { size, className }: VolumeSize,
+  { size, className }: StorageDemand,
   isOwned: boolean,
 ): PersistentVolumeClaim {
   return {

@@ -1,11 +1,12 @@
 /** Which volumes a member has: what it began with, whatever the spec says now. */
+import type { StorageDemand } from "../../api/index.js";
 import type { PersistentVolumeClaim } from "../../kube/index.js";
 import { INITIALISED_ANNOTATION, LOG_VOLUME_ANNOTATION, claimName, type Component } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 
 interface MemberVolume {
   readonly volume: "data" | "log";
-  readonly demand: { readonly size: string; readonly className?: string };
+  readonly demand: StorageDemand;
 }
 
 /**

@@ -2,25 +2,18 @@ import assert from "node:assert/strict";
 import type { Admin } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
-import { labelsOf } from "../../specs/index.js";
 import type { PdTarget } from "./deps.js";
 import { ClusterMemory } from "./memory.js";
 import { pollPd } from "./pd-connection.js";
-import { makeFixture } from "./testing/platform-fixture.js";
+import { containerWith, makeFixture, metadataOf } from "./testing/platform-fixture.js";
 
 /** A PD whose pods run, and are ready or not. */
 function makePd(ready: readonly boolean[] = [true]) {
   const fixture = makeFixture({ tls: { enabled: false } });
   const setPod = (ordinal: number, state: object) => {
-    const name = `demo-pd-${ordinal}`;
-    const isReady = ready[ordinal] === true;
-    fixture.put(RESOURCES.pods, {
-      metadata: { name, namespace: "ns", labels: labelsOf({ name: "demo" }, "pd", name) },
-      status: {
-        conditions: [{ type: "Ready", status: isReady ? "True" : "False" }],
-        containerStatuses: [{ name: "pd", ready: isReady, restartCount: 0, image: "rhea:1", imageID: "", state }],
-      },
-    });
+    const conditions = [{ type: "Ready", status: ready[ordinal] === true ? "True" : "False" }];
+    const status = { conditions, containerStatuses: [containerWith({ state })] };
+    fixture.put(RESOURCES.pods, { metadata: metadataOf(`demo-pd-${ordinal}`), status });
   };
   for (const ordinal of ready.keys()) setPod(ordinal, { running: {} });
   let nowMs = 0;

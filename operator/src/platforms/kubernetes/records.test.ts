@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
+import { RESOURCES, type ObjectMeta, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import { plan, type PdStore, type PdView } from "../../plan/index.js";
 import { pdMember, pdStore, view } from "../../plan/testing/plan-fixture.js";
-import { labelsOf, type Component } from "../../specs/index.js";
-import { CLUSTERS, STORES } from "./deps.js";
-import { makeFixture, type Fixture } from "./testing/platform-fixture.js";
+import { ownedBy } from "../../specs/index.js";
+import { CLUSTERS, STORES, type RheaStoreObject } from "./deps.js";
+import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { nextOrdinal, pdRecords, storeRecords, type RecordSources } from "./records.js";
 import { takeTime } from "./times.js";
 
@@ -23,123 +23,88 @@ function viewOf(stores: readonly Partial<PdStore>[], members: readonly string[] 
   });
 }
 
-const metadata = (name: string, component: Component, member: string) => ({
-  name,
-  namespace: "ns",
-  labels: labelsOf({ name: "demo" }, component, member),
+const CLAIMS = RESOURCES.persistentVolumeClaims;
+const SERVED = { "rheakv.io/initialised": "true" };
+const WITH_LOG = { stores: { replicas: 3, logStorage: { size: "1Gi" } } };
+
+/** The claim of the data of `demo-store-0`. */
+const claim = (metadata: ObjectMeta = {}, phase = "Bound"): PersistentVolumeClaim => ({
+  metadata: metadataOf("data-demo-store-0", metadata),
+  status: { phase },
 });
-const claim = (member: string, more: Partial<PersistentVolumeClaim> = {}): PersistentVolumeClaim => ({
-  metadata: metadata(`data-${member}`, "store", member),
-  status: { phase: "Bound" },
-  ...more,
-});
-const pod = (member: string, more: Partial<Pod> = {}): Pod => ({
-  metadata: metadata(member, "store", member),
-  ...more,
+/** The pod of `demo-store-0`. */
+const pod = (more: Pod = {}): Pod => ({ metadata: metadataOf("demo-store-0"), ...more });
+const rheaStore = (clusterName: string, ordinal: number): RheaStoreObject => ({
+  metadata: { name: `${clusterName}-store-${ordinal}`, namespace: "ns" },
+  spec: { clusterName, ordinal },
 });
 const names = (records: readonly { readonly name: string }[]) => records.map(({ name }) => name);
 
+/** What there is of a cluster. */
+interface Given {
+  readonly spec?: Parameters<typeof makeFixture>[0];
+  readonly claims?: readonly PersistentVolumeClaim[];
+  readonly pod?: Pod;
+  readonly record?: RheaStoreObject;
+  readonly view?: PdView;
+}
+
+function sourcesOf(given: Given): RecordSources {
+  const fixture = makeFixture(given.spec);
+  for (const each of given.claims ?? []) fixture.put(CLAIMS, each);
+  if (given.pod !== undefined) fixture.put(RESOURCES.pods, given.pod);
+  if (given.record !== undefined) fixture.put(STORES, given.record);
+  return sources(fixture, given.view);
+}
+
+const firstStore = (given: Given) => storeRecords(sourcesOf(given))[0];
+
 describe("records of stores", () => {
   it("are made of whatever bears a store's name, in the order of ordinals", () => {
-    const fixture = makeFixture();
-    fixture.put(STORES, {
-      metadata: { name: "demo-store-10", namespace: "ns" },
-      spec: { clusterName: "demo", ordinal: 10 },
+    const seen = sourcesOf({
+      record: rheaStore("demo", 10),
+      claims: [{ metadata: metadataOf("data-demo-store-2") }],
+      pod: { metadata: metadataOf("demo-store-1") },
+      view: viewOf([{ name: "demo-store-0" }, { name: "demo-store-7", state: "tombstone" }]),
     });
-    fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-2"));
-    fixture.put(RESOURCES.pods, pod("demo-store-1"));
-    const view = viewOf([{ name: "demo-store-0" }, { name: "demo-store-7", state: "tombstone" }]);
-    assert.deepEqual(names(storeRecords(sources(fixture, view))), [
-      ...["demo-store-0", "demo-store-1", "demo-store-2", "demo-store-10"],
-    ]);
+    assert.deepEqual(names(storeRecords(seen)), ["demo-store-0", "demo-store-1", "demo-store-2", "demo-store-10"]);
   });
 
   it("leave other clusters and strangers out", () => {
-    const fixture = makeFixture();
-    fixture.put(STORES, {
-      metadata: { name: "demo2-store-0", namespace: "ns" },
-      spec: { clusterName: "demo2", ordinal: 0 },
-    });
-    fixture.put(RESOURCES.pods, { metadata: { ...metadata("demo-store-1", "store", "x"), namespace: "other" } });
-    assert.deepEqual(storeRecords(sources(fixture)), []);
+    const stranger = { metadata: metadataOf("demo-store-1", { namespace: "other" }) };
+    assert.deepEqual(storeRecords(sourcesOf({ record: rheaStore("demo2", 0), pod: stranger })), []);
   });
 
   it("take any proof that a store has served", () => {
-    const proofs: readonly ((fixture: Fixture) => PdView | undefined)[] = [
-      (fixture) => {
-        const annotations = { "rheakv.io/initialised": "true" };
-        fixture.put(RESOURCES.persistentVolumeClaims, {
-          metadata: { ...metadata("data-demo-store-0", "store", "demo-store-0"), annotations },
-        });
-        return undefined;
-      },
-      (fixture) => {
-        const spec = { clusterName: "demo", ordinal: 0 };
-        fixture.put(STORES, {
-          metadata: { name: "demo-store-0", namespace: "ns" },
-          spec,
-          status: { initialised: true },
-        });
-        return undefined;
-      },
-      (fixture) => {
-        fixture.put(
-          RESOURCES.pods,
-          pod("demo-store-0", { status: { conditions: [{ type: "Ready", status: "True" }] } }),
-        );
-        return undefined;
-      },
-      () => viewOf([{ name: "demo-store-0" }]),
+    const proofs: readonly Given[] = [
+      { claims: [claim({ annotations: SERVED })] },
+      { record: { ...rheaStore("demo", 0), status: { initialised: true } } },
+      { pod: pod({ status: { conditions: [{ type: "Ready", status: "True" }] } }) },
+      { view: viewOf([{ name: "demo-store-0" }]) },
     ];
-    for (const prove of proofs) {
-      const fixture = makeFixture();
-      fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-0"));
-      const view = prove(fixture);
-      assert.equal(storeRecords(sources(fixture, view))[0]?.initialised, true, String(prove));
-    }
-    const fresh = makeFixture();
-    fresh.put(RESOURCES.persistentVolumeClaims, claim("demo-store-0"));
-    assert.equal(storeRecords(sources(fresh))[0]?.initialised, false);
+    for (const proof of proofs)
+      assert.equal(firstStore({ claims: [claim()], ...proof })?.initialised, true, Object.keys(proof)[0]);
+    assert.equal(firstStore({ claims: [claim()] })?.initialised, false);
   });
 
   it("have served also if the log's volume, which says so, is all that is left", () => {
-    const fixture = makeFixture({ stores: { replicas: 3, logStorage: { size: "1Gi" } } });
-    const left = {
-      ...metadata("log-demo-store-3", "store", "demo-store-3"),
-      annotations: { "rheakv.io/initialised": "true" },
-    };
-    fixture.put(RESOURCES.persistentVolumeClaims, { metadata: left, status: { phase: "Bound" } });
-    const [record] = storeRecords(sources(fixture));
+    const left = claim(metadataOf("log-demo-store-3", { annotations: SERVED }));
+    const record = firstStore({ spec: WITH_LOG, claims: [left] });
     assert.deepEqual([record?.name, record?.initialised], ["demo-store-3", true]);
   });
 
   it("tell a volume that is there from one that goes and one that is lost", () => {
     const cases = [
-      { claims: [claim("demo-store-0")], directory: "present" },
+      { claims: [claim()], directory: "present" },
       { claims: [], directory: "missing" },
-      { claims: [claim("demo-store-0", { status: { phase: "Lost" } })], directory: "missing" },
-      {
-        claims: [
-          claim("demo-store-0", {
-            metadata: {
-              ...metadata("data-demo-store-0", "store", "demo-store-0"),
-              deletionTimestamp: "2026-01-01T00:00:00Z",
-            },
-          }),
-        ],
-        directory: "terminating",
-      },
-    ] as const;
-    for (const { claims, directory } of cases) {
-      const fixture = makeFixture();
-      fixture.put(RESOURCES.pods, pod("demo-store-0"));
-      for (const each of claims) fixture.put(RESOURCES.persistentVolumeClaims, each);
-      assert.equal(storeRecords(sources(fixture))[0]?.directory, directory);
-    }
+      { claims: [claim({}, "Lost")], directory: "missing" },
+      { claims: [claim({ deletionTimestamp: "2026-01-01T00:00:00Z" })], directory: "terminating" },
+    ];
+    for (const { claims, directory } of cases) assert.equal(firstStore({ claims, pod: pod() })?.directory, directory);
   });
 
   it("have their disk for as long as their pod does, though the claim is gone or has lost its volume", () => {
-    const lost = claim("demo-store-0", { status: { phase: "Lost" } });
+    const lost = claim({}, "Lost");
     const runs = { running: { startedAt: "1970-01-01T00:00:00Z" } };
     const waits = { waiting: { reason: "CrashLoopBackOff" } };
     const ended = { terminated: { exitCode: 1, finishedAt: "1970-01-01T00:00:00Z" } };
@@ -151,53 +116,29 @@ describe("records of stores", () => {
       { claims: [lost], phase: "Running", state: waits, directory: "missing" },
     ];
     for (const { claims, phase, state, directory } of cases) {
-      const fixture = makeFixture();
-      const container = {
-        name: "store",
-        image: "",
-        imageID: "",
-        ready: false,
-        restartCount: 1,
-        state,
-        lastState: ended,
-      };
-      fixture.put(RESOURCES.pods, pod("demo-store-0", { status: { phase, containerStatuses: [container] } }));
-      for (const each of claims) fixture.put(RESOURCES.persistentVolumeClaims, each);
-      const [record] = storeRecords(sources(fixture));
+      const containerStatuses = [containerWith({ restartCount: 1, state, lastState: ended })];
+      const record = firstStore({ claims, pod: pod({ status: { phase, containerStatuses } }) });
       assert.equal(record?.directory, directory, JSON.stringify([claims.length, phase, state]));
     }
   });
 
   it("are known to be empty by the mark of whoever made their volume, for this very RheaCluster", () => {
-    for (const [uid, isMadeEmpty] of [
-      ["cluster-1", true],
-      ["cluster-0", false],
-      ["", false],
-    ] as const) {
-      const fixture = makeFixture();
-      const about = metadata("data-demo-store-0", "store", "demo-store-0");
-      const annotations = uid === "" ? {} : { "rheakv.io/made-empty-for": uid };
-      fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-0", { metadata: { ...about, annotations } }));
-      assert.equal(storeRecords(sources(fixture))[0]?.isMadeEmpty, isMadeEmpty);
-    }
+    const isMadeEmpty = (annotations: Record<string, string>) =>
+      firstStore({ claims: [claim({ annotations })] })?.isMadeEmpty;
+    assert.equal(isMadeEmpty({ "rheakv.io/made-empty-for": "cluster-1" }), true);
+    assert.equal(isMadeEmpty({ "rheakv.io/made-empty-for": "cluster-0" }), false);
+    assert.equal(isMadeEmpty({}), false);
   });
 
   it("lack no volume that they never had, and have the one that they began with, whatever the spec says now", () => {
-    const initialised = { "rheakv.io/initialised": "true" };
-    const directory = (spec: Parameters<typeof makeFixture>[0], annotations: Record<string, string>) => {
-      const fixture = makeFixture(spec);
-      const about = { ...metadata("data-demo-store-0", "store", "demo-store-0"), annotations };
-      fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-0", { metadata: about }));
-      return storeRecords(sources(fixture))[0]?.directory;
-    };
-    const withLog = { stores: { replicas: 3, logStorage: { size: "1Gi" } } };
-    assert.equal(directory(withLog, initialised), "present");
-    assert.equal(directory({}, { ...initialised, "rheakv.io/log-volume": "true" }), "missing");
+    assert.equal(firstStore({ spec: WITH_LOG, claims: [claim({ annotations: SERVED })] })?.directory, "present");
+    const annotations = { ...SERVED, "rheakv.io/log-volume": "true" };
+    assert.equal(firstStore({ claims: [claim({ annotations })] })?.directory, "missing");
   });
 
   it("know the node of a store that has no pod by the volume that is tied to it", () => {
     const fixture = makeFixture();
-    fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-0", { spec: { volumeName: "pv-1" } }));
+    fixture.put(CLAIMS, { ...claim(), spec: { volumeName: "pv-1" } });
     const term = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: ["node-2"] }] };
     fixture.put(RESOURCES.persistentVolumes, {
       metadata: { name: "pv-1" },
@@ -234,10 +175,8 @@ describe("records of PD members", () => {
   /** A cluster of whose PD member only the status is left. */
   function withStatusOnly(): ReturnType<typeof makeFixture> {
     const fixture = makeFixture();
-    const cluster = fixture.get(CLUSTERS, "demo");
-    assert.ok(cluster);
     const list = [{ name: "demo-pd-0", id: 1, state: "Down" as const, ready: false }];
-    fixture.put(CLUSTERS, { ...cluster, status: { pd: { ready: false, list } } });
+    fixture.edit(CLUSTERS, "demo", { status: { pd: { ready: false, list } } });
     return fixture;
   }
 
@@ -250,17 +189,13 @@ describe("records of PD members", () => {
   it("prove that nothing is left of a PD whose pods go on failing for want of their data: a new one begins", () => {
     const fixture = withStatusOnly();
     const actionsAfter = (exitCode: number) => {
-      const container = {
-        name: "pd",
-        image: "",
-        imageID: "",
-        ready: false,
+      const container = containerWith({
         restartCount: 5,
         state: { waiting: { reason: "CrashLoopBackOff" } },
         lastState: { terminated: { exitCode, finishedAt: "1970-01-01T00:00:00Z" } },
-      };
+      });
       const status = { phase: "Running", containerStatuses: [container] };
-      fixture.put(RESOURCES.pods, { metadata: metadata("demo-pd-0", "pd", "demo-pd-0"), status });
+      fixture.put(RESOURCES.pods, { metadata: metadataOf("demo-pd-0"), status });
       const pds = pdRecords(sources(fixture));
       const seen = { pds, stores: [], nextOrdinal: 0, nextPdOrdinal: 1, view: undefined, wallMs: 0 };
       return plan(seen, fixture.objects().desired, 0);
@@ -277,10 +212,7 @@ describe("records of PD members", () => {
   it("tell a PD member that was told whom to join", () => {
     const fixture = makeFixture();
     const put = (name: string, args: readonly string[]) =>
-      fixture.put(RESOURCES.pods, {
-        metadata: metadata(name, "pd", name),
-        spec: { containers: [{ name: "pd", args: [...args] }] },
-      });
+      fixture.put(RESOURCES.pods, { metadata: metadataOf(name), spec: { containers: [{ name: "pd", args }] } });
     put("demo-pd-0", ["--initial-state=lost"]);
     put("demo-pd-1", ["--join=demo-pd-0:7400"]);
     assert.deepEqual(
@@ -299,7 +231,7 @@ describe("ordinals", () => {
   it("are above all that were ever given out, as far as anything remembers them", () => {
     const fixture = makeFixture();
     assert.equal(nextOrdinal(sources(fixture), "store"), 0);
-    fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-3"));
+    fixture.put(CLAIMS, { metadata: metadataOf("data-demo-store-3") });
     assert.equal(nextOrdinal(sources(fixture), "store"), 4);
     assert.equal(nextOrdinal(sources(fixture, viewOf([{ name: "demo-store-8", state: "tombstone" }])), "store"), 9);
     const annotations = { "rheakv.io/next-ordinal": "12" };
@@ -310,31 +242,17 @@ describe("ordinals", () => {
 });
 
 describe("objects of an earlier cluster of the same name", () => {
+  const ownerReferences = ownedBy({ name: "demo", uid: "cluster-0" });
+  const itsPod = { metadata: metadataOf("demo-store-0", { ownerReferences }) };
+
   it("are on their way out: neither its volumes nor its pods are taken over", () => {
-    const fixture = makeFixture();
-    const owner = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "cluster-0" };
-    const member = "demo-store-0";
-    const ownerReferences = [owner];
-    fixture.put(RESOURCES.persistentVolumeClaims, {
-      metadata: { ...metadata(`data-${member}`, "store", member), ownerReferences },
-      status: { phase: "Bound" },
-    });
-    fixture.put(RESOURCES.pods, { metadata: { ...metadata(member, "store", member), ownerReferences } });
-    assert.deepEqual(storeRecords(sources(fixture)), []);
-    assert.equal(nextOrdinal(sources(fixture), "store"), 1);
+    const seen = sourcesOf({ claims: [claim({ ownerReferences })], pod: itsPod });
+    assert.deepEqual(storeRecords(seen), []);
+    assert.equal(nextOrdinal(seen, "store"), 1);
   });
 
   it("are waited for where a volume was left to be taken over", () => {
-    const fixture = makeFixture();
-    const owner = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "cluster-0" };
-    fixture.put(RESOURCES.persistentVolumeClaims, claim("demo-store-0"));
-    fixture.put(
-      RESOURCES.pods,
-      pod("demo-store-0", {
-        metadata: { ...metadata("demo-store-0", "store", "demo-store-0"), ownerReferences: [owner] },
-      }),
-    );
-    const [record] = storeRecords(sources(fixture));
+    const record = firstStore({ claims: [claim()], pod: itsPod });
     assert.deepEqual([record?.directory, record?.process.kind], ["present", "stopping"]);
   });
 });

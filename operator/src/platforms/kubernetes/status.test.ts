@@ -3,9 +3,9 @@ import { RheaError } from "@rhea/common";
 import type { RheaClusterStatus } from "../../api/index.js";
 import { RESOURCES } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
-import { labelsOf } from "../../specs/index.js";
+import { ownedBy } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
-import { makeFixture } from "./testing/platform-fixture.js";
+import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { clusterStatus } from "./status.js";
 import { takeTime } from "./times.js";
@@ -47,8 +47,7 @@ function statusAt(
   held: readonly Blocked[] = [],
 ): RheaClusterStatus {
   const fixture = makeFixture();
-  const cluster = fixture.get(CLUSTERS, "demo");
-  if (live !== undefined && cluster !== undefined) fixture.put(CLUSTERS, { ...cluster, status: live });
+  fixture.edit(CLUSTERS, "demo", { status: live });
   return clusterStatus({
     objects: fixture.objects(),
     observed,
@@ -96,11 +95,8 @@ describe("status of a cluster", () => {
 
   it("is not Ready while the API server refuses to take volumes that are to stay out of the cluster's ownership", async () => {
     const fixture = makeFixture({ deletionPolicy: "Retain" });
-    const owner = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "cluster-1" };
-    const labels = labelsOf({ name: "demo" }, "store", "demo-store-0");
-    fixture.put(RESOURCES.persistentVolumeClaims, {
-      metadata: { name: "data-demo-store-0", namespace: "ns", labels, ownerReferences: [owner] },
-    });
+    const ownerReferences = ownedBy(fixture.objects().identity);
+    fixture.put(RESOURCES.persistentVolumeClaims, { metadata: metadataOf("data-demo-store-0", { ownerReferences }) });
     const patch = () => Promise.reject(new RheaError("KUBE_CONFLICT", "changed"));
     const { refused } = await retainVolumes(fixture.objects(), { patch });
     const ready = conditionOf(statusAt(0, planOf(true), undefined, refused), "Ready");

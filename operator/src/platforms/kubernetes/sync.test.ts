@@ -10,26 +10,26 @@ import {
   type PersistentVolumeClaim,
   type Resource,
 } from "../../kube/index.js";
-import type { MemberRecord, Observed, StoreRecord } from "../../plan/index.js";
+import type { Observed, StoreRecord } from "../../plan/index.js";
+import { pdStore, record } from "../../plan/testing/plan-fixture.js";
 import { Expectations } from "../../runtime/index.js";
-import { INTENT_ANNOTATION, labelsOf, ownedBy } from "../../specs/index.js";
+import { INTENT_ANNOTATION, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
 import { findHiddenClaims } from "./missing-claims.js";
-import { makeFixture, type Fixture } from "./testing/platform-fixture.js";
+import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { reconcileCluster } from "./reconcile.js";
 import { syncMembers } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
 
 const DISRUPTIONS = { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } };
 
-function record(name: string, ordinal: number, more: Partial<MemberRecord> = {}): MemberRecord {
-  return { name, ordinal, initialised: false, process: { kind: "stopped" }, directory: "present", ...more };
-}
+const CLAIMS = RESOURCES.persistentVolumeClaims;
+const DELETED = { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } };
 
+/** A store that has never run. */
 function store(ordinal: number, more: Partial<StoreRecord> = {}): StoreRecord {
-  const flags = { drainedByOperator: false, wantsDrain: false, removeFirst: false };
-  return { ...record(`demo-store-${ordinal}`, ordinal), ...flags, ...more };
+  return record(ordinal, { initialised: false, process: { kind: "stopped" }, ...more });
 }
 
 function observed(more: Partial<Observed> = {}): Observed {
@@ -43,21 +43,23 @@ function run(fixture: Fixture, action: Parameters<typeof execute>[1], seen: Obse
   return execute({ deps, objects: fixture.objects(), observed: seen, writer, pd }, action);
 }
 
+const claimOf = (member: string): PersistentVolumeClaim => ({ metadata: metadataOf(`data-${member}`) });
+
 const words = { reason: "", proof: "", undo: "" };
 const addStore = { kind: "addStore", name: "demo-store-0", ordinal: 0, ...words } as const;
 const startStore = { kind: "startStore", name: "demo-store-0", ...words } as const;
 const deleteStore = { kind: "deleteStore", name: "demo-store-0", ...words } as const;
 
-/** Changes an object as somebody else would. */
-function edit<T extends KubeObject>(
-  fixture: Fixture,
-  resource: Resource<T>,
-  name: string,
-  change: (object: T) => T,
-): void {
-  const object = fixture.get(resource, name);
-  assert.ok(object, `${resource.kind} ${name} is there`);
-  fixture.put(resource, change(object));
+/** Makes a cluster that has the objects of its first store, and no writes on record. */
+async function makeWithStore(spec?: Parameters<typeof makeFixture>[0]): Promise<Fixture> {
+  const fixture = makeFixture(spec);
+  await run(fixture, addStore);
+  fixture.writes.splice(0);
+  return fixture;
+}
+
+function syncStores(fixture: Fixture, ...stores: StoreRecord[]) {
+  return syncMembers(fixture.caches, fixture.objects(), observed({ stores }), fixture.writer);
 }
 
 async function syncAll(fixture: Fixture): Promise<void> {
@@ -104,39 +106,21 @@ function refusing({ kube }: Fixture, verb: "apply" | "mergePatch", plural: strin
   return { ...kube, [verb]: write };
 }
 
-/** Makes a pod run and be ready. */
-function bringUp(fixture: Fixture, name: string): void {
-  const container = { name, ready: true, restartCount: 0, image: "", imageID: "" };
-  const state = { running: { startedAt: "1970-01-01T00:00:00Z" } };
-  const conditions = [{ type: "Ready", status: "True" }];
-  const status = { phase: "Running", conditions, containerStatuses: [{ ...container, state }] };
-  edit(fixture, RESOURCES.pods, name, (pod) => ({ ...pod, status }));
-}
-
 /** Makes a cluster of which everything runs. */
 async function makeServing(): Promise<Fixture> {
   const fixture = makeFixture({ tls: { enabled: false }, pd: { replicas: 1 }, deletionPolicy: "Retain" });
   await run(fixture, { kind: "addPd", name: "demo-pd-0", ordinal: 0, isFirst: true, ...words });
   for (const ordinal of [0, 1, 2]) await run(fixture, { ...addStore, name: `demo-store-${ordinal}`, ordinal });
-  for (const { metadata } of [...fixture.caches.pods.store.values()]) bringUp(fixture, metadata?.name ?? "");
+  const container = containerWith({ ready: true, state: { running: { startedAt: "1970-01-01T00:00:00Z" } } });
+  const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }], containerStatuses: [container] };
+  for (const pod of [...fixture.caches.pods.store.values()]) fixture.put(RESOURCES.pods, { ...pod, status });
   return fixture;
 }
 
 /** A PD of one member with three stores, which hold one region in full health. */
 function answersOfPd(onEvict: (storeId: number) => void = () => undefined): object {
   const storeIds = [1, 2, 3];
-  const store = {
-    lastHeartbeatMsAgo: 0,
-    connected: true,
-    regionCount: 1,
-    leaderCount: 0,
-    pendingPeerCount: 0,
-    drainedRatio: 0,
-    drainBlocked: "",
-    diskLost: false,
-    evictLeadersMsLeft: 0,
-    drainOrigin: "",
-  };
+  const store = { ...pdStore(0, { regionCount: 1, leaderCount: 0 }), lastHeartbeatMsAgo: 0, connected: true };
   const peers = storeIds.map((storeId) => ({ peerId: storeId, storeId, role: 0 }));
   const health = { regionId: 1, downPeerIds: [], reportedMsAgo: 0, hasQuorum: true, fullyReplicated: true };
   const config = { ...clusterSettings(makeFixture().objects().desired), logLevel: "" };
@@ -161,8 +145,7 @@ function answersOfPd(onEvict: (storeId: number) => void = () => undefined): obje
 describe("objects that follow from the spec", () => {
   it("are made once, and a second look writes nothing", async () => {
     const fixture = makeFixture();
-    const sync = () => syncAll(fixture);
-    await sync();
+    await syncAll(fixture);
     assert.deepEqual(fixture.writes.splice(0).sort(), [
       "apply networkpolicies demo",
       "apply poddisruptionbudgets demo-pd",
@@ -170,28 +153,18 @@ describe("objects that follow from the spec", () => {
       "apply services demo-pd",
       "apply services demo-stores",
     ]);
-    edit(fixture, RESOURCES.services, "demo-pd", (service) => ({
-      ...service,
-      spec: { ...service.spec, clusterIPs: ["None"], sessionAffinity: "None" }, // as the API server fills in
-    }));
-    await sync();
+    fixture.edit(RESOURCES.services, "demo-pd", { spec: { clusterIPs: ["None"], sessionAffinity: "None" } }); // as the API server fills in
+    await syncAll(fixture);
     assert.deepEqual(fixture.writes, []);
   });
 
   it("are set right when somebody has changed them", async () => {
     const fixture = makeFixture();
-    const sync = () => syncAll(fixture);
-    await sync();
+    await syncAll(fixture);
     fixture.writes.splice(0);
-    edit(fixture, RESOURCES.services, "demo-stores", (service) => ({
-      ...service,
-      spec: { ...service.spec, selector: { ...service.spec?.selector, x: "y" } },
-    }));
-    edit(fixture, RESOURCES.podDisruptionBudgets, "demo-pd", (budget) => ({
-      ...budget,
-      spec: { ...budget.spec, minAvailable: 0 },
-    }));
-    await sync();
+    fixture.edit(RESOURCES.services, "demo-stores", { spec: { selector: { x: "y" } } });
+    fixture.edit(RESOURCES.podDisruptionBudgets, "demo-pd", { spec: { minAvailable: 0 } });
+    await syncAll(fixture);
     assert.deepEqual(fixture.writes, ["apply services demo-stores", "apply poddisruptionbudgets demo-pd"]);
   });
 
@@ -216,8 +189,7 @@ describe("objects that follow from the spec", () => {
   });
 
   it("know every ordinal that was given out before a pod may go", async () => {
-    const fixture = makeFixture({ tls: { enabled: false }, suspend: true });
-    await run(fixture, addStore);
+    const fixture = await makeWithStore({ tls: { enabled: false }, suspend: true });
     await pass(fixture, refusing(fixture, "apply", "services"));
     assert.ok(!fixture.writes.includes("delete pods demo-store-0"));
     await pass(fixture, fixture.kube);
@@ -232,11 +204,10 @@ describe("objects that follow from the spec", () => {
         spec: { unschedulable: isCordoned },
         status: { conditions: [{ type: "Ready", status: "True" }] },
       });
-      edit(fixture, RESOURCES.pods, "demo-store-0", (pod) => ({
-        ...pod,
-        metadata: { ...pod.metadata, annotations: isCordoned ? {} : { [INTENT_ANNOTATION]: '{"resources":"others"}' } },
-        spec: { nodeName: "node-1", containers: [{ name: "store", image: "rhea:1" }] },
-      }));
+      fixture.edit(RESOURCES.pods, "demo-store-0", {
+        metadata: { annotations: { [INTENT_ANNOTATION]: isCordoned ? undefined : '{"resources":"others"}' } },
+        spec: { nodeName: "node-1" },
+      });
       const evicted: number[] = [];
       const pd = answersOfPd((storeId) => evicted.push(storeId));
       await pass(fixture, refusing(fixture, "apply", "services"), () => 100_000, pd);
@@ -281,9 +252,8 @@ describe("objects of members", () => {
       const [before, after] = [makeFixture(first), makeFixture(then)];
       await run(before, addStore);
       const seen = observed({ stores: [store(0, { initialised: true })] });
-      await syncMembers(before.caches, before.objects(), seen, before.writer);
-      for (const claim of before.caches.persistentvolumeclaims.store.values())
-        after.put(RESOURCES.persistentVolumeClaims, claim);
+      await syncStores(before, ...seen.stores);
+      for (const claim of before.caches.persistentvolumeclaims.store.values()) after.put(CLAIMS, claim);
       await run(after, startStore, seen);
       const pod = after.get(RESOURCES.pods, "demo-store-0");
       return pod?.spec?.volumes?.flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []);
@@ -294,13 +264,8 @@ describe("objects of members", () => {
   });
 
   it("wait for a volume that is on its way out", async () => {
-    const fixture = makeFixture();
-    await run(fixture, addStore);
-    fixture.writes.splice(0);
-    edit(fixture, RESOURCES.persistentVolumeClaims, "data-demo-store-0", (claim) => ({
-      ...claim,
-      metadata: { ...claim.metadata, deletionTimestamp: "2026-05-01T12:00:00Z" },
-    }));
+    const fixture = await makeWithStore();
+    fixture.edit(CLAIMS, "data-demo-store-0", DELETED);
     await fixture.writer.remove(RESOURCES.pods, fixture.get(RESOURCES.pods, "demo-store-0") ?? {});
     fixture.writes.splice(0);
     await run(fixture, startStore, observed({ stores: [store(0, { directory: "terminating" })] }));
@@ -308,28 +273,21 @@ describe("objects of members", () => {
   });
 
   it("are deleted pod first and record last, when all else is gone", async () => {
-    const fixture = makeFixture();
-    await run(fixture, addStore);
-    fixture.writes.splice(0);
-    const finalizers = ["kubernetes.io/pvc-protection"];
-    edit(fixture, RESOURCES.persistentVolumeClaims, "data-demo-store-0", (claim) => ({
-      ...claim,
-      metadata: { ...claim.metadata, finalizers },
-    }));
+    const fixture = await makeWithStore();
+    fixture.edit(CLAIMS, "data-demo-store-0", { metadata: { finalizers: ["kubernetes.io/pvc-protection"] } });
     const seen = observed({ stores: [store(0)] });
     await run(fixture, deleteStore, seen);
     const first = ["delete pods demo-store-0", "delete persistentvolumeclaims data-demo-store-0"];
     assert.deepEqual(fixture.writes.splice(0), first);
     await run(fixture, deleteStore, seen);
     assert.equal(fixture.writes.length, 0, "the volume is on its way: nothing is said twice");
-    edit(fixture, RESOURCES.persistentVolumeClaims, "data-demo-store-0", () => claimOf("demo-store-0"));
+    fixture.put(CLAIMS, claimOf("demo-store-0"));
     await run(fixture, deleteStore, seen);
     assert.equal(fixture.writes.at(-1), "delete rheastores demo-store-0");
   });
 
   it("keep their volumes where the pod has changed since the deletion was decided: it may run by now", async () => {
-    const fixture = makeFixture();
-    await run(fixture, addStore);
+    const fixture = await makeWithStore();
     const asked: string[] = [];
     const refuse = ({ plural }: Resource<KubeObject>) => {
       asked.push(plural);
@@ -341,12 +299,9 @@ describe("objects of members", () => {
   });
 
   it("are not stopped while a claim is deleted that the cache still shows as it was", async () => {
-    const fixture = makeFixture();
-    await run(fixture, addStore);
-    fixture.writes.splice(0);
+    const fixture = await makeWithStore();
     const stop = { kind: "stopProcess", name: "demo-store-0", ...words } as const;
-    const { metadata } = claimOf("demo-store-0");
-    const marked = { metadata: { ...metadata, deletionTimestamp: "2026-05-01T12:00:00Z" } };
+    const marked = { metadata: metadataOf("data-demo-store-0", DELETED.metadata) };
     for (const live of [undefined, marked, claimOf("demo-store-0")]) {
       const kube = { ...fixture.kube, find: () => Promise.resolve(live) } as unknown as Fixture["kube"];
       await assert.rejects(run({ ...fixture, kube }, stop), { code: "OPERATION_REFUSED" });
@@ -357,21 +312,18 @@ describe("objects of members", () => {
   });
 
   it("remember that they have served, on the volume that proves it", async () => {
-    const fixture = makeFixture();
-    await run(fixture, addStore);
-    fixture.writes.splice(0);
-    const seen = observed({ stores: [store(0, { initialised: true })] });
-    await syncMembers(fixture.caches, fixture.objects(), seen, fixture.writer);
-    const claim = fixture.get(RESOURCES.persistentVolumeClaims, "data-demo-store-0");
+    const fixture = await makeWithStore();
+    await syncStores(fixture, store(0, { initialised: true }));
+    const claim = fixture.get(CLAIMS, "data-demo-store-0");
     assert.equal(claim?.metadata?.annotations?.["rheakv.io/initialised"], "true");
     fixture.writes.splice(0);
-    await syncMembers(fixture.caches, fixture.objects(), seen, fixture.writer);
+    await syncStores(fixture, store(0, { initialised: true }));
     assert.deepEqual(fixture.writes, []);
   });
 
   it("get a record that was deleted back, with what the user had said left to the user", async () => {
     const fixture = makeFixture();
-    await syncMembers(fixture.caches, fixture.objects(), observed({ stores: [store(4)] }), fixture.writer);
+    await syncStores(fixture, store(4));
     assert.deepEqual(fixture.get(STORES, "demo-store-4")?.spec, { clusterName: "demo", ordinal: 4 });
   });
 
@@ -379,12 +331,12 @@ describe("objects of members", () => {
     const fixture = makeFixture({ deletionPolicy: "Delete" });
     const retained = makeFixture({ mode: "Paused" });
     await run(fixture, addStore);
-    const claim = fixture.get(RESOURCES.persistentVolumeClaims, "data-demo-store-0");
+    const claim = fixture.get(CLAIMS, "data-demo-store-0");
     assert.equal(claim?.metadata?.ownerReferences?.[0]?.uid, "cluster-1");
-    retained.put(RESOURCES.persistentVolumeClaims, claim);
+    retained.put(CLAIMS, claim);
     assert.equal(await pass(retained, retained.kube), undefined, "the volumes come before all else");
     assert.deepEqual(retained.writes, ["patch persistentvolumeclaims data-demo-store-0"]);
-    const after = retained.get(RESOURCES.persistentVolumeClaims, "data-demo-store-0");
+    const after = retained.get(CLAIMS, "data-demo-store-0");
     assert.deepEqual(after?.metadata?.ownerReferences, []);
     assert.deepEqual(after.spec, claim.spec);
   });
@@ -396,10 +348,7 @@ describe("objects of members", () => {
       return status?.conditions?.find(({ type }) => type === "Ready")?.status;
     };
     assert.equal(await isReady(fixture.kube), "True");
-    edit(fixture, RESOURCES.persistentVolumeClaims, "data-demo-store-0", (claim) => ({
-      ...claim,
-      metadata: { ...claim.metadata, ownerReferences: ownedBy(fixture.objects().identity) },
-    }));
+    fixture.edit(CLAIMS, "data-demo-store-0", { metadata: { ownerReferences: ownedBy(fixture.objects().identity) } });
     assert.equal(await isReady(refusing(fixture, "mergePatch", "persistentvolumeclaims")), "False");
   });
 
@@ -409,17 +358,15 @@ describe("objects of members", () => {
     status: { phase: "Bound" },
   });
   const sizeOf = (fixture: Fixture, member: string) =>
-    fixture.get(RESOURCES.persistentVolumeClaims, `data-${member}`)?.spec?.resources?.requests?.["storage"];
+    fixture.get(CLAIMS, `data-${member}`)?.spec?.resources?.requests?.["storage"];
 
   it("grow where the StorageClass allows it, and say so where it does not", async () => {
     for (const allowVolumeExpansion of [true, false]) {
       const fixture = makeFixture({ stores: { replicas: 3, storage: { size: "20Gi" } } });
       fixture.put(RESOURCES.storageClasses, { metadata: { name: "c" }, provisioner: "x", allowVolumeExpansion });
-      fixture.put(RESOURCES.persistentVolumeClaims, claimOfClass("demo-store-0"));
-      const sync = () =>
-        syncMembers(fixture.caches, fixture.objects(), observed({ stores: [store(0)] }), fixture.writer);
-      await sync(); // annotations first
-      const { others } = await sync();
+      fixture.put(CLAIMS, claimOfClass("demo-store-0"));
+      await syncStores(fixture, store(0)); // annotations first
+      const { others } = await syncStores(fixture, store(0));
       assert.equal(sizeOf(fixture, "demo-store-0"), allowVolumeExpansion ? "20Gi" : "10Gi");
       assert.equal(others.length, allowVolumeExpansion ? 0 : 1);
     }
@@ -428,8 +375,7 @@ describe("objects of members", () => {
   it("grow though a quota refuses the growth of another", async () => {
     const fixture = makeFixture({ stores: { replicas: 3, storage: { size: "20Gi" } }, tls: { enabled: false } });
     fixture.put(RESOURCES.storageClasses, { metadata: { name: "c" }, provisioner: "x", allowVolumeExpansion: true });
-    for (const member of ["demo-store-0", "demo-store-1"])
-      fixture.put(RESOURCES.persistentVolumeClaims, claimOfClass(member));
+    for (const member of ["demo-store-0", "demo-store-1"]) fixture.put(CLAIMS, claimOfClass(member));
     await pass(fixture, fixture.kube); // annotations first
     const status = await pass(fixture, refusing(fixture, "mergePatch", "persistentvolumeclaims", "data-demo-store-0"));
     assert.deepEqual([sizeOf(fixture, "demo-store-0"), sizeOf(fixture, "demo-store-1")], ["10Gi", "20Gi"]);
@@ -441,7 +387,7 @@ describe("objects of members", () => {
     for (const directory of ["missing", "terminating"] as const) {
       const fixture = makeFixture();
       const key = { name: "data-demo-store-0", namespace: "ns", annotations: { "rheakv.io/cluster-place": "ns/demo" } };
-      fixture.put(RESOURCES.persistentVolumeClaims, { metadata: key, spec: {} });
+      fixture.put(CLAIMS, { metadata: key, spec: {} });
       const objects = { ...fixture.objects(), claims: { pd: new Map(), store: new Map() } };
       const seen = observed({ stores: [store(0, { initialised: true, directory })] });
       assert.equal(await findHiddenClaims(fixture, objects, seen, fixture.writer), true);
@@ -449,7 +395,3 @@ describe("objects of members", () => {
     }
   });
 });
-
-function claimOf(member: string): PersistentVolumeClaim {
-  return { metadata: { name: `data-${member}`, namespace: "ns", labels: labelsOf({ name: "demo" }, "store", member) } };
-}

@@ -1,33 +1,19 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { RESOURCES, type KubeClient, type Secret } from "../../kube/index.js";
+import { RESOURCES, type Secret } from "../../kube/index.js";
 import { buildSecret, buildVolumeClaim, labelsOf, ownedBy } from "../../specs/index.js";
-import { makeFixture } from "./testing/platform-fixture.js";
-import { Writer } from "./writer.js";
+import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 
 describe("deleting an object", () => {
-  const pod = {
-    metadata: {
-      name: "demo-pd-0",
-      namespace: "ns",
-      uid: "u1",
-      resourceVersion: "7",
-      labels: labelsOf({ name: "demo" }),
-    },
-  };
+  const pod = { metadata: metadataOf("demo-pd-0", { uid: "u1", resourceVersion: "7" }) };
 
-  const remove = async (answer: () => Promise<unknown>) => {
+  const remove = async (answer: () => Promise<"gone">) => {
     const asked: unknown[] = [];
-    const kube = {
-      delete: (_resource: unknown, _key: unknown, options: { readonly preconditions?: object }) => {
-        asked.push(options.preconditions);
-        return answer();
-      },
-    } as unknown as KubeClient;
-    const expectations = { observeWrite: () => undefined } as unknown as ConstructorParameters<
-      typeof Writer
-    >[0]["expectations"];
-    const writer = new Writer({ kube, expectations, isLeader: () => true }, "ns/demo", undefined);
+    const { kube, writer } = makeFixture();
+    kube.delete = (_resource, _key, options) => {
+      asked.push(options?.preconditions);
+      return answer();
+    };
     return { removal: await writer.remove(RESOURCES.pods, pod), asked };
   };
 
@@ -76,14 +62,8 @@ describe("a volume claim of a wanted name, without labels and owner", () => {
   for (const isOurs of [true, false]) {
     it(isOurs ? "gets its labels back if it says that it holds our data" : "is left alone if it does not", async () => {
       const fixture = makeFixture();
-      const claim = buildVolumeClaim(
-        fixture.objects().identity,
-        "store",
-        "demo-store-0",
-        "data",
-        { size: "1Gi" },
-        false,
-      );
+      const { identity } = fixture.objects();
+      const claim = buildVolumeClaim(identity, "store", "demo-store-0", "data", { size: "1Gi" }, false);
       fixture.put(RESOURCES.persistentVolumeClaims, {
         ...claim,
         metadata: { ...claim.metadata, labels: {}, ...(!isOurs && { annotations: {} }) },

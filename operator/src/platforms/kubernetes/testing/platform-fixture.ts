@@ -1,8 +1,17 @@
 /** Caches and a client in memory, for the tests beside it. What is written stands in the caches at once. */
+import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
 import type { RheaClusterSpec } from "../../../api/index.js";
-import { objectKey, type KubeClient, type KubeObject, type ObjectKey, type Resource } from "../../../kube/index.js";
+import {
+  objectKey,
+  type KubeClient,
+  type KubeObject,
+  type ObjectKey,
+  type ObjectMeta,
+  type Resource,
+} from "../../../kube/index.js";
 import { Expectations } from "../../../runtime/index.js";
+import { labelsOf } from "../../../specs/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
 import { CACHED, CLUSTERS, type Caches, type RheaClusterObject } from "../deps.js";
 import { Writer } from "../writer.js";
@@ -14,6 +23,8 @@ export interface Fixture {
   readonly writes: string[];
   /** Puts an object into its cache, as another client's write would. */
   put<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): void;
+  /** Merges a patch into an object that is there, as another client would. */
+  edit(resource: Resource<KubeObject>, name: string, patch: object): void;
   get<T extends KubeObject>(resource: Resource<T>, name: string): T | undefined;
   objects(): ClusterObjects;
   readonly writer: Writer;
@@ -22,6 +33,18 @@ export interface Fixture {
 
 const NAMESPACE = "ns";
 const KEY = `${NAMESPACE}/demo`;
+
+/** The metadata of a member's pod, or of one of its claims, by its name: `demo-pd-0`, `data-demo-store-1`. */
+export function metadataOf(name: string, more: ObjectMeta = {}): ObjectMeta {
+  const member = name.replace(/^(data|log)-/, "");
+  const labels = labelsOf({ name: "demo" }, member.includes("-pd-") ? "pd" : "store", member);
+  return { name, namespace: NAMESPACE, labels, ...more };
+}
+
+/** The status of a container of which only what is given matters. */
+export function containerWith<T extends object>(given: T) {
+  return { name: "rhea", image: "rhea:1", imageID: "", ready: false, restartCount: 0, ...given };
+}
 
 /** Makes a cluster `ns/demo` of nothing but its RheaCluster. */
 export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
@@ -48,6 +71,11 @@ export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
     writes,
     kube,
     put: (resource, object) => void put(resource, object),
+    edit(resource, name, patch) {
+      const object =
+        find(resource, { namespace: NAMESPACE, name }) ?? assert.fail(`there is no ${resource.kind} ${name}`);
+      put(resource, merge(object, patch) as KubeObject);
+    },
     get: <T extends KubeObject>(resource: Resource<T>, name: string) =>
       find(resource, resource.namespaced ? { namespace: NAMESPACE, name } : { name }) as T | undefined,
     objects: () =>

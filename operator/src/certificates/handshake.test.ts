@@ -1,8 +1,8 @@
 /** Certificates made here, in force on real sockets: who gets in, what a refused one is told, and what a rotation does to running calls. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as tls from "node:tls";
 import {
@@ -16,6 +16,7 @@ import {
   type TlsFiles,
 } from "@rhea/common";
 import { grpcNet, nodeRng } from "@rhea/common/env-node";
+import { useFolder } from "../testing/folder.js";
 import { createCa, describeCertificate, issue, type KeyPair } from "./index.js";
 
 const HOUR_MS = 3_600_000;
@@ -85,27 +86,19 @@ function replaceByLink(directory: string, files: Contents, version: number): voi
   renameSync(join(directory, "..data_tmp"), join(directory, "..data"));
 }
 
-/** The serial number of the certificate that a server shows to a new connection. */
-function shownSerial(address: string, files: Contents): Promise<string> {
+function connect(address: string, options: tls.ConnectionOptions): tls.TLSSocket {
   const [host = "", port = ""] = address.split(":");
-  return new Promise((resolve, reject) => {
-    const socket = tls.connect(
-      {
-        host,
-        port: Number(port),
-        ca: files["ca.crt"],
-        cert: files["tls.crt"],
-        key: files["tls.key"],
-        checkServerIdentity: () => undefined,
-        ALPNProtocols: ["h2"],
-      },
-      () => {
-        resolve(socket.getPeerCertificate().serialNumber);
-        socket.destroy();
-      },
-    );
-    socket.on("error", reject);
-  });
+  return tls.connect({ host, port: Number(port), ...options });
+}
+
+/** The serial number of the certificate that a server shows to a new connection. */
+async function shownSerial(address: string, files: Contents): Promise<string> {
+  const own = { cert: files["tls.crt"], key: files["tls.key"], checkServerIdentity: () => undefined };
+  const socket = connect(address, { ...own, ca: files["ca.crt"], ALPNProtocols: ["h2"] });
+  await once(socket, "secureConnect");
+  const { serialNumber } = socket.getPeerCertificate();
+  socket.destroy();
+  return serialNumber;
 }
 
 async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
@@ -118,7 +111,6 @@ async function until(what: string, isSo: () => boolean | Promise<boolean>): Prom
 
 describe("mutual TLS", function () {
   this.timeout(15_000);
-  let root: string;
   let ca: KeyPair;
   const servers: RpcServer[] = [];
   const channels: RpcChannel[] = [];
@@ -130,8 +122,8 @@ describe("mutual TLS", function () {
   };
 
   const place = (name: string, files: Contents): TlsFiles => {
-    replaceByRename(join(root, name), files);
-    return filesIn(join(root, name));
+    replaceByRename(at(name), files);
+    return filesIn(at(name));
   };
   const secured = (files: TlsFiles, dial?: (address: string) => string): Net =>
     grpcNet({ tls: files, reloadMs: 20, logger, dial });
@@ -154,31 +146,30 @@ describe("mutual TLS", function () {
     ca = await newCa();
   });
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rhea-tls-"));
     lines.length = 0;
   });
   afterEach(async () => {
     for (const channel of channels.splice(0)) channel.close();
     await Promise.all(servers.splice(0).map((server) => server.close(0)));
-    rmSync(root, { recursive: true });
   });
+  const at = useFolder();
 
   it("lets in who holds a certificate of the CA, by TLS 1.3", async () => {
     const mine = await contents(ca);
     const address = await serve(secured(place("server", mine)));
     assert.equal(await call(secured(place("client", await contents(ca))), address), "hello");
-    const [host = "", port = ""] = address.split(":");
-    const old = tls.connect({ host, port: Number(port), ca: ca.certPem, maxVersion: "TLSv1.2" });
-    const error = await new Promise<Error>((resolve) => old.on("error", resolve));
-    assert.match(error.message, /protocol version/i);
+    await assert.rejects(
+      once(connect(address, { ca: ca.certPem, maxVersion: "TLSv1.2" }), "close"),
+      /protocol version/i,
+    );
   });
 
   it("refuses a client without a certificate", async () => {
     const address = await serve(secured(place("server", await contents(ca))));
-    const [host = "", port = ""] = address.split(":");
-    const socket = tls.connect({ host, port: Number(port), ca: ca.certPem, ALPNProtocols: ["h2"] });
-    const error = await new Promise<Error>((resolve) => socket.on("error", resolve));
-    assert.match(error.message, /certificate required/);
+    await assert.rejects(
+      once(connect(address, { ca: ca.certPem, ALPNProtocols: ["h2"] }), "close"),
+      /certificate required/,
+    );
   });
 
   it("refuses a stranger's certificate, and tells the stranger which one", async () => {
@@ -244,7 +235,7 @@ describe("mutual TLS", function () {
       message: /has expired/,
     });
     const address = await serve(secured(place("server", await contents(ca))));
-    await assert.rejects(call(secured(filesIn(join(root, "expired"))), address), {
+    await assert.rejects(call(secured(filesIn(at("expired"))), address), {
       code: "UNAVAILABLE",
       message: /seems not to accept this side's certificate.*valid to/,
     });
@@ -253,24 +244,9 @@ describe("mutual TLS", function () {
   it("dials elsewhere, while the name checked stays the logical one", async () => {
     const files = await contents(ca, { ipAddresses: [] });
     const address = await serve(secured(place("server", files)));
-    const client = filesIn(join(root, "server"));
-    const logical = "demo-store-0.demo-stores.ns.svc:7410";
-    assert.equal(
-      await call(
-        secured(client, () => address),
-        logical,
-      ),
-      "hello",
-    );
-    await assert.rejects(
-      call(
-        secured(client, () => address),
-        "demo-pd.ns.svc:7400",
-      ),
-      {
-        message: /not for demo-pd\.ns\.svc/,
-      },
-    );
+    const client = () => secured(filesIn(at("server")), () => address);
+    assert.equal(await call(client(), "demo-store-0.demo-stores.ns.svc:7410"), "hello");
+    await assert.rejects(call(client(), "demo-pd.ns.svc:7400"), { message: /not for demo-pd\.ns\.svc/ });
   });
 
   for (const [way, replace] of [
@@ -280,17 +256,11 @@ describe("mutual TLS", function () {
     it(`takes new certificates and a new CA over ${way}, under load, without a failed call`, async () => {
       const next = await newCa("next");
       const both = { bundle: ca.certPem + next.certPem };
-      const directories = [join(root, "a"), join(root, "b")] as const;
+      const directories = [at("a"), at("b")] as const;
       for (const directory of directories) mkdirSync(directory);
-      let version = 0;
-      const install = (directory: string, files: Contents): void => {
-        replace(directory, files, version++);
-      };
-      for (const directory of directories) {
-        version = 0;
-        install(directory, await contents(ca));
-      }
-      version = 1;
+      for (const directory of directories) replace(directory, await contents(ca), 0);
+      let version = 1;
+      const install = (directory: string, files: Contents) => replace(directory, files, version++);
       const net = secured(filesIn(directories[0]));
       const address = await serve(net);
       const client = secured(filesIn(directories[1]));
@@ -364,7 +334,7 @@ describe("mutual TLS", function () {
     assert.equal(await call(secured(place("client", await contents(ca))), address), "hello");
 
     const second = await contents(ca);
-    replaceByRename(join(root, "server"), second);
+    replaceByRename(at("server"), second);
     const renewed = describeCertificate(second["tls.crt"]).serial;
     await until("the new serial is shown", async () => (await shownSerial(address, second)) === renewed);
     assert.equal(
@@ -376,23 +346,16 @@ describe("mutual TLS", function () {
   it("refuses to start with files that are absent, garbage or of two pairs, by name", async () => {
     const good = await contents(ca);
     const code = "INVALID_CONFIG";
-    assert.throws(() => secured(filesIn(root)), { code, message: /ca\.crt: ENOENT/ });
-    assert.throws(() => secured(place("1", { ...good, "ca.crt": "garbage" })), { code, message: /ca\.crt: 0 whole/ });
-    assert.throws(() => secured(place("2", { ...good, "ca.crt": good["tls.key"] })), {
-      code,
-      message: /ca\.crt: 0 whole/,
-    });
-    assert.throws(() => secured(place("3", { ...good, "tls.key": "garbage" })), {
-      code,
-      message: /tls\.key: it holds no/,
-    });
-    const key = (await contents(ca))["tls.key"];
-    assert.throws(() => secured(place("4", { ...good, "tls.key": key })), { code, message: /tls\.key: .*not match/ });
-    const broken = good["tls.crt"].replace(/\n[A-Za-z0-9+/]{64}\n/, "\n");
-    assert.throws(() => secured(place("5", { ...good, "tls.crt": broken })), {
-      code,
-      message: /tls\.crt: certificate 1/,
-    });
+    assert.throws(() => secured(filesIn(at())), { code, message: /ca\.crt: ENOENT/ });
+    const cases: readonly [Partial<Contents>, RegExp][] = [
+      [{ "ca.crt": "garbage" }, /ca\.crt: 0 whole/],
+      [{ "ca.crt": good["tls.key"] }, /ca\.crt: 0 whole/],
+      [{ "tls.key": "garbage" }, /tls\.key: it holds no/],
+      [{ "tls.key": (await contents(ca))["tls.key"] }, /tls\.key: .*not match/],
+      [{ "tls.crt": good["tls.crt"].replace(/\n[A-Za-z0-9+/]{64}\n/, "\n") }, /tls\.crt: certificate 1/],
+    ];
+    for (const [change, message] of cases)
+      assert.throws(() => secured(place("wrong", { ...good, ...change })), { code, message });
   });
 
   it("gives an attempt up that nobody answers, and finds the server at its new place", async () => {

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import nock from "nock";
 import { createRandom, VirtualTime } from "@rhea/testkit";
+import { useFolder } from "../testing/folder.js";
 import { createKubeClient } from "./client.js";
 import { loadKubeConfig } from "./endpoint.js";
 import { RESOURCES } from "./resources.js";
@@ -23,23 +22,21 @@ function kubeconfig(user: object, name = "one"): string {
 }
 
 describe("kube endpoint", () => {
-  let directory: string;
+  const at = useFolder();
   let savedKubeconfig: string | undefined;
   const file = (name: string, text: string): string => {
-    const path = join(directory, name);
+    const path = at(name);
     writeFileSync(path, text);
     return path;
   };
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "rhea-kube-"));
     savedKubeconfig = process.env["KUBECONFIG"];
   });
 
   afterEach(() => {
     if (savedKubeconfig === undefined) delete process.env["KUBECONFIG"];
     else process.env["KUBECONFIG"] = savedKubeconfig;
-    rmSync(directory, { recursive: true });
   });
   useNock();
 
@@ -84,7 +81,7 @@ describe("kube endpoint", () => {
     const exec = {
       apiVersion: "client.authentication.k8s.io/v1",
       command: process.execPath,
-      args: [script, join(directory, "log")],
+      args: [script, at("log")],
     };
     const endpoint = loadKubeConfig({ kubeconfig: file("config", kubeconfig({ exec })) });
     const tokenOf = async (refresh: boolean): Promise<unknown> =>
@@ -121,7 +118,7 @@ describe("kube endpoint", () => {
   it("says which file or context is wrong", () => {
     const fails = (options: { kubeconfig: string; context?: string }, message: RegExp): void =>
       assert.throws(() => loadKubeConfig(options), { name: "RheaError", code: "INVALID_CONFIG", message });
-    fails({ kubeconfig: join(directory, "none") }, /none: .*ENOENT/);
+    fails({ kubeconfig: at("none") }, /none: .*ENOENT/);
     fails({ kubeconfig: file("bad", "users: [") }, /kubeconfig .*bad: /);
     fails({ kubeconfig: file("good", kubeconfig({})), context: "prod" }, /no context "prod"; known: one/);
   });

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
+import { useFolder } from "../../testing/folder.js";
 import { createSourceReader } from "./cluster-source.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { startLocalCluster } from "./local-cluster.js";
@@ -16,43 +15,31 @@ import { newState, readState, writeState, type OperatorState } from "./state-fil
 const CLUSTER =
   "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: demo }\nspec: { stores: { replicas: 3 } }\n";
 
-function refused(run: () => unknown): RheaError {
-  try {
-    run();
-  } catch (error) {
-    assert.ok(error instanceof RheaError);
-    return error;
-  }
-  throw new assert.AssertionError({ message: "nothing was refused" });
-}
+const SPEC = { stores: { replicas: 3 } };
+const STATE = newState("demo", { spec: SPEC }, 7);
 
 describe("data directory", () => {
-  let folder: string;
+  const at = useFolder();
   let layout: Layout;
+  beforeEach(() => void (layout = layoutOf(at("data"))));
 
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-data-"));
-    layout = layoutOf(join(folder, "data"));
-  });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  function startFrom(text: string) {
+    writeFileSync(at("cluster.yaml"), text);
+    return startLocalCluster({ dataDir: layout.root, source: { file: at("cluster.yaml") } });
+  }
 
   it("is not begun where one was said to be moved or copied", async () => {
     for (const place of ["moved", "copied"] as const) {
-      const started = startLocalCluster({
-        dataDir: layout.root,
-        source: { cluster: { spec: { stores: { replicas: 3 } } } },
-        place,
-      });
+      const started = startLocalCluster({ dataDir: layout.root, source: { cluster: { spec: SPEC } }, place });
       await assert.rejects(started, { code: "NOT_FOUND", message: /has no cluster: --data-dir names/ });
     }
-    assert.deepEqual(readdirSync(folder), []);
+    assert.deepEqual(readdirSync(at()), []);
   });
 
   it("is locked by one process, which a second one names", () => {
     const lock = lockDataDir(layout);
-    const error = refused(() => lockDataDir(layout));
-    assert.equal(error.code, "LOCKED");
-    assert.match(error.message, new RegExp(`is in use by process ${process.pid}`));
+    const message = new RegExp(`is in use by process ${process.pid}`);
+    assert.throws(() => lockDataDir(layout), { name: "RheaError", code: "LOCKED", message });
     lock.release();
     assert.equal(lockHolder(layout), undefined);
     lockDataDir(layout).release();
@@ -69,8 +56,8 @@ describe("data directory", () => {
 
   it("is not held by the process that holds what it is a copy of, which is not stopped either", async () => {
     const lock = lockDataDir(layout);
-    await writeState(layout, newState("demo", { spec: { stores: { replicas: 3 } } }, 7));
-    const copy = layoutOf(join(folder, "copy"));
+    await writeState(layout, STATE);
+    const copy = layoutOf(at("copy"));
     cpSync(layout.root, copy.root, { recursive: true });
     assert.equal(lockHolder(copy), undefined);
     assert.equal(await stopLocalCluster(copy.root, () => assert.fail("it asks somebody to stop")), 0);
@@ -80,79 +67,66 @@ describe("data directory", () => {
   });
 
   (existsSync("/dev/full") ? it : it.skip)("is given up also on a full volume (needs /dev/full)", async () => {
-    await writeState(layout, newState("demo", { spec: { stores: { replicas: 3 } } }, 7));
+    await writeState(layout, STATE);
     symlinkSync("/dev/full", `${layout.lockFile}.${process.pid}`);
     assert.equal(await stopLocalCluster(layout.root, () => undefined), 0);
   });
 
   it("keeps its state and refuses one of a later version", async () => {
     assert.equal(readState(layout), undefined);
-    const state = newState("demo", { spec: { stores: { replicas: 3 } } }, 7);
-    await writeState(layout, state);
-    assert.deepEqual(readState(layout), state);
-    await writeState(layout, { ...state, format: 3 });
-    assert.equal(refused(() => readState(layout)).code, "VERSION_UNSUPPORTED");
-    const { stores: _, ...incomplete } = state;
+    await writeState(layout, STATE);
+    assert.deepEqual(readState(layout), STATE);
+    await writeState(layout, { ...STATE, format: 3 });
+    assert.throws(() => readState(layout), { name: "RheaError", code: "VERSION_UNSUPPORTED" });
+    const { stores: _, ...incomplete } = STATE;
     for (const text of ["{", "", "null", "[]", "{}", '"x"', '{"format":1}', JSON.stringify(incomplete)]) {
       writeFileSync(layout.stateFile, text);
-      assert.equal(refused(() => readState(layout)).code, "CORRUPTION", text);
+      assert.throws(() => readState(layout), { name: "RheaError", code: "CORRUPTION" }, text);
     }
   });
 
   it("is read as the version with one PD member wrote it", async () => {
-    const { pds: _, nextPdOrdinal: __, ...rest } = newState("demo", { spec: { stores: { replicas: 3 } } }, 7);
+    const { pds: _, nextPdOrdinal: __, ...rest } = STATE;
     const pd = { name: "demo-pd-0", port: 7400, statusPort: 7401, initialised: true };
     await writeState(layout, { ...rest, format: 1, pd } as unknown as OperatorState);
-    const { pds, nextPdOrdinal, format } = readState(layout) ?? newState("", { spec: { stores: { replicas: 3 } } }, 7);
+    const { pds, nextPdOrdinal, format } = readState(layout) ?? assert.fail("no state");
     assert.deepEqual({ pds, nextPdOrdinal, format }, { pds: [{ ...pd, ordinal: 0 }], nextPdOrdinal: 1, format: 2 });
   });
 
   it("is not begun anew where the state is lost and stores are left", async () => {
-    const file = join(folder, "cluster.yaml");
-    writeFileSync(file, CLUSTER);
     mkdirSync(join(layout.root, "stores", "demo-store-3"), { recursive: true });
-    await assert.rejects(startLocalCluster({ dataDir: layout.root, source: { file } }), /state\.json is missing/);
+    await assert.rejects(startFrom(CLUSTER), /state\.json is missing/);
     assert.equal(lockHolder(layout), undefined);
   });
 
   it("is not made for a wrong cluster file", async () => {
-    const file = join(folder, "cluster.yaml");
-    writeFileSync(file, CLUSTER.replace("replicas: 3", "replicas: x"));
-    await assert.rejects(startLocalCluster({ dataDir: layout.root, source: { file } }), (error: RheaError) => {
-      assert.equal(error.code, "INVALID_CONFIG");
-      assert.match(error.message, /cluster\.yaml:4:29: spec\.stores\.replicas is "x"/);
-      return true;
+    await assert.rejects(startFrom(CLUSTER.replace("replicas: 3", "replicas: x")), {
+      code: "INVALID_CONFIG",
+      message: /cluster\.yaml:4:29: spec\.stores\.replicas is "x"/,
     });
-    assert.deepEqual(readdirSync(folder), ["cluster.yaml"]);
+    assert.deepEqual(readdirSync(at()), ["cluster.yaml"]);
   });
 
   it("belongs to one cluster", async () => {
-    await writeState(layout, newState("other", { spec: { stores: { replicas: 3 } } }, 7));
-    const file = join(folder, "cluster.yaml");
-    writeFileSync(file, CLUSTER);
-    await assert.rejects(startLocalCluster({ dataDir: layout.root, source: { file } }), /belongs to cluster other/);
+    await writeState(layout, { ...STATE, name: "other" });
+    await assert.rejects(startFrom(CLUSTER), /belongs to cluster other/);
   });
 
   it("is not deleted unless it is a cluster's", async () => {
-    writeFileSync(join(folder, "precious"), "");
+    writeFileSync(at("precious"), "");
     await assert.rejects(
-      resetLocalCluster(folder, () => undefined),
+      resetLocalCluster(at(), () => undefined),
       /not a cluster's data directory/,
     );
-    assert.deepEqual(readdirSync(folder), ["precious"]);
+    assert.deepEqual(readdirSync(at()), ["precious"]);
   });
 });
 
 describe("cluster source", () => {
-  let file: string;
-  let folder: string;
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-source-"));
-    file = join(folder, "cluster.yaml");
-  });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  const at = useFolder();
 
   it("reports each change of content once, refused ones too", () => {
+    const file = at("cluster.yaml");
     const reader = createSourceReader({ file });
     writeFileSync(file, CLUSTER);
     const first = reader(undefined);
@@ -169,31 +143,27 @@ describe("cluster source", () => {
 });
 
 describe("cluster source that is no text", () => {
+  const at = useFolder();
   const readOnce = (file: string) => createSourceReader({ file })(undefined);
 
   it("is refused at the first look and when it becomes so, with the cause", () => {
-    const folder = mkdtempSync(join(tmpdir(), "rhea-source-"));
-    try {
-      const file = join(folder, "cluster.yaml");
-      const absent = readOnce(file);
-      assert.ok(absent.kind === "refused");
-      assert.match(absent.message, /cluster\.yaml cannot be read: ENOENT/);
-      const directory = readOnce(folder);
-      assert.ok(directory.kind === "refused");
-      assert.match(directory.message, /cannot be read: EISDIR/);
-      writeFileSync(file, CLUSTER);
-      const reader = createSourceReader({ file });
-      assert.equal(reader(undefined).kind, "accepted");
-      writeFileSync(file, Buffer.from([0xff, 0xfe, 0x00]));
-      const garbage = reader(undefined);
-      assert.ok(garbage.kind === "refused");
-      assert.match(garbage.message, /cluster\.yaml:1:1: the file is not UTF-8 text/);
-      rmSync(file);
-      assert.equal(reader(undefined).kind, "refused");
-      assert.equal(reader(undefined).kind, "unchanged");
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const file = at("cluster.yaml");
+    const absent = readOnce(file);
+    assert.ok(absent.kind === "refused");
+    assert.match(absent.message, /cluster\.yaml cannot be read: ENOENT/);
+    const directory = readOnce(at());
+    assert.ok(directory.kind === "refused");
+    assert.match(directory.message, /cannot be read: EISDIR/);
+    writeFileSync(file, CLUSTER);
+    const reader = createSourceReader({ file });
+    assert.equal(reader(undefined).kind, "accepted");
+    writeFileSync(file, Buffer.from([0xff, 0xfe, 0x00]));
+    const garbage = reader(undefined);
+    assert.ok(garbage.kind === "refused");
+    assert.match(garbage.message, /cluster\.yaml:1:1: the file is not UTF-8 text/);
+    rmSync(file);
+    assert.equal(reader(undefined).kind, "refused");
+    assert.equal(reader(undefined).kind, "unchanged");
   });
 });
 
@@ -215,7 +185,7 @@ describe("ports", () => {
 
 describe("settings of a process", () => {
   const withPds = (...ports: number[]) => ({
-    ...newState("demo", { spec: { stores: { replicas: 3 } } }, 7),
+    ...STATE,
     pds: ports.map((port, ordinal) => ({
       name: `demo-pd-${ordinal}`,
       ordinal,

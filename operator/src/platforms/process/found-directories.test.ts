@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { useFolder } from "../../testing/folder.js";
 import { takeInFound } from "./found-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { newState, type OperatorState } from "./state-file.js";
 
 describe("stores and PD members that an older copy of the operator's state does not know", () => {
+  const at = useFolder();
   let layout: Layout;
   let state: OperatorState;
 
@@ -16,7 +17,7 @@ describe("stores and PD members that an older copy of the operator's state does 
   };
 
   beforeEach(() => {
-    layout = layoutOf(mkdtempSync(join(tmpdir(), "rhea-found-")));
+    layout = layoutOf(at());
     const known = { name: "demo-store-0", ordinal: 0, port: 7410, statusPort: 7411, initialised: true };
     state = {
       ...newState("demo", { spec: { stores: { replicas: 3 } } }, 7),
@@ -25,7 +26,6 @@ describe("stores and PD members that an older copy of the operator's state does 
     };
     put(join(layout.storeDir("demo-store-0"), "x"));
   });
-  afterEach(() => rmSync(layout.root, { recursive: true, force: true }));
 
   it("are taken in, and their names are not given out again", () => {
     put(join(layout.storeDir("demo-store-12"), "x"));

@@ -1,24 +1,22 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
+import { dirname } from "node:path";
 import { InvariantError } from "@rhea/common";
 import { plan } from "../../plan/index.js";
+import { useFolder } from "../../testing/folder.js";
 import { layoutOf } from "./layout.js";
-import { startLocalCluster } from "./local-cluster.js";
+import { startLocalCluster, type LocalClusterOptions } from "./local-cluster.js";
+
+const DEMO = { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } };
 
 describe("local cluster", () => {
-  let folder: string;
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-local-"));
-  });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  const at = useFolder();
+  const start = (options: Partial<LocalClusterOptions>) =>
+    startLocalCluster({ dataDir: at("data"), source: { cluster: DEMO }, ...options });
 
   it("ends with the error of a bug in the plan, and gives the directory free", async () => {
     let looks = 0;
-    const cluster = await startLocalCluster({
-      dataDir: join(folder, "data"),
-      source: { cluster: { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } } },
+    const cluster = await start({
       ports: "free",
       decide: (observed, desired, now) => {
         if (++looks > 1) throw new InvariantError("two and two are five");
@@ -27,21 +25,15 @@ describe("local cluster", () => {
     });
     await assert.rejects(cluster.failure, /two and two are five/);
     await assert.rejects(cluster.stop(), InvariantError);
-    const again = await startLocalCluster({
-      dataDir: join(folder, "data"),
-      source: { cluster: { metadata: { name: "demo" }, spec: { stores: { replicas: 3 }, mode: "Paused" } } },
-    });
+    const again = await start({ source: { cluster: { ...DEMO, spec: { ...DEMO.spec, mode: "Paused" } } } });
     await again.stop();
   });
 
   (existsSync("/dev/full") ? it : it.skip)("names a full disk as that (needs /dev/full)", async () => {
-    const dataDir = join(folder, "data");
-    const settings = layoutOf(dataDir).configFile("demo-pd-0");
+    const settings = layoutOf(at("data")).configFile("demo-pd-0");
     mkdirSync(dirname(settings), { recursive: true });
     symlinkSync("/dev/full", settings);
-    const cluster = await startLocalCluster({
-      dataDir,
-      source: { cluster: { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } } },
+    const cluster = await start({
       ports: "free",
       decide: (observed, desired, now) => {
         const decided = plan(observed, desired, now);
@@ -53,21 +45,18 @@ describe("local cluster", () => {
   });
 
   it("takes no store for lost when the whole data directory is moved while it runs", async () => {
-    const dataDir = join(folder, "data");
     let looks = 0;
-    const cluster = await startLocalCluster({
-      dataDir,
-      source: { cluster: { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } } },
+    const cluster = await start({
       decide: (observed, desired, now) => {
         looks++;
         return { ...plan(observed, desired, now), actions: [] };
       },
     });
-    renameSync(dataDir, join(folder, "moved"));
+    renameSync(at("data"), at("moved"));
     const before = looks;
     await assert.rejects(cluster.failure, { code: "DISK_LOST", message: /--moved resumes it in its new place/ });
     assert.ok(looks <= before + 1);
     await assert.rejects(cluster.stop(), { code: "DISK_LOST" });
-    assert.equal(existsSync(dataDir), false);
+    assert.equal(existsSync(at("data")), false);
   });
 });

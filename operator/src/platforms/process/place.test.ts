@@ -1,21 +1,18 @@
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { nodeRng } from "@rhea/common/env-node";
+import { useFolder } from "../../testing/folder.js";
 import { layoutOf } from "./layout.js";
 import { settlePlace, type PlaceAnswer } from "./place.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 
 describe("the place of a data directory", () => {
-  let folder: string;
-  const at = (name: string) => join(folder, name);
+  const at = useFolder();
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-place-"));
     await keep("a", newState("demo", { spec: { stores: { replicas: 3 } } }, 7));
     await keep("a", settle("a"));
   });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
   const keep = (name: string, state: OperatorState) => writeState(layoutOf(at(name)), state);
   const settle = (name: string, answer?: PlaceAnswer): OperatorState => {
     const layout = layoutOf(at(name));

@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import type { Clock } from "@rhea/common";
 import type { ProcessState } from "../../plan/index.js";
+import { useFolder } from "../../testing/folder.js";
 import { findProcess, isRunning, startTokenOf } from "./process-identity.js";
 import { Supervisor, type Command } from "./supervisor.js";
 
@@ -19,7 +18,6 @@ const SCRIPTS = {
 };
 
 describe("supervisor", () => {
-  let folder: string;
   let nowMs: number;
   let supervisor: Supervisor;
   let ends: ProcessState[];
@@ -27,7 +25,6 @@ describe("supervisor", () => {
   const clock: Clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-supervisor-"));
     nowMs = 1_000;
     ends = [];
     onEnd = () => undefined;
@@ -40,15 +37,15 @@ describe("supervisor", () => {
   afterEach(async () => {
     await supervisor.stop("child", 0);
     supervisor.close();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const at = useFolder();
 
   const command = (script: keyof typeof SCRIPTS): Command => {
-    const path = join(folder, "child.mjs");
+    const path = at("child.mjs");
     writeFileSync(path, SCRIPTS[script]);
-    return { script: path, args: [], env: process.env, logFile: join(folder, "logs", "child.log") };
+    return { script: path, args: [], env: process.env, logFile: at("logs", "child.log") };
   };
-  const log = () => readFileSync(join(folder, "logs", "child.log"), "utf8");
+  const log = () => readFileSync(at("logs", "child.log"), "utf8");
   const nextEnd = () => new Promise<void>((resolve) => (onEnd = resolve));
   /** Resolves once the child has printed its line: from then on its signal handlers are set. */
   const printed = async () => {
@@ -155,6 +152,8 @@ describe("supervisor", () => {
 });
 
 describe("process identity", () => {
+  const at = useFolder();
+
   it("knows this process, and that a number without a process has none", async () => {
     assert.ok(isRunning({ pid: process.pid, startToken: startTokenOf(process.pid) ?? "" }));
     const child = spawn(process.execPath, ["-e", ""], { stdio: "ignore" });
@@ -164,15 +163,10 @@ describe("process identity", () => {
   });
 
   it("knows a process by its program and the very file that it was started with, by whatever name", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "rhea-process-"));
-    const [file, copy, link] = ["own.yaml", "copy.yaml", "link.yaml"].map((name) => join(folder, name)) as [
-      string,
-      string,
-      string,
-    ];
+    const [file, copy, link] = [at("own.yaml"), at("copy.yaml"), at("link.yaml")];
     for (const path of [file, copy]) writeFileSync(path, "name: a\n");
     symlinkSync(file, link);
-    const program = join(folder, "rhea-store.js");
+    const program = at("rhea-store.js");
     writeFileSync(program, "console.log(1); setInterval(() => {}, 1000)");
     assert.equal(findProcess(program, file), undefined);
     const child = spawn(process.execPath, [program, "--config", file]);
@@ -182,11 +176,10 @@ describe("process identity", () => {
       assert.equal(findProcess(program, file)?.pid, child.pid);
       assert.equal(findProcess("/elsewhere/rhea-store.js", link)?.pid, child.pid);
       assert.equal(findProcess(program, copy), undefined);
-      assert.equal(findProcess(join(folder, "rhea-pd.js"), file), undefined);
+      assert.equal(findProcess(at("rhea-pd.js"), file), undefined);
     } finally {
       child.kill("SIGKILL");
       await ended;
-      rmSync(folder, { recursive: true });
     }
   });
 });

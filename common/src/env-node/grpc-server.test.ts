@@ -86,6 +86,19 @@ describe("a gRPC server", () => {
     while ((await ask()) === "SERVER_BUSY");
   });
 
+  it("never refuses a call that may have changed something because other answers came first", async () => {
+    const count = 20;
+    const handled = new EventEmitter().setMaxListeners(count);
+    answer = async () => {
+      const all = once(handled, "all");
+      if (handled.listenerCount("all") === count) handled.emit("all");
+      await all;
+      return "x".repeat(1 << 20);
+    };
+    const answers = await Promise.all(Array.from({ length: count }, ask));
+    assert.deepEqual(new Set(answers.map(({ length }) => length)), new Set([1 << 20]));
+  });
+
   it("spreads a burst of a client's calls over many turns, and answers all", async () => {
     const seen = { inThisTurn: 0, most: 0 };
     answer = () => {

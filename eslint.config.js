@@ -116,10 +116,7 @@ const functionLength = {
 };
 
 /** Files with functions that are still too long. Nothing is added here. */
-const TOO_LONG = [
-  "sim/src/kubernetes/api-server/simulated-watch.ts",
-  "sim/src/world/{admin-faults,clients,consensus-checker,nemesis,sim-process,sim-world,site-faults,two-clusters}.ts",
-];
+const TOO_LONG = ["sim/src/kubernetes/api-server/simulated-watch.ts"];
 
 export default defineConfig(
   globalIgnores(["**/dist/", "**/gen/", "coverage/", ".cache/", ".rhea/"]),

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { RheaClusterSpec } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { isSame } from "../kubernetes/api-server/json.js";
-import { createClients, type Clients } from "../world/clients.js";
+import { Clients } from "../world/clients.js";
 import { createUntil, type Until } from "../world/progress.js";
 import type { WorldReport } from "../world/sim-world.js";
 import { compareReplicas, isConverged } from "../world/world-checks.js";
@@ -58,12 +58,12 @@ export async function runClusterWorld(
     invariants.checkState();
   };
   queue.plan(1_000, watch);
-  const clients = createClients({
+  const clients = new Clients({
     queue,
     random,
     net: { processNet: (name, time) => network.attach(name, "outside", time) },
     pd: PD,
-    count: 3,
+    clientCount: 3,
     pauseMs: 1_500,
     timeoutMs: 1_000,
     backoffMs: 12_000,

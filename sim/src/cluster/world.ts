@@ -13,7 +13,7 @@ import { Machines } from "../kubernetes/nodes/machines.js";
 import { PodNetwork } from "../kubernetes/nodes/pod-network.js";
 import { Volumes } from "../kubernetes/nodes/volumes.js";
 import { timestampOf } from "../kubernetes/timestamp.js";
-import { createConsensusChecker } from "../world/consensus-checker.js";
+import { ConsensusChecker } from "../world/consensus-checker.js";
 import { FINAL, isPlannedFault } from "../world/sim-process.js";
 import { Census } from "./census.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL, NAMESPACE, SYSTEM } from "./names.js";
@@ -26,7 +26,7 @@ export class World {
   readonly queue = new EventQueue();
   readonly server = new ApiServer(() => timestampOf(this.queue.nowMs));
   readonly census = new Census();
-  readonly safety = createConsensusChecker();
+  readonly safety = new ConsensusChecker();
   readonly random: SimRandom;
   readonly net: SimNet;
   readonly network: PodNetwork;

@@ -1,16 +1,12 @@
 /** Harm that no process may survive unnoticed: a flipped bit, a disk that is gone, an older image brought back. */
-import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { RaftProcess } from "./raft-process.js";
+import type { RaftStage } from "./raft-stage.js";
 
-export interface HarmSetting {
-  readonly queue: EventQueue;
-  readonly random: SimRandom;
-  readonly stores: () => readonly RaftProcess[];
+export interface HarmSetting extends RaftStage {
   /** Whether all is well but for this, so that what is left can mend it. */
   readonly isWell: () => boolean;
   /** Whether a running store has spoken with another's present life. */
   readonly hasMet: (store: RaftProcess, other: RaftProcess) => boolean;
-  readonly mark: (name: string) => void;
 }
 
 /** Frames written after a flipped byte at least: the newest two may be cut without a word, as a crash tears them. */
@@ -18,69 +14,60 @@ const FRAMES_AFTER_FLIP = 4;
 /** How long a store with an older image tries to take part. */
 const OUTLAW_MS = 500;
 
-/** Harms the disk of `store`, which runs, and restarts it. */
-export function disturbDisk(setting: HarmSetting, kind: "flipBit" | "loseDisk" | "oldImage", store: RaftProcess): void {
-  if (kind === "flipBit") flipBit(setting, store);
-  else if (kind === "loseDisk") loseDisk(setting, store);
-  else bringBackOldImage(setting, store);
-}
+/** Harms the disk of a store that runs, and restarts it. */
+export type DiskHarm = (setting: HarmSetting, store: RaftProcess) => void;
 
-function flipBit({ queue, random, mark }: HarmSetting, store: RaftProcess): void {
+export function flipBit({ random, count }: HarmSetting, store: RaftProcess): void {
   const syncs = store.log?.stats().syncs ?? 0;
   const safe = store.syncedSizes.findLast((size) => size.syncs + FRAMES_AFTER_FLIP <= syncs);
   if (safe === undefined || safe.bytes < 8 || store.disk.sizeOf(safe.path) < safe.bytes) return;
   store.isDamaged = true;
   store.kill();
   store.disk.flipBit(safe.path, random.int(safe.bytes));
-  mark("flipBit");
-  queue.plan(random.between(20, 300), () => store.start());
+  count("flipBit");
+  store.startLater(20, 300);
 }
 
-function loseDisk({ queue, random, mark }: HarmSetting, store: RaftProcess): void {
+export function loseDisk({ count }: HarmSetting, store: RaftProcess): void {
   store.isDamaged = true;
   store.crash();
   store.disk.wipe();
-  mark("loseDisk");
-  queue.plan(random.between(20, 300), () => store.start());
+  count("loseDisk");
+  store.startLater(20, 300);
 }
 
 /**
  * An image is taken, two more lives go by, then the image comes back. PD refuses it; where it starts all the same (PD cannot be asked),
  * the other stores must: they have met the newer life.
  */
-function bringBackOldImage(setting: HarmSetting, store: RaftProcess): void {
-  const { queue, random, mark } = setting;
+export function bringBackOldImage(setting: HarmSetting, store: RaftProcess): void {
+  const { queue, random, later, count } = setting;
   const bringBack = store.disk.image();
   const isFree = (): boolean => store.host !== undefined && !store.isDamaged && !store.isLost;
-  const restart = (delayMs: number): void => {
-    queue.plan(delayMs, () => store.start());
-  };
-  queue.plan(random.between(100, 600), () => {
+  const restart = (): void => {
     if (!isFree()) return;
     store.kill();
-    restart(5);
+    queue.plan(5, () => store.start());
+  };
+  later(100, 600, () => {
+    if (!isFree()) return;
     // One life or two that the image does not know; each speaks with everybody.
-    if (random.chance(0.5))
-      queue.plan(100, () => {
-        if (!isFree()) return;
-        store.kill();
-        restart(5);
-      });
+    restart();
+    if (random.chance(0.5)) queue.plan(100, restart);
     queue.plan(200, () => {
       for (const node of store.host?.groups() ?? []) node.campaign();
     });
-    queue.plan(random.between(250, 450), () => {
+    later(250, 450, () => {
       if (!isFree() || !setting.isWell()) return;
       const others = setting.stores().filter((other) => other !== store);
       const isKnown = others.every((other) => other.isUp && setting.hasMet(other, store));
       store.isDamaged = true;
       store.isOutlaw = isKnown && random.chance(0.7);
-      mark(store.isOutlaw ? "outlaw" : "oldImage");
+      count(store.isOutlaw ? "outlaw" : "oldImage");
       store.crash();
       bringBack();
-      restart(random.between(5, 100));
-      if (!store.isOutlaw) return;
-      queue.plan(OUTLAW_MS, () => banish(store));
+      store.startLater(5, 100);
+      if (store.isOutlaw) queue.plan(OUTLAW_MS, () => banish(store));
     });
   });
 }

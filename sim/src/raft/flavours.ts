@@ -1,14 +1,12 @@
 /** What kind of world a seed makes: sizes, times, and which harm is common in it. */
 import type { SimRandom } from "@rhea/testkit";
+import type { RangeMs } from "../world/stage.js";
+import type { Workload } from "./raft-clients.js";
 import type { FaultWeights } from "./raft-nemesis.js";
 import type { ProcessShape } from "./raft-process.js";
 
-/** What a world is mostly about. */
-export type Flavour =
-  "mixed" | "terms" | "figureEight" | "reads" | "members" | "joint" | "snapshots" | "disks" | "crashes";
-
-/** All flavours; a seed takes one of them. */
-export const FLAVOURS: readonly Flavour[] = [
+/** What a world is mostly about; a seed takes one of them. */
+export const FLAVOURS = [
   "mixed",
   "terms",
   "figureEight",
@@ -18,7 +16,8 @@ export const FLAVOURS: readonly Flavour[] = [
   "snapshots",
   "disks",
   "crashes",
-];
+] as const;
+export type Flavour = (typeof FLAVOURS)[number];
 
 /** The shape of one world. */
 export interface WorldShape {
@@ -27,7 +26,7 @@ export interface WorldShape {
   readonly groups: number;
   readonly replicas: number;
   readonly chaosMs: number;
-  readonly restMs: readonly [from: number, to: number];
+  readonly restMs: RangeMs;
   readonly weights: FaultWeights;
   /** Whether figure 8 is played again and again. */
   readonly scenes: boolean;
@@ -39,12 +38,7 @@ export interface WorldShape {
   /** Chance that a store loses power between the install record of a snapshot and its installation. */
   readonly crashAtInstallRatio: number;
   readonly process: ProcessShape;
-  readonly clients: {
-    readonly clients: number;
-    readonly keysPerGroup: number;
-    readonly pauseMs: number;
-    readonly readRatio: number;
-  };
+  readonly clients: Workload;
 }
 
 const NETWORK: FaultWeights = { isolate: 2, isolateLeader: 2, halves: 2, oneWay: 2, partial: 2, reset: 2, loss: 3 };
@@ -53,7 +47,7 @@ const MEMBERS: FaultWeights = { addLearner: 3, promote: 4, remove: 2, change: 3,
 const DISKS: FaultWeights = { slowDisk: 2, diskError: 2 };
 const HARM: FaultWeights = { flipBit: 2, loseDisk: 1, oldImage: 2 };
 
-const PACES: readonly (readonly [number, number])[] = [
+const PACES: readonly RangeMs[] = [
   [5, 120],
   [10, 250],
   [20, 500],

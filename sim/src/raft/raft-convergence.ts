@@ -13,7 +13,7 @@ export function whatIsMissing(
   const down = stores.find((store) => store.host === undefined);
   if (down !== undefined) return `store ${down.storeId} is not up`;
   for (const groupId of groups) {
-    const leader = stores.find((store) => store.host?.group(groupId)?.isLeader === true)?.host?.group(groupId);
+    const leader = stores.find((store) => store.leads(groupId))?.host?.group(groupId);
     if (leader === undefined) return `group ${groupId} has no leader: ${describe(stores, groupId)}`;
     const { lastIndex, committed, applied, confState, peers, error } = leader.status();
     if (error !== undefined) return `group ${groupId}: its leader failed: ${error.message}`;

@@ -5,6 +5,7 @@
 import { RheaError } from "@rhea/common";
 import type { ConfState, PeerInfo, RaftNode } from "@rhea/raft";
 import type { RaftProcess } from "./raft-process.js";
+import type { RaftStage } from "./raft-stage.js";
 
 /** The newest committed configuration of a group. */
 export interface KnownMembers {
@@ -13,16 +14,11 @@ export interface KnownMembers {
   readonly peers: readonly PeerInfo[];
 }
 
-export interface JanitorSetting {
-  readonly groups: readonly number[];
+export interface JanitorSetting extends RaftStage {
   /** Voters that each group is to have. */
   readonly replicas: number;
-  nowMs(): number;
-  stores(): readonly RaftProcess[];
   /** Puts a new store with an empty disk in the place of a lost one. */
   replace(store: RaftProcess): void;
-  newPeerId(): number;
-  mark(name: string): void;
 }
 
 const PATIENCE_MS = 600;
@@ -43,7 +39,7 @@ export class Janitor {
     for (const store of this.#setting.stores()) {
       this.#retire(store);
       if (!store.isLost || store.isUp) continue;
-      this.#setting.mark("storeReplaced");
+      this.#setting.count("storeReplaced");
       this.#setting.replace(store);
     }
     for (const groupId of this.#setting.groups) this.#mend(groupId, isTidying);
@@ -69,7 +65,8 @@ export class Janitor {
 
   /** Whether nothing is lost, condemned or half replaced. */
   get isTidy(): boolean {
-    if (this.#condemnedHere() || this.#setting.stores().some((store) => store.isLost || store.isOutlaw)) return false;
+    if (this.#setting.stores().some((store) => store.isLost || store.isOutlaw || store.condemned.size > 0))
+      return false;
     return this.#setting.groups.every((groupId) => {
       const members = this.#known.get(groupId);
       if (members === undefined) return true;
@@ -104,21 +101,17 @@ export class Janitor {
     return nodes.toSorted((a, b) => b.term - a.term)[0];
   }
 
-  #storeOf(storeId: number): RaftProcess | undefined {
-    return this.#setting.stores().find((store) => store.storeId === storeId);
-  }
-
   /** Whether a member can never take part again. */
   #isGone(groupId: number, { storeId }: PeerInfo): boolean {
-    const store = this.#storeOf(storeId);
+    const store = this.#setting.stores().find((each) => each.storeId === storeId);
     return store === undefined || store.isLost || store.condemned.has(groupId);
   }
 
   #attempt(groupId: number, name: string, call: Promise<void>): void {
-    this.#busy.set(groupId, this.#setting.nowMs() + PATIENCE_MS);
+    this.#busy.set(groupId, this.#setting.queue.nowMs + PATIENCE_MS);
     call
       .then(
-        () => this.#setting.mark(name),
+        () => this.#setting.count(name),
         () => undefined,
       )
       .finally(() => {
@@ -126,14 +119,10 @@ export class Janitor {
       });
   }
 
-  #condemnedHere(): boolean {
-    return this.#setting.stores().some((store) => store.condemned.size > 0);
-  }
-
   /** Brings a group one step nearer to what it should be. */
   #mend(groupId: number, isTidying: boolean): void {
     const leader = this.#leaderOf(groupId);
-    if (leader === undefined || this.#setting.nowMs() < (this.#busy.get(groupId) ?? 0)) return;
+    if (leader === undefined || this.#setting.queue.nowMs < (this.#busy.get(groupId) ?? 0)) return;
     const { progress, confState } = leader.status();
     if (confState.votersOutgoing.length > 0) return;
     const peers = leader.listPeers();
@@ -198,11 +187,10 @@ export class Janitor {
         lifecycle.peerId === 0
           ? peers.some(({ storeId }) => storeId === store.storeId)
           : [...conf.voters, ...conf.votersOutgoing, ...conf.learners].includes(lifecycle.peerId);
-      if (isMember && lifecycle.state === "live") continue;
       if (isMember || peers.some(({ peerId }) => peerId === lifecycle.peerId) || !this.#isSettled(groupId, members))
         continue;
-      if (lifecycle.state === "condemned") this.#setting.mark("condemnedReplaced");
-      this.#setting.mark("peerDestroyed");
+      if (lifecycle.state === "condemned") this.#setting.count("condemnedReplaced");
+      this.#setting.count("peerDestroyed");
       store.destroyPeer(groupId, index);
     }
   }

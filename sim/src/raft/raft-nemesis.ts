@@ -1,63 +1,28 @@
 /** Does the harm in raft worlds: faults of network, disk, clock and process, and changes of membership, each undone after a while. */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo, RaftNode } from "@rhea/raft";
-import type { EventQueue, Link, SimNet, SimRandom, Walls } from "@rhea/testkit";
-import { disturbDisk } from "./disk-harm.js";
+import type { Link } from "@rhea/testkit";
+import type { RangeMs } from "../world/stage.js";
+import { bringBackOldImage, flipBit, loseDisk, type DiskHarm } from "./disk-harm.js";
 import type { Janitor } from "./raft-janitor.js";
 import type { RaftProcess } from "./raft-process.js";
+import type { RaftStage } from "./raft-stage.js";
 
-/** What can be done. */
-export type RaftFault =
-  | "crash"
-  | "kill"
-  | "killLeader"
-  | "powerFailure"
-  | "restartAll"
-  | "move"
-  | "pause"
-  | "clockJump"
-  | "isolate"
-  | "isolateLeader"
-  | "minority"
-  | "learnersOnly"
-  | "halves"
-  | "oneWay"
-  | "partial"
-  | "reset"
-  | "loss"
-  | "slowDisk"
-  | "diskError"
-  | "flipBit"
-  | "loseDisk"
-  | "oldImage"
-  | "transfer"
-  | "transferCut"
-  | "addLearner"
-  | "promote"
-  | "remove"
-  | "change";
+type RaftFault = keyof typeof FAULTS;
 
 /** How often each fault comes, relative to the others. */
 export type FaultWeights = Readonly<Partial<Record<RaftFault, number>>>;
 
 /** What a nemesis may touch. */
-export interface RaftNemesisSetting {
-  readonly queue: EventQueue;
-  readonly random: SimRandom;
-  readonly net: SimNet;
-  readonly walls: Walls;
+export interface RaftNemesisSetting extends RaftStage {
   readonly janitor: Janitor;
-  readonly groups: readonly number[];
   readonly weights: FaultWeights;
   /** Virtual ms between faults. */
-  readonly restMs: readonly [from: number, to: number];
-  readonly stores: () => readonly RaftProcess[];
+  readonly restMs: RangeMs;
   /** Whether a running store has spoken with another's present life. */
   readonly hasMet: (store: RaftProcess, other: RaftProcess) => boolean;
-  newPeerId(): number;
   /** Gives a store another address from its next start on. */
   move(storeId: number): void;
-  readonly mark: (name: string) => void;
 }
 
 const LOOK_EVERY_MS = 0.3;
@@ -68,7 +33,7 @@ const SHRINKING_MS = 600;
 /** Picks faults by weight and does them, with the moves that they share. */
 export class RaftNemesis {
   readonly setting: RaftNemesisSetting;
-  #isActive = false;
+  isActive = false;
   /** When a change was last asked for that may leave fewer voters. */
   shrunkAtMs = -Infinity;
   readonly #pairs: [RaftFault, number][];
@@ -80,18 +45,14 @@ export class RaftNemesis {
     this.#total = this.#pairs.reduce((sum, [, weight]) => sum + weight, 0);
   }
 
-  get isActive(): boolean {
-    return this.#isActive;
-  }
-
   start(): void {
-    this.#isActive = true;
+    this.isActive = true;
     this.#tick();
   }
 
   /** Ends all harm: starts what is down, heals network and disks. */
   stop(): void {
-    this.#isActive = false;
+    this.isActive = false;
     Object.assign(this.setting.net.faults, {
       lossRatio: 0,
       duplicateRatio: 0,
@@ -101,15 +62,10 @@ export class RaftNemesis {
     });
     this.setting.walls.raze();
     const mend = (): void => {
-      for (const store of this.stores()) {
-        store.disk.slowByMs = 0;
-        store.disk.failNext("write", "EIO", 0);
-        store.disk.failNext("datasync", "EIO", 0);
-        store.start();
-      }
+      for (const store of this.stores()) store.heal();
       // What a planned restart still takes down comes back by its own plan, or by this.
-      this.later(400, 400, () => {
-        if (!this.#isActive) mend();
+      this.setting.later(400, 400, () => {
+        if (!this.isActive) mend();
       });
     };
     mend();
@@ -120,7 +76,7 @@ export class RaftNemesis {
     const fall = (): void => {
       if (how === "kill") store.kill();
       else store.crash();
-      this.later(20, 700, () => store.start());
+      store.startLater(20, 700);
     };
     if (how === "crash" && this.setting.random.chance(0.6)) this.#whenWriting(store, fall);
     else fall();
@@ -128,17 +84,14 @@ export class RaftNemesis {
 
   /** Cuts one store off for a while. */
   cutOff(store: RaftProcess, fromMs: number, toMs: number): void {
-    this.later(fromMs, toMs, this.setting.walls.raiseAround(store.node, this.nodes()));
+    this.setting.later(fromMs, toMs, this.setting.walls.raiseAround(store.node, this.nodes()));
   }
 
   /** Cuts some stores off from all the others for a while. */
   divide(side: readonly string[], fromMs: number, toMs: number): void {
     const others = this.nodes().filter((node) => !side.includes(node));
-    this.raiseFor(
-      side.flatMap((a) => others.flatMap((b) => between(a, b))),
-      fromMs,
-      toMs,
-    );
+    const lowers = side.map((node) => this.setting.walls.raiseAround(node, others));
+    this.setting.later(fromMs, toMs, () => lowers.forEach((lower) => lower()));
   }
 
   stores(): readonly RaftProcess[] {
@@ -147,10 +100,6 @@ export class RaftNemesis {
 
   nodes(): string[] {
     return this.stores().map(({ node }) => node);
-  }
-
-  later(fromMs: number, toMs: number, run: () => void): void {
-    this.setting.queue.plan(this.setting.random.between(fromMs, toMs), run);
   }
 
   /** At most a minority is down by harm, but for what hits all. */
@@ -162,42 +111,41 @@ export class RaftNemesis {
   }
 
   leading(): { readonly store: RaftProcess; readonly node: RaftNode } | undefined {
-    const { random, groups } = this.setting;
+    const { random, groups, pickAny } = this.setting;
     const groupId = random.pick(groups);
     const found = this.#up().flatMap((store) => {
       const node = store.host?.group(groupId);
       return node?.isLeader === true ? [{ store, node }] : [];
     });
-    return found.length === 0 ? undefined : random.pick(found);
+    return pickAny(found);
   }
 
   victim(): RaftProcess {
-    const running = this.#up();
-    return running.length === 0 ? this.setting.random.pick(this.stores()) : this.setting.random.pick(running);
+    return this.setting.pickAny(this.#up()) ?? this.setting.random.pick(this.stores());
   }
 
   /** A refused administrative call is no finding: leaders move, other changes run. */
   attempt(name: string, make: () => Promise<void>): void {
-    const { mark } = this.setting;
+    const { count } = this.setting;
     const call = (async () => {
       await make();
     })();
     call.then(
-      () => mark(name),
+      () => count(name),
       (error: unknown) => {
-        mark(`${name}Refused`);
-        if (RheaError.from(error).code === "TRANSFER_FAILED") mark("transferAborted");
+        count(`${name}Refused`);
+        if (RheaError.from(error).code === "TRANSFER_FAILED") count("transferAborted");
       },
     );
   }
 
   raiseFor(links: readonly Link[], fromMs: number, toMs: number): void {
-    this.later(fromMs, toMs, this.setting.walls.raise(links));
+    this.setting.later(fromMs, toMs, this.setting.walls.raise(links));
   }
 
   freeStore(peers: readonly PeerInfo[]): RaftProcess | undefined {
     const free = this.#up().filter((store) => peers.every(({ storeId }) => storeId !== store.storeId));
-    return free.length === 0 ? undefined : this.setting.random.pick(free);
+    return this.setting.pickAny(free);
   }
 
   transfer(isCut: boolean): void {
@@ -210,21 +158,8 @@ export class RaftNemesis {
   }
 
   /** Destroys something on one disk: only while all is well otherwise, so that what is left can always mend it. */
-  harmDisk(kind: "flipBit" | "loseDisk" | "oldImage"): void {
-    const { queue, random, mark } = this.setting;
-    if (this.#isWell())
-      disturbDisk(
-        {
-          queue,
-          random,
-          stores: () => this.stores(),
-          hasMet: this.setting.hasMet,
-          isWell: () => this.#isWell(),
-          mark,
-        },
-        kind,
-        this.victim(),
-      );
+  harmDisk(harm: DiskHarm): void {
+    if (this.#isWell()) harm({ ...this.setting, isWell: () => this.#isWell() }, this.victim());
   }
 
   /** Two voters of which one is lost can never be mended, whichever came first. */
@@ -267,144 +202,138 @@ export class RaftNemesis {
   }
 
   #tick(): void {
-    if (!this.#isActive) return;
+    if (!this.isActive) return;
     FAULTS[this.#pickFault()](this, this.setting);
-    this.later(this.setting.restMs[0], this.setting.restMs[1], () => this.#tick());
+    this.setting.later(...this.setting.restMs, () => this.#tick());
   }
 }
 
-const FAULTS: Readonly<Record<RaftFault, (n: RaftNemesis, setting: RaftNemesisSetting) => void>> = {
-  crash: (n, { mark }) => {
+const FAULTS = {
+  crash: (n, { count }) => {
     if (!n.mayTakeDown()) return;
     n.strike(n.victim(), "crash");
-    mark("crash");
+    count("crash");
   },
-  kill: (n, { mark }) => {
+  kill: (n, { count }) => {
     if (!n.mayTakeDown()) return;
     n.strike(n.victim(), "kill");
-    mark("kill");
+    count("kill");
   },
-  killLeader: (n, { random, mark }) => {
+  killLeader: (n, { random, count }) => {
     const at = n.leading();
     if (at === undefined || !n.mayTakeDown()) return;
     n.strike(at.store, random.chance(0.5) ? "kill" : "crash");
-    mark("killLeader");
+    count("killLeader");
   },
-  powerFailure: (n, { mark }) => {
+  powerFailure: (n, { count }) => {
     if (n.stores().some((store) => store.isOutlaw)) return;
     for (const store of n.stores()) {
       store.crash();
-      n.later(20, 300, () => store.start());
+      store.startLater(20, 300);
     }
-    mark("powerFailure");
+    count("powerFailure");
   },
-  restartAll: (n, { mark }) => {
+  restartAll: (n, { later, count }) => {
     if (n.stores().some((store) => store.isOutlaw)) return;
     for (const store of n.stores())
-      n.later(0, 200, () => {
+      later(0, 200, () => {
         store.kill();
-        n.later(5, 150, () => store.start());
+        store.startLater(5, 150);
       });
-    mark("restartAll");
+    count("restartAll");
   },
-  move: (n, { mark }) => {
+  move: (n, { count }) => {
     if (!n.mayTakeDown()) return;
     const store = n.victim();
     n.setting.move(store.storeId);
     n.strike(store, "kill");
-    mark("addressChange");
+    count("addressChange");
   },
-  pause: (n, { random, mark }) => {
+  pause: (n, { random, count }) => {
     n.victim().pause(random.between(20, 500));
-    mark("pause");
+    count("pause");
   },
-  clockJump: (n, { random, mark }) => {
+  clockJump: (n, { random, count }) => {
     n.victim().jumpWall(random.between(-600_000, 600_000));
-    mark("clockJump");
+    count("clockJump");
   },
-  isolate: (n, { mark }) => {
+  isolate: (n, { count }) => {
     n.cutOff(n.victim(), 50, 600);
-    mark("partition");
+    count("partition");
   },
-  isolateLeader: (n, { mark }) => {
+  isolateLeader: (n, { count }) => {
     const at = n.leading();
     if (at === undefined) return;
     n.cutOff(at.store, 100, 600);
-    mark("partition");
+    count("partition");
   },
-  minority: (n, { random, mark }) => {
+  minority: (n, { random, count }) => {
     const at = n.leading();
     if (at === undefined) return;
     const peers = at.node.listPeers().filter(({ peerId }) => peerId !== at.node.peerId);
     if (peers.length < 3) return;
     // A leader that still hears from somebody, and from too few.
     n.divide([at.store.node, `s${random.pick(peers).storeId}`], 150, 500);
-    mark("minority");
+    count("minority");
   },
-  learnersOnly: (n, { mark }) => {
+  learnersOnly: (n, { count }) => {
     const at = n.leading();
     const learners = at?.node.listPeers().filter(({ role }) => role === "learner") ?? [];
     if (at === undefined || learners.length === 0) return;
     n.divide([at.store.node, ...learners.map(({ storeId }) => `s${storeId}`)], 150, 500);
-    mark("leaderAloneWithLearners");
+    count("leaderAloneWithLearners");
   },
-  halves: (n, { random, mark }) => {
-    const all = n.nodes();
-    n.divide(
-      all.filter(() => random.chance(0.5)),
-      50,
-      500,
-    );
-    mark("halves");
+  halves: (n, { random, count }) => {
+    const side = n.nodes().filter(() => random.chance(0.5));
+    n.divide(side, 50, 500);
+    count("halves");
   },
-  oneWay: (n, { random, mark }) => {
+  oneWay: (n, { random, count }) => {
     n.raiseFor([[n.victim().node, random.pick(n.stores()).node]], 50, 600);
-    mark("oneWay");
+    count("oneWay");
   },
-  partial: (n, { random, mark }) => {
+  partial: (n, { random, count }) => {
     const all = n.nodes();
     const links = all.flatMap((a) => all.flatMap((b): Link[] => (a !== b && random.chance(0.3) ? [[a, b]] : [])));
     n.raiseFor(links, 50, 400);
-    mark("partialPartition");
+    count("partialPartition");
   },
-  reset: (n, { random, net, mark }) => {
+  reset: (n, { random, net, count }) => {
     net.reset(n.victim().node, random.pick(n.stores()).node);
-    mark("reset");
+    count("reset");
   },
-  loss: (n, { random, net, mark }) => {
+  loss: (_, { random, net, later, count }) => {
     Object.assign(net.faults, {
       lossRatio: random.fraction() * 0.3,
       duplicateRatio: random.fraction() * 0.2,
       reorderRatio: random.fraction() * 0.2,
       tailRatio: random.fraction() * 0.2,
     });
-    mark("loss");
-    n.later(200, 1_000, () => {
+    count("loss");
+    later(200, 1_000, () => {
       Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0, tailRatio: 0.01 });
     });
   },
-  slowDisk: (n, { random, mark }) => {
+  slowDisk: (n, { random, later, count }) => {
     const { disk } = n.victim();
     disk.slowByMs = random.between(2, 80);
-    mark("slowDisk");
-    n.later(100, 800, () => {
-      disk.slowByMs = 0;
-    });
+    count("slowDisk");
+    later(100, 800, () => (disk.slowByMs = 0));
   },
-  diskError: (n, { random, mark }) => {
+  diskError: (n, { random, later, count }) => {
     if (!n.mayTakeDown()) return;
     const store = n.victim();
     const kind = random.chance(0.5) ? "write" : "datasync";
     store.disk.failNext(kind, random.chance(0.5) ? "EIO" : "ENOSPC", 1);
-    mark(kind === "write" ? "diskError" : "failedSync");
-    n.later(100, 400, () => {
+    count(kind === "write" ? "diskError" : "failedSync");
+    later(100, 400, () => {
       store.disk.failNext(kind, "EIO", 0);
       store.start();
     });
   },
-  flipBit: (n) => n.harmDisk("flipBit"),
-  loseDisk: (n) => n.harmDisk("loseDisk"),
-  oldImage: (n) => n.harmDisk("oldImage"),
+  flipBit: (n) => n.harmDisk(flipBit),
+  loseDisk: (n) => n.harmDisk(loseDisk),
+  oldImage: (n) => n.harmDisk(bringBackOldImage),
   transfer: (n) => n.transfer(false),
   transferCut: (n) => n.transfer(true),
   addLearner: (n) => {
@@ -414,14 +343,14 @@ const FAULTS: Readonly<Record<RaftFault, (n: RaftNemesis, setting: RaftNemesisSe
     const peer: PeerInfo = { peerId: n.setting.newPeerId(), storeId: free.storeId, role: "learner" };
     n.attempt("learnerAdded", () => at.node.addPeer(peer));
   },
-  promote: (n, { walls, mark }) => {
+  promote: (n, { walls, count }) => {
     const at = n.leading();
     const learner = at?.node.listPeers().find(({ role }) => role === "learner");
     if (at === undefined || learner === undefined) return;
     const isDivided = !walls.isClear;
     n.attempt("promoted", async () => {
       await at.node.addPeer({ ...learner, role: "voter" });
-      if (isDivided) mark("promotedWhileDivided");
+      if (isDivided) count("promotedWhileDivided");
     });
   },
   remove: (n, { queue, random }) => {
@@ -446,11 +375,4 @@ const FAULTS: Readonly<Record<RaftFault, (n: RaftNemesis, setting: RaftNemesisSe
     n.shrunkAtMs = queue.nowMs;
     n.attempt("changePeers", () => at.node.changePeers(next));
   },
-};
-
-function between(a: string, b: string): Link[] {
-  return [
-    [a, b],
-    [b, a],
-  ];
-}
+} satisfies Record<string, (nemesis: RaftNemesis, setting: RaftNemesisSetting) => void>;

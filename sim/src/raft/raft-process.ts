@@ -1,36 +1,10 @@
 /** One store of a raft world: the real host, log and transport on a virtual disk, network and clock; can crash, come back, be lost. */
-import {
-  EMPTY_BYTES,
-  InvariantError,
-  readWholeFile,
-  replaceFile,
-  RheaError,
-  silentLogger,
-  type Disk,
-  type Logger,
-} from "@rhea/common";
-import {
-  createRaftHost,
-  openLog,
-  type HostLimits,
-  type PeerInfo,
-  type RaftHost,
-  type RaftHostOptions,
-  type RaftObserver,
-  type RaftLog,
-} from "@rhea/raft";
-import type { ConfState } from "@rhea/raft";
-import {
-  createProcessTime,
-  createSimDisk,
-  pickPace,
-  type EventQueue,
-  type ProcessTime,
-  type SimDisk,
-  type SimNet,
-  type SimRandom,
-} from "@rhea/testkit";
+import { EMPTY_BYTES, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
+import { createRaftHost, openLog } from "@rhea/raft";
+import type { ConfState, HostLimits, PeerInfo, RaftHost, RaftLog, RaftObserver } from "@rhea/raft";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
+import { FINAL, isPlannedFault, SimProcess, type Life } from "../world/sim-process.js";
+import type { RangeMs, Stage } from "../world/stage.js";
 import { emptyState, loadState, RegisterMachine, removeState, type RegisterState } from "./register-machine.js";
 import { LogAccount } from "./watched-log.js";
 
@@ -41,22 +15,18 @@ export interface ProcessShape {
   readonly cacheBytes: number;
   /** Chance that a batch takes a while to apply. */
   readonly slowApplyRatio: number;
-  readonly persistMs: readonly [from: number, to: number];
+  readonly persistMs: RangeMs;
   /** Clocks run at 1 - drift to 1 + drift. */
   readonly driftRatio: number;
 }
 
 /** What all stores of a world share. */
-export interface RaftSetting {
-  readonly queue: EventQueue;
-  readonly random: SimRandom;
-  readonly net: SimNet;
+export interface RaftSetting extends Stage {
   readonly checker: ConsensusChecker;
   readonly shape: ProcessShape;
-  readonly logger: Logger | undefined;
   /** Groups of the first day, and their members. */
   readonly initialGroups: readonly { readonly groupId: number; readonly peers: readonly PeerInfo[] }[];
-  addressOf(storeId: number): string | undefined;
+  addressOf(storeId: number): string;
   /** Plays PD at a boot: throws STALE_IDENTITY for a life below the newest seen. */
   register(storeId: number, incarnation: number): void;
   onLeader(store: RaftProcess, groupId: number, term: number): void;
@@ -67,146 +37,128 @@ export interface RaftSetting {
   onInstall(store: RaftProcess): void;
   onAnswer(context: unknown): void;
   onDropped(context: unknown, error: RheaError): void;
-  /** A refusal to start, or to go on, that damage on purpose explains. */
-  onRefused(store: RaftProcess, error: RheaError): void;
-  onViolation(error: Error): void;
-  /** Something rare happened. */
-  mark(name: string): void;
 }
 
-type ProcessNet = ReturnType<SimNet["processNet"]>;
-
-/** A planned fault of the disk stops the process, as it should. */
-function isPlannedFault(error: unknown): boolean {
-  for (let at = error; at instanceof Error; at = at.cause)
-    if ("code" in at && (at.code === "EIO" || at.code === "ENOSPC")) return true;
-  return false;
+/** What one life has opened. */
+interface Running {
+  readonly life: Life;
+  readonly host: RaftHost;
+  readonly log: RaftLog;
+  readonly machines: Map<number, RegisterMachine>;
 }
 
-/** What damage on purpose explains. */
-function isRefusal(error: unknown): boolean {
-  const { code } = RheaError.from(error);
-  return code === "CORRUPTION" || code === "DISK_LOST" || code === "STALE_IDENTITY";
-}
-
-/** A store that can be killed and started again. */
-export class RaftProcess {
-  readonly #setting: RaftSetting;
+export class RaftProcess extends SimProcess<Running> {
   readonly storeId: number;
-  readonly node: string;
-  readonly disk: SimDisk;
   readonly account: LogAccount;
-  #time: ProcessTime | undefined;
-  #processNet: ProcessNet | undefined;
-  #host: RaftHost | undefined;
-  #log: RaftLog | undefined;
-  #machines = new Map<number, RegisterMachine>();
-  #condemned = new Set<number>();
-  #syncedSizes: { syncs: number; path: string; bytes: number }[] = [];
+  /** Groups that may not start here. */
+  condemned = new Set<number>();
+  /** Frames synced by the running process, and the size of its newest segment then; oldest first. */
+  syncedSizes: { readonly syncs: number; readonly path: string; readonly bytes: number }[] = [];
   /** Its disk was damaged, replaced or set back on purpose: it may refuse, but must not lie. */
   isDamaged = false;
   /** Runs from an older image: nobody may listen to it, so that nothing it does counts. */
   isOutlaw = false;
-  /** Refused for good: to be replaced. */
-  isLost = false;
+  readonly #setting: RaftSetting;
   #wasBorn = false;
-  #life = 0;
 
   constructor(setting: RaftSetting, storeId: number) {
+    super(setting, `s${storeId}`, setting.shape.driftRatio);
     this.#setting = setting;
     this.storeId = storeId;
-    this.node = `s${storeId}`;
-    this.disk = createSimDisk(setting.queue, setting.random);
     this.account = new LogAccount(storeId, setting.checker);
   }
 
   /** Undefined while down or starting. */
   get host(): RaftHost | undefined {
-    return this.#host;
+    return this.running?.host;
   }
 
   get log(): RaftLog | undefined {
-    return this.#log;
-  }
-
-  get isUp(): boolean {
-    return this.#time !== undefined;
-  }
-
-  /** Counts starts. */
-  get life(): number {
-    return this.#life;
+    return this.running?.log;
   }
 
   get machines(): ReadonlyMap<number, RegisterMachine> {
-    return this.#machines;
+    return this.running?.machines ?? new Map();
   }
 
-  /** Groups that may not start here. */
-  get condemned(): ReadonlySet<number> {
-    return this.#condemned;
-  }
-
-  /** Frames synced by the running process, and the size of its newest segment then; oldest first. */
-  get syncedSizes(): readonly { readonly syncs: number; readonly path: string; readonly bytes: number }[] {
-    return this.#syncedSizes;
-  }
-
-  start(): void {
-    const { queue, random, shape, net } = this.#setting;
-    if (this.#time !== undefined || this.isLost) return;
-    const own = createProcessTime(queue, random, {
-      rate: 1 - shape.driftRatio + random.fraction() * 2 * shape.driftRatio,
-      wallOffsetMs: random.between(-5_000, 5_000),
-      pace: pickPace(random),
-    });
-    const network = net.processNet(this.node, own);
-    this.#time = own;
-    this.#life++;
-    this.#processNet = network;
-    this.#open(own, network).catch((error: unknown) => this.#fail(RheaError.from(error), own));
-  }
-
-  /** kill -9: what was written stays. */
-  kill(): void {
-    if (this.#time === undefined) return;
-    this.#end();
-    this.disk.detach();
-  }
-
-  /** Power loss: what was not synced may be gone. */
-  crash(): void {
-    if (this.#time === undefined) return;
-    this.#end();
-    this.disk.crash();
-  }
-
-  pause(durationMs: number): void {
-    this.#time?.pause(durationMs);
-  }
-
-  jumpWall(deltaMs: number): void {
-    this.#time?.jumpWall(deltaMs);
+  leads(groupId: number): boolean {
+    return this.host?.group(groupId)?.isLeader === true;
   }
 
   /** Ends the life of a group's peer here, which the configuration at `membershipIndex` does not have. */
   destroyPeer(groupId: number, membershipIndex: number): void {
-    const own = this.#time;
+    if (this.running === undefined) return;
+    const { life, host, machines } = this.running;
     const view = this.disk.view();
-    if (own === undefined || this.#host === undefined) return;
-    this.#machines.delete(groupId);
-    this.#condemned.delete(groupId);
-    this.#host
+    machines.delete(groupId);
+    this.condemned.delete(groupId);
+    host
       .destroyGroup(groupId, { confVer: membershipIndex, version: 1 })
       .then(() => removeState(view, groupId))
-      .catch((error: unknown) => this.#fail(RheaError.from(error), own));
+      .catch(life.onFatal);
+  }
+
+  protected async open(life: Life): Promise<void> {
+    const { disk, clock, logger, net } = life.env;
+    const { segmentBytes, cacheBytes } = this.#setting.shape;
+    const incarnation = await this.#beginLife(disk);
+    for (const directory of ["/data", "/snapshots"]) await disk.mkdir(directory);
+    const opened = await openLog({
+      disk,
+      directory: "/log",
+      clock,
+      logger,
+      segmentBytes,
+      cacheBytes,
+      incarnation,
+      onFailed: life.onFatal,
+    });
+    if (life.isOver()) return;
+    if (this.disk.files().some((name) => name.endsWith(".cut"))) this.#setting.count("tornTailRecovered");
+    if (!this.isOutlaw) this.account.open(opened, this.isDamaged);
+    this.condemned = this.#findCondemned(opened);
+    const running = (this.running = this.#createHost(life, opened, incarnation));
+    this.#noteSize(opened);
+    for (const { groupId, lifecycle } of opened.groups()) {
+      if (lifecycle.state !== "live") continue;
+      const stored = await loadState(disk, groupId);
+      if (life.isOver()) return;
+      // The janitor may have destroyed it meanwhile.
+      if (opened.group(groupId)?.lifecycle.state !== "live") continue;
+      const state = stored?.peerId === lifecycle.peerId ? stored : this.#initialState(groupId, lifecycle.peerId);
+      try {
+        this.#startGroup(running, groupId, state);
+      } catch (error) {
+        if (!this.isDamaged || RheaError.from(error).code !== "CORRUPTION") throw error;
+        this.condemned.add(groupId);
+        this.#setting.count("groupCondemned");
+      }
+    }
+    for (const { groupId, peers } of this.#setting.initialGroups) {
+      const mine = peers.find((peer) => peer.storeId === this.storeId);
+      if (mine === undefined || opened.group(groupId) !== undefined) continue;
+      this.#startGroup(running, groupId, this.#initialState(groupId, mine.peerId));
+    }
+    const server = net.createServer();
+    running.host.addServices(server);
+    await server.listen(this.#setting.addressOf(this.storeId));
+    running.host.start();
+  }
+
+  protected onFailure(error: RheaError): void {
+    const { count, onViolation } = this.#setting;
+    if (isPlannedFault(error)) count("failStop");
+    else if (this.isOutlaw) count("outlawStopped");
+    else if (this.isDamaged && FINAL.has(error.code)) {
+      count(`refused ${error.code}`);
+      this.isLost = true;
+    } else onViolation(error);
   }
 
   #noteSize(opened: RaftLog): void {
     const path = this.disk.files().findLast((name) => name.startsWith("/log/") && name.endsWith(".wal"));
-    if (path !== undefined)
-      this.#syncedSizes.push({ syncs: opened.stats().syncs, path, bytes: this.disk.sizeOf(path) });
-    if (this.#syncedSizes.length > 64) this.#syncedSizes = this.#syncedSizes.slice(-48);
+    if (path !== undefined) this.syncedSizes.push({ syncs: opened.stats().syncs, path, bytes: this.disk.sizeOf(path) });
+    if (this.syncedSizes.length > 64) this.syncedSizes = this.syncedSizes.slice(-48);
   }
 
   /** Reads the identity, and begins a new life. */
@@ -222,68 +174,6 @@ export class RaftProcess {
     return incarnation;
   }
 
-  async #open(own: ProcessTime, network: ProcessNet): Promise<void> {
-    const isOwn = (): boolean => this.#time === own;
-    const view = this.disk.view(own);
-    const incarnation = await this.#beginLife(view);
-    for (const directory of ["/data", "/snapshots"]) await view.mkdir(directory);
-    const logger = this.#setting.logger ?? silentLogger;
-    const opened = await openLog({
-      disk: view,
-      directory: "/log",
-      clock: own.clock,
-      logger,
-      segmentBytes: this.#setting.shape.segmentBytes,
-      cacheBytes: this.#setting.shape.cacheBytes,
-      incarnation,
-      onFailed: (error) => this.#fail(error, own),
-    });
-    if (!isOwn()) return;
-    const { isOutlaw } = this;
-    if (this.disk.files().some((name) => name.endsWith(".cut"))) this.#setting.mark("tornTailRecovered");
-    if (!isOutlaw) this.account.open(opened, this.isDamaged);
-    this.#condemned = this.#findCondemned(opened);
-    this.#machines = new Map();
-    const watched = isOutlaw
-      ? opened
-      : this.account.watch(
-          opened,
-          (groupId) => this.#host?.group(groupId),
-          () => {
-            if (isOwn()) this.#setting.onInstall(this);
-          },
-        );
-    const observing = isOutlaw ? undefined : this.#observer(opened);
-    const created = this.#createHost(own, view, { incarnation, log: watched, net: network.net, observer: observing });
-    this.#log = watched;
-    this.#host = created;
-    this.#noteSize(opened);
-    for (const { groupId, lifecycle } of opened.groups()) {
-      if (lifecycle.state !== "live") continue;
-      const stored = await loadState(view, groupId);
-      if (!isOwn()) return;
-      // The janitor may have destroyed it meanwhile.
-      if (opened.group(groupId)?.lifecycle.state !== "live") continue;
-      const state = stored?.peerId === lifecycle.peerId ? stored : this.#initialState(groupId, lifecycle.peerId);
-      try {
-        this.#startGroup(own, view, created, groupId, state);
-      } catch (error) {
-        if (!this.isDamaged || RheaError.from(error).code !== "CORRUPTION") throw error;
-        this.#condemned.add(groupId);
-        this.#setting.mark("groupCondemned");
-      }
-    }
-    for (const { groupId, peers } of this.#setting.initialGroups) {
-      const mine = peers.find((peer) => peer.storeId === this.storeId);
-      if (mine === undefined || opened.group(groupId) !== undefined) continue;
-      this.#startGroup(own, view, created, groupId, this.#initialState(groupId, mine.peerId));
-    }
-    const server = network.net.createServer();
-    created.addServices(server);
-    await server.listen(this.#setting.addressOf(this.storeId) ?? "");
-    created.start();
-  }
-
   #findCondemned(opened: RaftLog): Set<number> {
     const found = new Set<number>();
     for (const { groupId, lifecycle } of opened.groups()) {
@@ -293,49 +183,45 @@ export class RaftProcess {
           `store ${this.storeId}: group ${groupId} is condemned on a disk that nobody harmed: ${lifecycle.reason}`,
         );
       found.add(groupId);
-      this.#setting.mark("groupCondemned");
+      this.#setting.count("groupCondemned");
     }
     return found;
   }
 
-  #createHost(
-    own: ProcessTime,
-    view: Disk,
-    parts: Pick<RaftHostOptions, "incarnation" | "log" | "net" | "observer">,
-  ): RaftHost {
-    const { random, shape } = this.#setting;
-    const created: RaftHost = createRaftHost({
-      ...parts,
+  #createHost(life: Life, opened: RaftLog, incarnation: number): Running {
+    const onInstall = (): void => {
+      if (!life.isOver()) this.#setting.onInstall(this);
+    };
+    const log = this.isOutlaw ? opened : this.account.watch(opened, (groupId) => this.host?.group(groupId), onInstall);
+    const host = createRaftHost({
+      ...life.env,
+      log,
+      incarnation,
+      observer: this.isOutlaw ? undefined : this.#observer(opened),
       clusterId: 1,
       storeId: this.storeId,
-      bootNonce: random.bytes(16),
+      bootNonce: life.env.rng.bytes(16),
       featureLevel: 1,
-      disk: view,
       snapshotDirectory: "/snapshots",
-      clock: own.clock,
-      scheduler: own.scheduler,
-      rng: random,
-      logger: this.#setting.logger ?? silentLogger,
-      limits: shape.limits,
+      limits: this.#setting.shape.limits,
       resolveStore: (id) => this.#setting.addressOf(id),
       // What a sender has applied stands for the membership that it knows.
       describeGroup: (groupId) => ({
-        epoch: { confVer: this.#machines.get(groupId)?.state.applied ?? 0, version: 1 },
+        epoch: { confVer: this.machines.get(groupId)?.state.applied ?? 0, version: 1 },
         startKey: EMPTY_BYTES,
         endKey: EMPTY_BYTES,
       }),
-      onUnknownPeer: ({ groupId, toPeer }) => {
-        const peers: readonly PeerInfo[] = [];
-        this.#startGroup(own, view, created, groupId, emptyState(toPeer, confStateOf(peers), peers));
-      },
-      onFatal: (error) => this.#fail(error, own),
+      onUnknownPeer: ({ groupId, toPeer }) =>
+        this.#startGroup(running, groupId, emptyState(toPeer, confStateOf([]), [])),
+      onFatal: life.onFatal,
     });
-    return created;
+    const running: Running = { life, host, log, machines: new Map() };
+    return running;
   }
 
   #observer(opened: RaftLog): RaftObserver {
     return {
-      onLeader: (groupId: number, peerId: number, term: number): void => {
+      onLeader: (groupId, peerId, term) => {
         this.#setting.checker.onLeader(groupId, peerId, term, (index) => {
           const group = opened.group(groupId);
           if (group === undefined || index <= group.truncatedIndex) return -1;
@@ -343,7 +229,7 @@ export class RaftProcess {
         });
         this.#setting.onLeader(this, groupId, term);
       },
-      onCommitted: (...[groupId, peerId, term, entries]: Parameters<ConsensusChecker["onCommitted"]>): void => {
+      onCommitted: (groupId, peerId, term, entries) => {
         this.#setting.checker.onCommitted(groupId, peerId, term, entries);
         this.#setting.onCommitted(this, groupId, entries[0]?.term ?? 0);
         this.#noteSize(opened);
@@ -351,15 +237,15 @@ export class RaftProcess {
     };
   }
 
-  #startGroup(own: ProcessTime, view: Disk, running: RaftHost, groupId: number, state: RegisterState): void {
+  #startGroup({ life, host, machines }: Running, groupId: number, state: RegisterState): void {
     const { random, shape, checker } = this.#setting;
     const { isOutlaw } = this;
     const machine = new RegisterMachine(state, {
       groupId,
-      disk: view,
-      persistDelayMs: () => random.between(shape.persistMs[0], shape.persistMs[1]),
+      disk: life.env.disk,
+      persistDelayMs: () => random.between(...shape.persistMs),
       applyDelayMs: () => (shape.slowApplyRatio > 0 && random.chance(shape.slowApplyRatio) ? random.between(1, 20) : 0),
-      later: (delayMs, run) => void own.scheduler.setTimer(delayMs, run),
+      later: (delayMs, run) => void life.env.scheduler.setTimer(delayMs, run),
       onState: (index, hash) => {
         if (!isOutlaw) checker.onState(groupId, machine.state.peerId, index, hash);
       },
@@ -369,17 +255,17 @@ export class RaftProcess {
       onAnswer: (context) => this.#setting.onAnswer(context),
       onDropped: (context, error) => this.#setting.onDropped(context, error),
       onSnapshotLoaded: () => {
-        this.#setting.mark("snapshotLoaded");
-        if (machine.state.confState.votersOutgoing.length > 0) this.#setting.mark("snapshotLoadedInJoint");
+        this.#setting.count("snapshotLoaded");
+        if (machine.state.confState.votersOutgoing.length > 0) this.#setting.count("snapshotLoadedInJoint");
       },
-      onError: (error) => this.#fail(error, own),
-      onDiskFailed: (error) => this.#fail(RheaError.from(error), own),
+      onError: life.onFatal,
+      onDiskFailed: life.onFatal,
     });
     const { applied, appliedTerm, confState, peers, peerId } = state;
-    running.createGroup({ groupId, peerId, stateMachine: machine, applied, appliedTerm, confState, peers });
-    this.#machines.set(groupId, machine);
+    host.createGroup({ groupId, peerId, stateMachine: machine, applied, appliedTerm, confState, peers });
+    machines.set(groupId, machine);
     // What a group's first peers begin after is applied by definition.
-    machine.state.applied = Math.max(machine.state.applied, running.group(groupId)?.applied ?? 0);
+    machine.state.applied = Math.max(machine.state.applied, host.group(groupId)?.applied ?? 0);
     if (machine.state.applied === 1) machine.state.appliedTerm = 1;
   }
 
@@ -387,26 +273,6 @@ export class RaftProcess {
     const peers = this.#setting.initialGroups.find((group) => group.groupId === groupId)?.peers ?? [];
     const isFirst = peers.some((peer) => peer.peerId === peerId);
     return isFirst ? emptyState(peerId, confStateOf(peers), peers) : emptyState(peerId, confStateOf([]), []);
-  }
-
-  /** The process stops; whether that is a finding depends on why. */
-  #fail(error: RheaError, own: ProcessTime): void {
-    if (this.#time !== own) return;
-    if (isPlannedFault(error)) this.#setting.mark("failStop");
-    else if (this.isOutlaw) this.#setting.mark("outlawStopped");
-    else if (this.isDamaged && isRefusal(error)) this.#setting.onRefused(this, error);
-    else this.#setting.onViolation(error);
-    this.kill();
-  }
-
-  #end(): void {
-    this.#time?.kill();
-    this.#processNet?.kill();
-    this.#time = undefined;
-    this.#processNet = undefined;
-    this.#host = undefined;
-    this.#log = undefined;
-    this.#machines = new Map();
   }
 }
 

@@ -1,6 +1,6 @@
 /** The clients of a store world: real ones, each with one call at a time, and the history of what they were told. */
-import { RheaError } from "@rhea/common";
-import { createClient, type RheaClient } from "@rhea/client";
+import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
+import { createAdmin, createClient, type Admin, type RheaClient } from "@rhea/client";
 import {
   checkLinearizable,
   createHistory,
@@ -13,7 +13,8 @@ import {
   type SequenceOp,
   type SequenceResult,
 } from "@rhea/history";
-import { createProcessTime, type EventQueue, type ProcessTime, type SimNet, type SimRandom } from "@rhea/testkit";
+import { createProcessTime, type EventQueue, type SimNet, type SimRandom } from "@rhea/testkit";
+import type { Stage } from "./stage.js";
 
 const CLIENTS = 12;
 const KEYS = 24;
@@ -29,8 +30,8 @@ export interface ClientsOptions {
   readonly backoffMs?: number;
   /** Of a call; default 4,000. */
   readonly timeoutMs?: number;
-  /** How many clients; default 12. */
-  readonly count?: number;
+  /** Default 12. */
+  readonly clientCount?: number;
   /** Addresses of PD's members. */
   readonly pd: readonly string[];
   /** Of their names and values; default none. */
@@ -42,20 +43,14 @@ export interface ClientsOptions {
   onViolation(error: Error): void;
 }
 
-export interface Clients {
-  readonly history: History<RegisterOp, RegisterResult>;
-  readonly completed: number;
-  /** How many have not finished since `stop`. */
-  readonly running: number;
-  /** Everybody calls at once, several times, for keys in [start, end); an empty end is that of the keyspace. */
-  readonly rush: (start: string, end: string) => void;
-  start(): void;
-  stop(): void;
-  /** Reads every key once more, until that has succeeded: what was acknowledged must be there. Returns what is missing. */
-  readAll(): Promise<string>;
-  /** Says what is wrong with what they were told, if anything. */
-  judge(): string | undefined;
-  close(): Promise<void>;
+/** One client: calls, rests, calls. */
+interface Caller {
+  readonly name: string;
+  readonly client: RheaClient;
+  readonly scheduler: Scheduler;
+  calls: number;
+  /** Undefined while it calls. */
+  rest?: TimerHandle | undefined;
 }
 
 /** The name of a key of the workload, drawn. */
@@ -67,150 +62,155 @@ function keyOf(n: number): string {
   return `k${String(n).padStart(2, "0")}`;
 }
 
-/** Makes them; they wait for `start`. */
-export function createClients(options: ClientsOptions): Clients {
-  const { queue, random, net, pd, pauseMs, wanted, prefix = "" } = options;
-  const { clock } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const history = createHistory<RegisterOp, RegisterResult>(clock);
-  const sequences = createHistory<SequenceOp, SequenceResult>(clock);
-  const attemptTimeoutMs = random.pick([70, 300, 800]);
-  const held = new Map<string, string | null>();
-  let completed = 0;
-  let isStopping = false;
-  let running = 0;
-  let rushUntilMs = 0;
-  let rushKeys: readonly string[] = [];
+/** A person's `rheactl`. */
+export function createSimAdmin({ queue, random, net }: Stage, pd: readonly string[]): Admin {
+  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+  return createAdmin({ pd, timeoutMs: 2_000 }, { ...time, net: net.processNet("admin", time).net, rng: random });
+}
 
-  const takeNumber = async (client: RheaClient, name: string): Promise<boolean> => {
-    const key = `q${random.int(SEQUENCES)}`;
-    const id = sequences.invoke(name, { kind: "next", key, step: 1 });
-    try {
-      sequences.complete(id, (await client.getSequence(key)).start);
-      completed++;
-      return true;
-    } catch (thrown) {
-      if (!(thrown instanceof RheaError)) throw thrown;
-      if (thrown.details.maybeApplied === false) sequences.fail(id);
-      return false;
+/** They wait for `start`. */
+export class Clients {
+  readonly history: History<RegisterOp, RegisterResult>;
+  completed = 0;
+  /** How many have not finished since `stop`. */
+  running = 0;
+  readonly #options: ClientsOptions;
+  readonly #sequences: History<SequenceOp, SequenceResult>;
+  readonly #callers: readonly Caller[];
+  readonly #held = new Map<string, string | null>();
+  #isStopping = false;
+  #rushUntilMs = 0;
+  #rushKeys: readonly string[] = [];
+
+  constructor(options: ClientsOptions) {
+    const { queue, random, net, pd, prefix = "", clientCount = CLIENTS, timeoutMs = TIMEOUT_MS } = options;
+    const { clock } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+    const attemptTimeoutMs = random.pick([70, 300, 800]);
+    this.#options = options;
+    this.history = createHistory(clock);
+    this.#sequences = createHistory(clock);
+    this.#callers = Array.from({ length: clientCount }, (_, i) => {
+      const name = `${prefix}c${i}`;
+      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: random.between(-1000, 1000) });
+      const env = { ...time, net: net.processNet(name, time).net, rng: random };
+      const client = createClient({ pd, timeoutMs, attemptTimeoutMs }, env);
+      return { name, client, scheduler: time.scheduler, calls: 0 };
+    });
+  }
+
+  /** How many calls for keys were begun. */
+  get operations(): number {
+    return this.history.operations().length;
+  }
+
+  start(): void {
+    this.running = this.#callers.length;
+    for (const caller of this.#callers) this.#rest(caller, this.#options.random.int(this.#options.pauseMs));
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  /** Everybody calls at once, several times, for keys in [start, end); an empty end is that of the keyspace. */
+  rush(start: string, end: string): void {
+    const { queue, random } = this.#options;
+    const keys = Array.from({ length: KEYS }, (_, i) => keyOf(i));
+    this.#rushKeys = keys.filter((key) => key >= start && (end === "" || key < end));
+    this.#rushUntilMs = this.#rushKeys.length === 0 ? 0 : queue.nowMs + 40;
+    for (const caller of this.#callers) {
+      if (caller.rest === undefined) continue;
+      caller.rest.cancel();
+      this.#rest(caller, random.fraction() * 10);
     }
-  };
-  const runOne = async (client: RheaClient, name: string, serial: number): Promise<boolean> => {
-    if (random.chance(0.1)) return takeNumber(client, name);
-    const key = queue.nowMs < rushUntilMs ? random.pick(rushKeys) : drawKey(random);
-    const op = drawOperation(random, key, `${name}-${serial}`, held);
-    const id = history.invoke(name, op);
+  }
+
+  /** Reads every key once more, until that has succeeded: what was acknowledged must be there. Returns what is missing. */
+  async readAll(): Promise<string> {
+    const [reader] = this.#callers;
+    for (let i = 0; i < KEYS; i++) {
+      const [key, sequence] = [keyOf(i), `q${i % SEQUENCES}`];
+      const read = this.history.invoke("reader", { kind: "get", key });
+      this.history.complete(read, (await reader?.client.get(key))?.toString() ?? null);
+      const latest = this.#sequences.invoke("reader", { kind: "latest", key: sequence });
+      this.#sequences.complete(latest, (await reader?.client.getLatestSequence(sequence)) ?? 0);
+    }
+    return "";
+  }
+
+  /** Says what is wrong with what they were told, if anything. */
+  judge(): string | undefined {
+    const verdict = checkLinearizable(this.history, registerModel);
+    if (!verdict.ok) return `not linearizable: key ${verdict.key}\n${verdict.witness}`;
+    const numbers = checkLinearizable(this.#sequences, sequenceModel);
+    return numbers.ok ? undefined : `numbers given twice or lost: sequence ${numbers.key}\n${numbers.witness}`;
+  }
+
+  async close(): Promise<void> {
+    for (const { client } of this.#callers) await client.close();
+  }
+
+  get #isRushing(): boolean {
+    return this.#options.queue.nowMs < this.#rushUntilMs;
+  }
+
+  #rest(caller: Caller, durationMs: number): void {
+    caller.rest = caller.scheduler.setTimer(durationMs, () => {
+      caller.rest = undefined;
+      if (this.#isStopping) this.running--;
+      else
+        this.#call(caller).then(
+          (isDone) => this.#rest(caller, this.#drawRestMs(isDone)),
+          (error: unknown) => this.#options.onViolation(RheaError.from(error)),
+        );
+    });
+  }
+
+  #drawRestMs(wasDone: boolean): number {
+    const { random, pauseMs, wanted, backoffMs = 0 } = this.#options;
+    // Once there are enough operations, time is for the faults.
+    const calm = this.operations < wanted ? 2 : 6;
+    return random.fraction() * (this.#isRushing ? 4 : calm * pauseMs) + (wasDone ? 0 : backoffMs);
+  }
+
+  /** Returns whether the call was acknowledged. */
+  async #call(caller: Caller): Promise<boolean> {
+    const { random } = this.#options;
+    const { name, client } = caller;
+    const value = `${name}-${caller.calls++}`;
+    if (random.chance(0.1)) return this.#takeNumber(caller);
+    const key = this.#isRushing ? random.pick(this.#rushKeys) : drawKey(random);
+    const op = drawOperation(random, key, value, this.#held);
+    const id = this.history.invoke(name, op);
     try {
       const result = await runRegisterOp(client, op);
-      completed++;
-      history.complete(id, result);
-      if (op.kind === "get") held.set(op.key, typeof result === "string" ? result : null);
-      else if (op.kind === "delete") held.set(op.key, null);
-      else if (op.kind === "put" || result === true) held.set(op.key, op.value);
+      this.completed++;
+      this.history.complete(id, result);
+      if (op.kind === "get") this.#held.set(op.key, typeof result === "string" ? result : null);
+      else if (op.kind === "delete") this.#held.set(op.key, null);
+      else if (op.kind === "put" || result === true) this.#held.set(op.key, op.value);
       return true;
     } catch (thrown) {
       // Outcome unknown unless the client is certain; reads have no effect either way.
       if (!(thrown instanceof RheaError)) throw thrown;
-      if (op.kind === "get" || thrown.details.maybeApplied === false) history.fail(id);
+      if (op.kind === "get" || thrown.details.maybeApplied === false) this.history.fail(id);
       return false;
     }
-  };
+  }
 
-  /** One client: calls, rests, calls; a rush ends its rest. */
-  const startOne = (
-    name: string,
-    time: ProcessTime,
-  ): { readonly client: RheaClient; readonly start: () => void; readonly wake: () => void } => {
-    const client = createClient(
-      { pd, timeoutMs: options.timeoutMs ?? TIMEOUT_MS, attemptTimeoutMs },
-      { net: net.processNet(name, time).net, clock: time.clock, scheduler: time.scheduler, rng: random },
-    );
-    let serial = 0;
-    let rest: { cancel(): void } | undefined;
-    const restFor = (ms: number): void => {
-      rest = time.scheduler.setTimer(ms, next);
-    };
-    const next = (): void => {
-      rest = undefined;
-      if (isStopping) {
-        running--;
-        return;
-      }
-      runOne(client, name, serial++).then(
-        (isDone) => {
-          // Once there are enough operations, time is for the faults.
-          const calm = history.operations().length < wanted ? 2 : 6;
-          restFor(
-            random.fraction() * (queue.nowMs < rushUntilMs ? 4 : calm * pauseMs) +
-              (isDone ? 0 : (options.backoffMs ?? 0)),
-          );
-        },
-        (error: unknown) => {
-          options.onViolation(error instanceof Error ? error : new Error(String(error)));
-        },
-      );
-    };
-    return {
-      client,
-      start: () => {
-        running++;
-        restFor(random.int(pauseMs));
-      },
-      wake: () => {
-        if (rest === undefined) return;
-        rest.cancel();
-        restFor(random.fraction() * 10);
-      },
-    };
-  };
-
-  const all = Array.from({ length: options.count ?? CLIENTS }, (_, i) =>
-    startOne(
-      `${prefix}c${i}`,
-      createProcessTime(queue, random, { rate: 1, wallOffsetMs: random.between(-1000, 1000) }),
-    ),
-  );
-  return {
-    history,
-    get completed() {
-      return completed;
-    },
-    get running() {
-      return running;
-    },
-    rush: (start, end) => {
-      rushKeys = Array.from({ length: KEYS }, (_, i) => keyOf(i)).filter(
-        (key) => key >= start && (end === "" || key < end),
-      );
-      rushUntilMs = rushKeys.length === 0 ? 0 : queue.nowMs + 40;
-      for (const { wake } of all) wake();
-    },
-    start: () => {
-      for (const { start } of all) start();
-    },
-    stop: () => {
-      isStopping = true;
-    },
-    readAll: async () => {
-      const [reader] = all;
-      for (let i = 0; i < KEYS; i++) {
-        const [key, sequence] = [keyOf(i), `q${i % SEQUENCES}`];
-        const read = history.invoke("reader", { kind: "get", key });
-        history.complete(read, (await reader?.client.get(key))?.toString() ?? null);
-        const latest = sequences.invoke("reader", { kind: "latest", key: sequence });
-        sequences.complete(latest, (await reader?.client.getLatestSequence(sequence)) ?? 0);
-      }
-      return "";
-    },
-    judge: () => {
-      const verdict = checkLinearizable(history, registerModel);
-      if (!verdict.ok) return `not linearizable: key ${verdict.key}\n${verdict.witness}`;
-      const numbers = checkLinearizable(sequences, sequenceModel);
-      return numbers.ok ? undefined : `numbers given twice or lost: sequence ${numbers.key}\n${numbers.witness}`;
-    },
-    close: async () => {
-      for (const { client } of all) await client.close();
-    },
-  };
+  async #takeNumber({ name, client }: Caller): Promise<boolean> {
+    const key = `q${this.#options.random.int(SEQUENCES)}`;
+    const id = this.#sequences.invoke(name, { kind: "next", key, step: 1 });
+    try {
+      this.#sequences.complete(id, (await client.getSequence(key)).start);
+      this.completed++;
+      return true;
+    } catch (thrown) {
+      if (!(thrown instanceof RheaError)) throw thrown;
+      if (thrown.details.maybeApplied === false) this.#sequences.fail(id);
+      return false;
+    }
+  }
 }
 
 /** `held`: what the key held as far as anybody knows, so that most comparisons fit, and one that runs twice is noticed. */

@@ -1,95 +1,94 @@
 /**
- * Plays figure 8 of the raft paper on one region: a leader is cut off before anybody has the entry that begins its term, the next one too,
+ * Plays figure 8 of the raft paper on one group: a leader is cut off before anybody has the entry that begins its term, the next one too,
  * then the first comes back, wins, spreads its old entry, and is cut off at the moment it applies that; then the second comes back.
  * One store is in exile at any time; whoever wins among the others goes next and frees it. The moments vary.
  */
-import type { EventQueue, SimRandom, Walls } from "@rhea/testkit";
+import type { RangeMs, Stage } from "./stage.js";
 
-export interface FigureEightOptions {
-  readonly queue: EventQueue;
-  readonly random: SimRandom;
-  readonly walls: Walls;
-  /** The nodes of all stores. */
-  readonly nodes: () => readonly string[];
-  readonly count: (name: string) => void;
+/** What differs between the kinds of worlds. */
+export interface Tempo {
+  /** If nobody is elected or nothing old committed for so long, the scene is over. */
+  readonly patienceMs: number;
+  /** From the last election to the end of the scene. */
+  readonly stayMs: RangeMs;
+  /** Draws the delay of an exile also in steps that have none. This decides only which world a seed names. */
+  readonly drawsEveryDelay: boolean;
 }
+
+type SceneSetting = Stage & { readonly stores: () => readonly { readonly node: string }[] };
+
+/** When the winner of each step goes: at once, or when it commits what an earlier term wrote. */
+const PLOT = ["atOnce", "atOnce", "atOldCommit", "stays"] as const;
 
 /** Plays scenes, one at a time. */
-export interface FigureEight {
-  readonly isRunning: boolean;
-  /** Begins with the region's present leader in exile. */
-  begin(regionId: number, leader: string): void;
-  onLeader(node: string, groupId: number, term: number): void;
-  onCommitted(node: string, groupId: number, term: number): void;
-  end(): void;
-}
-
-/** Nobody was elected, or nothing old committed: the scene is over. */
-const PATIENCE_MS = 3_500;
-/** When the winner of each step goes: at once, or when it commits what an earlier term wrote. */
-const PLOT: readonly ("atOnce" | "atOldCommit" | "stays")[] = ["atOnce", "atOnce", "atOldCommit", "stays"];
-
-/** Makes a stage without a scene. */
-export function createFigureEight({ queue, random, walls, nodes, count }: FigureEightOptions): FigureEight {
-  let regionId = 0;
-  let step = 0;
-  let lower: (() => void) | undefined;
+export class FigureEight {
+  readonly #setting: SceneSetting;
+  readonly #tempo: Tempo;
+  #scene: { readonly groupId: number; step: number } | undefined;
+  #free: (() => void) | undefined;
   /** The winner whose commit of an old entry is awaited. */
-  let awaited: { readonly node: string; readonly term: number } | undefined;
-  let scene = 0;
+  #awaited: { readonly node: string; readonly term: number } | undefined;
 
-  const end = (): void => {
-    lower?.();
-    lower = undefined;
-    awaited = undefined;
-    regionId = 0;
-    scene++;
-  };
-  /** Plans what happens unless the scene moves on before. */
-  const unlessItMovesOn = (delayMs: number, act: () => void): void => {
-    const [current, reached] = [scene, step];
-    queue.plan(delayMs, () => {
-      if (scene === current && step === reached) act();
+  constructor(setting: SceneSetting, tempo: Tempo) {
+    this.#setting = setting;
+    this.#tempo = tempo;
+  }
+
+  get isRunning(): boolean {
+    return this.#scene !== undefined;
+  }
+
+  /** Begins with the group's present leader in exile. */
+  begin(groupId: number, leader: string): void {
+    this.end();
+    this.#scene = { groupId, step: 0 };
+    this.#exile(leader);
+    this.#unlessItMovesOn(this.#tempo.patienceMs, () => this.end());
+  }
+
+  onLeader(node: string, groupId: number, term: number): void {
+    const scene = this.#scene;
+    if (scene?.groupId !== groupId) return;
+    const { random, count } = this.#setting;
+    const { patienceMs, stayMs, drawsEveryDelay } = this.#tempo;
+    const act = random.chance(0.1) ? random.pick(PLOT) : (PLOT[scene.step] ?? "stays");
+    scene.step++;
+    count(`figureEight${scene.step}`);
+    const isDelayed = (act === "atOnce" || drawsEveryDelay) && !random.chance(0.85);
+    const delayMs = isDelayed ? random.fraction() ** 2 * 30 : 0;
+    if (act === "stays") this.#unlessItMovesOn(random.between(...stayMs), () => this.end());
+    else if (act === "atOldCommit") this.#awaited = { node, term };
+    else if (isDelayed) this.#unlessItMovesOn(delayMs, () => this.#exile(node));
+    else this.#exile(node);
+    this.#unlessItMovesOn(patienceMs, () => this.end());
+  }
+
+  /** Entries of `firstTerm` and later were committed there. */
+  onCommitted(node: string, groupId: number, firstTerm: number): void {
+    if (groupId !== this.#scene?.groupId || node !== this.#awaited?.node || firstTerm >= this.#awaited.term) return;
+    this.#setting.count("cutAtOldCommit");
+    this.#exile(node);
+  }
+
+  end(): void {
+    this.#free?.();
+    this.#free = undefined;
+    this.#awaited = undefined;
+    this.#scene = undefined;
+  }
+
+  #unlessItMovesOn(delayMs: number, act: () => void): void {
+    const [scene, step] = [this.#scene, this.#scene?.step];
+    this.#setting.queue.plan(delayMs, () => {
+      if (this.#scene === scene && scene?.step === step) act();
     });
-  };
-  const exile = (node: string): void => {
-    const free = lower;
-    awaited = undefined;
-    lower = walls.raiseAround(node, nodes());
-    free?.();
-  };
+  }
 
-  return {
-    get isRunning() {
-      return regionId !== 0;
-    },
-    begin: (region, leader) => {
-      end();
-      regionId = region;
-      step = 0;
-      exile(leader);
-      unlessItMovesOn(PATIENCE_MS, end);
-    },
-    onLeader: (node, groupId, term) => {
-      if (groupId !== regionId) return;
-      const act = random.chance(0.1) ? random.pick(PLOT) : (PLOT[step] ?? "stays");
-      step++;
-      count(`figureEight${step}`);
-      const delayMs = random.chance(0.85) ? 0 : random.fraction() ** 2 * 30;
-      if (act === "stays") unlessItMovesOn(random.between(100, 600), end);
-      else if (act === "atOldCommit") awaited = { node, term };
-      else if (delayMs === 0) exile(node);
-      else
-        unlessItMovesOn(delayMs, () => {
-          exile(node);
-        });
-      unlessItMovesOn(PATIENCE_MS, end);
-    },
-    onCommitted: (node, groupId, term) => {
-      if (groupId !== regionId || node !== awaited?.node || term >= awaited.term) return;
-      count("cutAtOldCommit");
-      exile(node);
-    },
-    end,
-  };
+  #exile(node: string): void {
+    const freeFormer = this.#free;
+    const nodes = this.#setting.stores().map((store) => store.node);
+    this.#awaited = undefined;
+    this.#free = this.#setting.walls.raiseAround(node, nodes);
+    freeFormer?.();
+  }
 }

@@ -6,5 +6,5 @@ import { runTwoClusters } from "./two-clusters.js";
 /** Runs the world of a seed; `focus`: what it is about, default a bit of everything. */
 export function runFocus(seed: number, focus?: Focus): Promise<WorldReport> {
   if (focus === "twoClusters") return runTwoClusters(seed);
-  return runWorld(seed, focus === undefined ? {} : { focus });
+  return runWorld(seed, { focus });
 }

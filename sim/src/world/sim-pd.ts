@@ -1,35 +1,42 @@
 /** One PD member of a world: the real process logic on a virtual disk, network and clock. */
+import { RheaError } from "@rhea/common";
 import { DEFAULT_SETTINGS, startMember, type ClusterSettings, type RunningPd } from "@rhea/pd";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
-import { createSimProcess, type ProcessSetting, type SimProcess } from "./sim-process.js";
+import { isPlannedFault, SimProcess, type Life } from "./sim-process.js";
+import type { Stage } from "./stage.js";
 
-/** A PD member that can be killed and started again. */
-export type SimPd = SimProcess<RunningPd>;
+/** What all members of a cluster share. */
+export interface PdSetting extends Stage {
+  readonly settings: Partial<ClusterSettings>;
+  /** Undefined: drawn by the first member. */
+  readonly clusterId: number | undefined;
+}
 
-/** Makes a member with an empty disk that is not started. `join`: addresses of members, none for the first. */
-export function createSimPd(
-  setting: ProcessSetting & {
-    readonly settings: Partial<ClusterSettings>;
-    /** Undefined: drawn by the first member. */
-    readonly clusterId: number | undefined;
-  },
-  node: string,
-  join: readonly string[],
-): SimPd {
-  return createSimProcess(setting, node, ({ env, onFatal }) =>
-    startMember(
+export class SimPd extends SimProcess<RunningPd> {
+  readonly address = `${this.node}:7400`;
+  readonly #setting: PdSetting;
+
+  /** Members count from 1; the others join the first. */
+  constructor(setting: PdSetting, ordinal: number) {
+    super(setting, `pd${ordinal}`, 0.01);
+    this.#setting = setting;
+  }
+
+  protected async open({ env, isOver, onFatal }: Life): Promise<void> {
+    const { node, address } = this;
+    const running = await startMember(
       {
-        clusterId: setting.clusterId,
+        clusterId: this.#setting.clusterId,
         name: node,
-        address: `${node}:7400`,
+        address,
         advertiseAddress: undefined,
         dataDir: "/pd",
-        join,
+        join: node === "pd1" ? [] : ["pd1:7400"],
         isExpected: false,
         version: "sim",
         featureLevel: FEATURE_LEVEL,
-        settings: { ...DEFAULT_SETTINGS, ...setting.settings },
+        settings: { ...DEFAULT_SETTINGS, ...this.#setting.settings },
         raft: { tickMs: 50 },
       },
       {
@@ -39,6 +46,12 @@ export function createSimPd(
         onFatal,
         onLogLevel: () => undefined,
       },
-    ),
-  );
+    );
+    if (!isOver()) this.running = running;
+  }
+
+  protected onFailure(error: RheaError): void {
+    if (isPlannedFault(error)) return;
+    this.#setting.onViolation(new RheaError(error.code, `${this.node}: ${error.message}`, { cause: error }));
+  }
 }

@@ -1,56 +1,15 @@
-/** One process of a store world: its disk and its name stay, its lives come and go. Stores and PD members are both of them. */
-import { RheaError, silentLogger, type Logger } from "@rhea/common";
+/** One process of a raft world or store world: its disk and its name stay, its lives come and go. */
+import { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "@rhea/store";
-import {
-  createProcessTime,
-  createSimDisk,
-  pickPace,
-  type EventQueue,
-  type ProcessTime,
-  type SimDisk,
-  type SimNet,
-  type SimRandom,
-} from "@rhea/testkit";
-
-/** What all processes of a world share. */
-export interface ProcessSetting {
-  readonly queue: EventQueue;
-  readonly random: SimRandom;
-  readonly net: SimNet;
-  readonly logger?: Logger | undefined;
-  /** A failure that is a bug or a violated invariant, not a planned fault. */
-  readonly onViolation: (error: Error) => void;
-}
+import { createProcessTime, createSimDisk, pickPace, type ProcessTime, type SimDisk } from "@rhea/testkit";
+import type { Stage } from "./stage.js";
 
 /** One life, as what runs in it sees it. */
 export interface Life {
   readonly env: StoreEnvironment;
-  /** The process must stop. */
-  readonly onFatal: (error: RheaError) => void;
-}
-
-/** A process that can be killed and started again. */
-export interface SimProcess<Running> {
-  readonly node: string;
-  readonly disk: SimDisk;
-  /** Undefined while down or starting. */
-  readonly running: Running | undefined;
-  readonly isUp: boolean;
-  /** Why it has ended for good: somebody replaces it. */
-  readonly refusal: RheaError | undefined;
-  /** Its disk was lost or set back, or its cluster let it go: it may end for good. */
-  mayEnd: boolean;
-  /** It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may still arrive. */
-  hasStrayDrain: boolean;
-  start(): void;
-  /** kill -9: what was written stays. */
-  kill(): void;
-  /** Power loss: what was not synced may be gone. */
-  crash(): void;
-  /** SIGSTOP for a while. */
-  pause(durationMs: number): void;
-  /** Moves the wall clock. */
-  jumpWall(deltaMs: number): void;
+  readonly isOver: () => boolean;
+  /** Stops the process, unless this life is over already. */
+  readonly onFatal: (error: unknown) => void;
 }
 
 /** A fault of the simulated disk stops the process, as it should; anything else is a finding. */
@@ -64,86 +23,107 @@ export function isPlannedFault(error: unknown): boolean {
 /** Errors after which a process is replaced, never started again. */
 export const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "CORRUPTION"]);
 
-/** Makes a process that is not started. `open` runs at each start. */
-export function createSimProcess<Running>(
-  { queue, random, net, logger = silentLogger, onViolation }: ProcessSetting,
-  node: string,
-  open: (life: Life) => Promise<Running>,
-): SimProcess<Running> {
-  const disk = createSimDisk(queue, random);
-  let time: ProcessTime | undefined;
-  let network: ReturnType<SimNet["processNet"]> | undefined;
-  let running: Running | undefined;
-  let refusal: RheaError | undefined;
+/** A process that can be killed and started again. It begins with an empty disk, and not started. */
+export abstract class SimProcess<Running> {
+  readonly node: string;
+  readonly disk: SimDisk;
+  /** What its present life has opened; undefined while down or starting. */
+  running: Running | undefined;
+  /** Counts starts. */
+  life = 0;
+  /** It has ended for good: somebody replaces it. */
+  isLost = false;
+  readonly #stage: Stage;
+  readonly #driftRatio: number;
+  #present: { readonly time: ProcessTime; readonly network: { kill(): void } } | undefined;
 
-  const fail = (thrown: unknown, own: ProcessTime): void => {
-    if (time !== own) return;
-    const error = RheaError.from(thrown);
-    const isLetGo = process.hasStrayDrain && error.message.includes("removed from the cluster");
-    if ((process.mayEnd || isLetGo) && FINAL.has(error.code)) refusal = error;
-    else if (!isPlannedFault(thrown))
-      onViolation(new RheaError(error.code, `${node}: ${error.message}`, { cause: error }));
-    process.kill();
-  };
-  const end = (): void => {
-    time?.kill();
-    network?.kill();
-    time = undefined;
-    network = undefined;
-    running = undefined;
-  };
+  /** Its clock runs at 1 - `driftRatio` to 1 + `driftRatio`. */
+  constructor(stage: Stage, node: string, driftRatio: number) {
+    this.#stage = stage;
+    this.#driftRatio = driftRatio;
+    this.node = node;
+    this.disk = createSimDisk(stage.queue, stage.random);
+  }
 
-  const process: SimProcess<Running> = {
-    node,
-    disk,
-    mayEnd: false,
-    hasStrayDrain: false,
-    get running() {
-      return running;
-    },
-    get isUp() {
-      return time !== undefined;
-    },
-    get refusal() {
-      return refusal;
-    },
-    start() {
-      if (time !== undefined || refusal !== undefined) return;
-      const own = createProcessTime(queue, random, {
-        rate: 0.99 + random.fraction() * 0.02,
-        wallOffsetMs: random.between(-5_000, 5_000),
-        pace: pickPace(random),
-      });
-      time = own;
-      network = net.processNet(node, own);
-      const { clock, scheduler } = own;
-      const env = {
-        clock,
-        scheduler,
-        rng: random,
-        disk: disk.view(own),
-        net: network.net,
-        logger: logger.child({ process: node }),
-      };
-      const onFatal = (error: RheaError): void => {
-        fail(error, own);
-      };
-      open({ env, onFatal }).then((opened) => {
-        if (time === own) running = opened;
-      }, onFatal);
-    },
-    kill() {
-      if (time === undefined) return;
-      end();
-      disk.detach();
-    },
-    crash() {
-      if (time === undefined) return;
-      end();
-      disk.crash();
-    },
-    pause: (durationMs) => time?.pause(durationMs),
-    jumpWall: (deltaMs) => time?.jumpWall(deltaMs),
-  };
-  return process;
+  /** Runs at each start, and sets `running`. */
+  protected abstract open(life: Life): Promise<void>;
+
+  /** Judges why the process is about to stop. */
+  protected abstract onFailure(error: RheaError): void;
+
+  get isUp(): boolean {
+    return this.#present !== undefined;
+  }
+
+  start(): void {
+    if (this.isUp || this.isLost) return;
+    const { queue, random, net, logger } = this.#stage;
+    const time = createProcessTime(queue, random, {
+      rate: 1 - this.#driftRatio + random.fraction() * 2 * this.#driftRatio,
+      wallOffsetMs: random.between(-5_000, 5_000),
+      pace: pickPace(random),
+    });
+    const network = net.processNet(this.node, time);
+    this.#present = { time, network };
+    this.life++;
+    const env = {
+      clock: time.clock,
+      scheduler: time.scheduler,
+      rng: random,
+      disk: this.disk.view(time),
+      net: network.net,
+      logger: logger.child({ process: this.node }),
+    };
+    const isOver = (): boolean => this.#present?.time !== time;
+    const onFatal = (error: unknown): void => {
+      if (isOver()) return;
+      this.onFailure(RheaError.from(error));
+      this.kill();
+    };
+    this.open({ env, isOver, onFatal }).catch(onFatal);
+  }
+
+  /** Starts it at a moment drawn from this range. */
+  startLater(fromMs: number, toMs: number): void {
+    this.#stage.later(fromMs, toMs, () => this.start());
+  }
+
+  /** kill -9: what was written stays. */
+  kill(): void {
+    if (!this.isUp) return;
+    this.#end();
+    this.disk.detach();
+  }
+
+  /** Power loss: what was not synced may be gone. */
+  crash(): void {
+    if (!this.isUp) return;
+    this.#end();
+    this.disk.crash();
+  }
+
+  /** SIGSTOP for a while. */
+  pause(durationMs: number): void {
+    this.#present?.time.pause(durationMs);
+  }
+
+  /** Moves the wall clock. */
+  jumpWall(deltaMs: number): void {
+    this.#present?.time.jumpWall(deltaMs);
+  }
+
+  /** Makes its disk fast and sound again, and starts it if it is down. */
+  heal(): void {
+    this.disk.slowByMs = 0;
+    this.disk.failNext("write", "EIO", 0);
+    this.disk.failNext("datasync", "EIO", 0);
+    this.start();
+  }
+
+  #end(): void {
+    this.#present?.time.kill();
+    this.#present?.network.kill();
+    this.#present = undefined;
+    this.running = undefined;
+  }
 }

@@ -2,19 +2,18 @@
  * Two clusters on the same machines, under the same names and addresses: at any moment a machine runs the one's process, the other's, or none.
  * Whatever the order, each cluster keeps all that it acknowledged, and nobody gives up or changes sides.
  */
-import { createAdmin } from "@rhea/client";
 import { InvariantError, type Logger } from "@rhea/common";
-import { EventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
-import { createClients, type Clients } from "./clients.js";
+import { Clients, createSimAdmin } from "./clients.js";
+import { ConsensusChecker } from "./consensus-checker.js";
 import { createUntil } from "./progress.js";
-import { createConsensusChecker } from "./consensus-checker.js";
-import { createSimPd, type SimPd } from "./sim-pd.js";
-import { createSimStore, type SimStore } from "./sim-store.js";
+import { SimPd } from "./sim-pd.js";
+import { SimStore } from "./sim-store.js";
 import type { WorldReport } from "./sim-world.js";
+import { createStage, outcomeOf, type Stage } from "./stage.js";
 import { compareReplicas, compareWithPd, isConverged } from "./world-checks.js";
 
 interface Cluster {
-  readonly members: readonly SimPd[];
+  readonly pd: readonly string[];
   readonly stores: readonly SimStore[];
   /** One per machine, in the same order in both clusters. */
   readonly processes: readonly (SimPd | SimStore)[];
@@ -27,30 +26,13 @@ const LIMIT_MS = 60_000;
 
 /** Runs one world of this kind to its end. Never throws for a finding: the report has it. */
 export async function runTwoClusters(seed: number, logger?: Logger): Promise<WorldReport> {
-  const random = createRandom(seed);
-  const queue = new EventQueue();
-  const net = createSimNet(queue, random);
-  const violations: Error[] = [];
-  const faults: Record<string, number> = {};
-  const setting = { queue, random, net, logger, onViolation: (error: Error) => void violations.push(error) };
+  const stage = createStage(seed, logger);
+  const { queue, random, violations } = stage;
   const until = createUntil(queue, violations);
-  const names = Array.from({ length: random.pick([1, 3]) }, (_, i) => `pd${i + 1}`);
-  const pd = names.map((name) => `${name}:7400`);
-
-  const createCluster = (prefix: string): Cluster => {
-    const members = names.map((name, i) =>
-      createSimPd({ ...setting, settings: {}, clusterId: undefined }, name, i === 0 ? [] : [`pd1:7400`]),
-    );
-    const raft = { tickMs: 50, electionTicks: 8, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
-    const hooks = { onLeader: () => undefined, onCommitted: () => undefined };
-    const storeSetting = { ...setting, ...hooks, safety: createConsensusChecker(), pd, raft, compareMs: 500 };
-    const stores = Array.from({ length: STORES }, (_, i) => createSimStore(storeSetting, `s${i + 1}`));
-    const clients = createClients({ ...setting, pd, prefix, pauseMs: 100, wanted: 200 });
-    return { members, stores, processes: [...members, ...stores], clients };
-  };
-  const clusters = [createCluster("a"), createCluster("b")] as const;
+  const memberCount = random.pick([1, 3]);
+  const [a, b] = [createCluster(stage, "a", memberCount), createCluster(stage, "b", memberCount)];
   const stopAll = (): void => {
-    for (const { processes } of clusters) for (const one of processes) one.kill();
+    for (const one of [...a.processes, ...b.processes]) one.kill();
   };
   /** Only this one runs, and it is whole. */
   const runAlone = async ({ processes, stores }: Cluster): Promise<void> => {
@@ -59,33 +41,20 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
     await until(LIMIT_MS, "a cluster alone did not come up", () => isConverged(stores, "members"));
   };
 
-  for (const cluster of clusters) {
+  for (const cluster of [a, b]) {
     await runAlone(cluster);
     cluster.clients.start();
     await queue.runUntil(queue.nowMs + 1_000);
   }
   for (let round = 0; round < ROUNDS && violations.length === 0; round++) {
-    const favourite = random.int(3);
-    for (const [i, one] of clusters[0].processes.entries()) {
-      const other = clusters[1].processes[i];
-      const isOne = favourite === 2 ? random.chance(0.5) : favourite === 0;
-      const [next, former] = isOne ? [one, other] : [other, one];
-      former?.kill();
-      if (random.chance(0.15)) next?.kill();
-      else queue.plan(random.fraction() * 300, () => next?.start());
-    }
-    faults["exchange"] = (faults["exchange"] ?? 0) + 1;
+    exchange(stage, a, b);
     await queue.runUntil(queue.nowMs + random.between(400, 2_500));
   }
-  for (const { clients } of clusters) clients.stop();
-  for (const cluster of clusters) {
-    const { stores, clients } = cluster;
+  for (const { clients } of [a, b]) clients.stop();
+  for (const cluster of [a, b]) {
+    const { pd, stores, clients } = cluster;
     await runAlone(cluster);
-    const { clock, scheduler, ...time } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-    const admin = createAdmin(
-      { pd, timeoutMs: 2_000 },
-      { clock, scheduler, rng: random, net: net.processNet("admin", time).net },
-    );
+    const admin = createSimAdmin(stage, pd);
     await until(LIMIT_MS, "PD's map is not that of the stores", async () => {
       await admin.setClusterConfig({ schedulingPaused: true });
       return isConverged(stores) || compareWithPd(stores, await admin.regions(), await admin.operations());
@@ -100,17 +69,33 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
     if (wrong !== undefined) violations.push(new InvariantError(wrong));
   }
   stopAll();
-  for (const { clients } of clusters) await clients.close();
-  const sum = (of: (clients: Clients) => number): number => of(clusters[0].clients) + of(clusters[1].clients);
-  const completed = sum((clients) => clients.completed);
-  return {
-    seed,
-    failure: violations[0]?.message,
-    virtualMs: Math.round(queue.nowMs),
-    events: queue.count,
-    completed,
-    faults,
-    operations: sum(({ history }) => history.operations().length),
-    trace: `${queue.count}/${net.delivered}/${completed}/${net.digest}`,
-  };
+  for (const { clients } of [a, b]) await clients.close();
+  const operations = a.clients.operations + b.clients.operations;
+  const completed = a.clients.completed + b.clients.completed;
+  return { ...outcomeOf(stage, { operations, completed }), faults: stage.counts };
+}
+
+function createCluster(stage: Stage, prefix: string, memberCount: number): Cluster {
+  const pdSetting = { ...stage, settings: {}, clusterId: undefined };
+  const members = Array.from({ length: memberCount }, (_, i) => new SimPd(pdSetting, i + 1));
+  const pd = members.map(({ address }) => address);
+  const raft = { tickMs: 50, electionTicks: 8, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
+  const storeSetting = { ...stage, safety: new ConsensusChecker(), pd, raft, compareMs: 500 };
+  const stores = Array.from({ length: STORES }, (_, i) => new SimStore(storeSetting, `s${i + 1}`));
+  const clients = new Clients({ ...stage, pd, prefix, pauseMs: 100, wanted: 200 });
+  return { pd, stores, processes: [...members, ...stores], clients };
+}
+
+/** Decides anew whose process each machine runs: mostly those of one cluster, or any. */
+function exchange({ queue, random, count }: Stage, a: Cluster, b: Cluster): void {
+  const favourite = random.pick([a, b, "any"]);
+  for (const [i, ofA] of a.processes.entries()) {
+    const ofB = b.processes[i];
+    const isA = favourite === "any" ? random.chance(0.5) : favourite === a;
+    const [next, former] = isA ? [ofA, ofB] : [ofB, ofA];
+    former?.kill();
+    if (random.chance(0.15)) next?.kill();
+    else queue.plan(random.fraction() * 300, () => next?.start());
+  }
+  count("exchange");
 }

@@ -1,0 +1,90 @@
+/** What happens to single stores, their disks and the links between them. */
+import { drawLeader, mayTakeDown, type Fault } from "./site.js";
+
+export const STORE_FAULTS = {
+  crash(site) {
+    if (!mayTakeDown(site)) return;
+    const store = site.random.pick(site.stores());
+    store.crash();
+    site.count("crash");
+    store.startLater(50, 1_500);
+  },
+  kill(site) {
+    if (!mayTakeDown(site)) return;
+    const store = drawLeader(site)?.store ?? site.random.pick(site.stores());
+    store.kill();
+    site.count("kill");
+    store.startLater(50, 1_000);
+  },
+  partition(site) {
+    const { random, stores, walls, later, count } = site;
+    const store = drawLeader(site)?.store ?? random.pick(stores());
+    const nodes = stores().map(({ node }) => node);
+    later(500, 2_500, walls.raiseAround(store.node, nodes));
+    count("partition");
+  },
+  oneWay({ random, stores, walls, later, count }) {
+    const [a, b] = [random.pick(stores()), random.pick(stores())];
+    if (a === b) return;
+    count("oneWay");
+    later(300, 2_000, walls.raise([[a.node, b.node]]));
+  },
+  reset({ random, stores, net, count }) {
+    net.reset(random.pick(stores()).node, random.pick(stores()).node);
+    count("reset");
+  },
+  pause({ random, stores, pickAny, count }) {
+    const store = pickAny(stores().filter(({ engine }) => engine !== undefined));
+    if (store === undefined) return;
+    store.pause(random.between(200, 2_500));
+    count("pause");
+  },
+  slowDisk({ random, stores, later, count }) {
+    const { disk } = random.pick(stores());
+    disk.slowByMs = random.between(5, 60);
+    count("slowDisk");
+    later(500, 2_000, () => (disk.slowByMs = 0));
+  },
+  diskError(site) {
+    if (!mayTakeDown(site)) return;
+    const { random, stores, later, count } = site;
+    const store = random.pick(stores());
+    store.disk.failNext(random.chance(0.5) ? "write" : "datasync", random.chance(0.5) ? "EIO" : "ENOSPC", 1);
+    count("diskError");
+    later(300, 800, () => {
+      store.disk.failNext("write", "EIO", 0);
+      store.disk.failNext("datasync", "EIO", 0);
+      store.start();
+    });
+  },
+  clockJump({ random, stores, count }) {
+    random.pick(stores()).jumpWall(random.between(-600_000, 600_000));
+    count("clockJump");
+  },
+  loss({ random, net, later, count }) {
+    Object.assign(net.faults, {
+      lossRatio: random.fraction() * 0.2,
+      duplicateRatio: random.fraction() * 0.1,
+      reorderRatio: random.fraction() * 0.1,
+    });
+    count("loss");
+    later(500, 3_000, () => Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 }));
+  },
+  /** A leader that reaches one follower only dies. */
+  stormyLeader(site) {
+    const { random, stores, walls, later, count } = site;
+    const leader = drawLeader(site)?.store;
+    if (leader === undefined) return;
+    const others = stores().filter((store) => store !== leader);
+    const friend = random.pick(others);
+    const lower = walls.raise(others.filter((other) => other !== friend).map((other) => [leader.node, other.node]));
+    count("stormyLeader");
+    later(10, 200, () => {
+      if (mayTakeDown(site)) {
+        leader.kill();
+        leader.startLater(20, 600);
+      }
+      lower();
+    });
+  },
+} satisfies Record<string, Fault>;

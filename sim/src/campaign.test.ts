@@ -1,6 +1,7 @@
 /** The whole store in every test run: worlds that must hold. `WORLD=n` runs that world alone, `FOCUS=splits` with it one that is about splits. Consensus alone: raft-campaign.test.ts. */
 import assert from "node:assert/strict";
 import { runPart, secondsOf, type CampaignPart } from "./env-node/campaign-process.js";
+import { oneOf } from "./env-node/campaign-program.js";
 import { FOCUSES, type Focus } from "./world/focus.js";
 import { runFocus } from "./world/run-focus.js";
 import type { WorldReport } from "./world/sim-world.js";
@@ -68,7 +69,7 @@ if (given !== undefined) {
   describe(`world ${given}`, () => {
     it("holds every invariant and replays exactly", async function () {
       this.timeout(TIMEOUT_MS);
-      const focus = FOCUSES.find((name) => name === process.env["FOCUS"]);
+      const focus = oneOf(FOCUSES, process.env["FOCUS"]);
       const report = await assertReplays(Number(given), focus);
       print(JSON.stringify(report, undefined, 2));
       assert.deepEqual(focus === undefined ? judge(report) : (report.failure ?? []), []);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { PLOTS, runClusterWorld, type Plot } from "./cluster/run-cluster-world.js";
 import { runPart } from "./env-node/campaign-process.js";
+import { oneOf } from "./env-node/campaign-program.js";
 import type { WorldReport } from "./world/sim-world.js";
 
 const SEEDS = 12;
@@ -19,7 +20,7 @@ describe("cluster worlds", function () {
   this.timeout(TIMEOUT_MS);
 
   it(`world ${given ?? 1} holds every invariant and replays exactly`, async () => {
-    const [seed, plot] = [Number(given ?? 1), PLOTS.find((name) => name === process.env["PLOT"])];
+    const [seed, plot] = [Number(given ?? 1), oneOf(PLOTS, process.env["PLOT"])];
     const report = await runClusterWorld(seed, plot, given === undefined ? undefined : print);
     assert.deepEqual(await runClusterWorld(seed, plot), report, "the world depends on something that is not its seed");
     assert.equal(report.failure, undefined);

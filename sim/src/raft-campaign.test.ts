@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { deadlineIn, freshSeed } from "./env-node/deadline.js";
 import { runPart, secondsOf } from "./env-node/campaign-process.js";
+import { oneOf } from "./env-node/campaign-program.js";
 import { FLAVOURS, type Flavour } from "./raft/flavours.js";
 import { runRaftWorld, type RaftWorldOptions, type RaftWorldReport } from "./raft/raft-world.js";
 
@@ -44,8 +45,8 @@ if (given !== undefined) {
   describe(`raft world ${given}`, () => {
     it("holds every invariant and replays exactly", async function () {
       this.timeout(TIMEOUT_MS);
-      const flavour = FLAVOURS.find((name) => name === process.env["FLAVOUR"]);
-      const report = await assertReplays(Number(given), flavour === undefined ? {} : { flavour });
+      const flavour = oneOf(FLAVOURS, process.env["FLAVOUR"]);
+      const report = await assertReplays(Number(given), { flavour });
       print(JSON.stringify(report, undefined, 2));
       assert.equal(report.failure, undefined);
     });

@@ -1,0 +1,24 @@
+/** What the campaign programs share: `FROM COUNT STEP [KIND]` in, a line of JSON per world out. */
+import { RheaError } from "@rhea/common";
+
+/** The one of this name; undefined for no name. @throws RheaError INVALID_ARGUMENT for a name that is not among them. */
+export function oneOf<Name extends string>(known: readonly Name[], given = ""): Name | undefined {
+  const found = known.find((name) => name === given);
+  if (found !== undefined || given === "") return found;
+  throw new RheaError("INVALID_ARGUMENT", `${given} is unknown: expected one of ${known.join(", ")}`);
+}
+
+/** Runs the worlds that the command line names, in this process. */
+export async function runCampaign<Kind extends string>(
+  kinds: readonly Kind[],
+  runWorld: (seed: number, kind: Kind | undefined) => Promise<object>,
+): Promise<void> {
+  const [from = "1", count = "1", step = "1", name] = process.argv.slice(2);
+  if (![from, count, step].every((text) => /^\d+$/.test(text)))
+    throw new RheaError("INVALID_ARGUMENT", `${from} ${count} ${step}: expected the numbers FROM COUNT STEP`);
+  const kind = oneOf(kinds, name);
+  for (let i = 0; i < Number(count); i++) {
+    const report = await runWorld(Number(from) + i * Number(step), kind);
+    process.stdout.write(`${JSON.stringify(report)}\n`);
+  }
+}

@@ -9,22 +9,24 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type RegionRecord = Mutable<RegionView>;
 
 /** What a leader's report says beside the descriptor. */
-export type RegionReportFields = Pick<
-  RegionView,
-  | "leaderPeerId"
-  | "leaderStoreId"
-  | "term"
-  | "downPeerIds"
-  | "pendingPeerIds"
-  | "caughtUpPeerIds"
-  | "approximateSize"
-  | "approximateKeys"
-  | "bytesWritten"
-  | "bytesRead"
-  | "keysWritten"
-  | "keysRead"
-  | "reportedAtMs"
->;
+export type RegionReportFields = Omit<RegionView, keyof RegionDescriptor | "jointSinceMs">;
+
+/** What is known of a region before its first report. */
+export const UNREPORTED: RegionReportFields = {
+  leaderPeerId: 0,
+  leaderStoreId: 0,
+  term: 0,
+  downPeerIds: [],
+  pendingPeerIds: [],
+  caughtUpPeerIds: [],
+  approximateSize: 0,
+  approximateKeys: 0,
+  bytesWritten: 0,
+  bytesRead: 0,
+  keysWritten: 0,
+  keysRead: 0,
+  reportedAtMs: -1,
+};
 
 /** What the regions of one store add up to. */
 export interface StoreUsage {
@@ -178,10 +180,7 @@ export class RegionMap implements RegionsView {
     const region = this.#byId.get(regionId);
     if (region === undefined) return;
     if (region.reportedAtMs < 0) this.#reportedCount++;
-    if (
-      region.leaderStoreId !== fields.leaderStoreId ||
-      regionScore(region) !== Math.max(fields.approximateSize, MIN_REGION_SCORE)
-    ) {
+    if (region.leaderStoreId !== fields.leaderStoreId || regionScore(region) !== regionScore(fields)) {
       this.#unindex(region);
       Object.assign(region, fields);
       this.#index(region);
@@ -258,27 +257,6 @@ export class RegionMap implements RegionsView {
   }
 }
 
-function newRecord(descriptor: RegionDescriptor): RegionRecord {
-  return {
-    regionId: descriptor.regionId,
-    startKey: descriptor.startKey,
-    endKey: descriptor.endKey,
-    confVer: descriptor.confVer,
-    version: descriptor.version,
-    peers: descriptor.peers,
-    leaderPeerId: 0,
-    leaderStoreId: 0,
-    term: 0,
-    downPeerIds: [],
-    pendingPeerIds: [],
-    caughtUpPeerIds: [],
-    approximateSize: 0,
-    approximateKeys: 0,
-    bytesWritten: 0,
-    bytesRead: 0,
-    keysWritten: 0,
-    keysRead: 0,
-    reportedAtMs: -1,
-    jointSinceMs: -1,
-  };
+function newRecord({ regionId, startKey, endKey, confVer, version, peers }: RegionDescriptor): RegionRecord {
+  return { regionId, startKey, endKey, confVer, version, peers, ...UNREPORTED, jointSinceMs: -1 };
 }

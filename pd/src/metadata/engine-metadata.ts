@@ -252,8 +252,7 @@ function engineGroup(engine: StoreEngine): MemberGroup {
       return engine.region(PD_GROUP)?.state === "live";
     },
     get leaderId() {
-      const leader = node()?.leaderId ?? 0;
-      return leader;
+      return node()?.leaderId ?? 0;
     },
     peers: () =>
       (node()?.listPeers() ?? []).map(({ peerId, role }) => ({ memberId: peerId, isVoter: role === "voter" })),

@@ -67,6 +67,11 @@ export function planReplacement(region: RegionView, leaving: RegionPeer, context
     const steps = [...addVoterSteps(learner.storeId, learner.peerId), removePeerStep(leaving)];
     return { kind: "steps", steps, fact: `learner ${learner.peerId} on store ${learner.storeId} takes its place` };
   }
+  return planMove(region, leaving, context);
+}
+
+/** A new voter on the best store takes the place of a peer. */
+export function planMove(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
   const placement = chooseStore(region, [leaving.peerId], context);
   if (placement.kind === "none") return placement;
   const steps = [...addVoterSteps(placement.store.storeId), removePeerStep(leaving)];

@@ -1,14 +1,6 @@
 /** Turns a request through the API (CliService through PD) into a proposal, finds it done already, or refuses it with the arithmetic. Pure. */
 import { RheaError } from "@rhea/common";
-import {
-  describeRegion,
-  isVoter,
-  peerById,
-  peerOnStore,
-  votersOf,
-  type RegionPeer,
-  type RegionView,
-} from "../cluster/index.js";
+import { describeRegion, isVoter, peerById, peerOnStore, votersOf, type RegionView } from "../cluster/index.js";
 import {
   leaderRefusal,
   PRIORITY,
@@ -19,7 +11,7 @@ import {
   type Step,
 } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
-import { addVoterSteps, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
+import { addVoterSteps, planMove, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
 import { chooseStore, placementRefusal } from "./placement.js";
 
 /** A request; 0 and "" mean absent. */
@@ -143,24 +135,11 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
   }
   if (storeId !== 0 && !hasSurplus)
     return proposeOn(request, region, [removePeerStep(leaving)], `${fact} with one on store ${storeId}`, context);
+  // A learner that goes while voters are missing is not just removed: a voter elsewhere takes its place.
   const plan =
-    isVoter(leaving) || hasSurplus
-      ? planReplacement(region, leaving, context)
-      : planLearnerReplacement(region, leaving, context);
+    isVoter(leaving) || hasSurplus ? planReplacement(region, leaving, context) : planMove(region, leaving, context);
   if (plan.kind === "none") refuse(region, plan.reason);
   return propose(request, plan.steps, `${fact}: ${plan.fact}`);
-}
-
-/** A learner that goes while voters are missing: a voter elsewhere takes its place. */
-function planLearnerReplacement(
-  region: RegionView,
-  leaving: RegionPeer,
-  context: ScheduleContext,
-): ReturnType<typeof planReplacement> {
-  const placement = chooseStore(region, [leaving.peerId], context);
-  if (placement.kind === "none") return placement;
-  const steps = [...addVoterSteps(placement.store.storeId), removePeerStep(leaving)];
-  return { kind: "steps", steps, fact: `its place goes to ${placement.fact}` };
 }
 
 /** Without a live majority nothing can be committed: the request could only hang. */

@@ -214,7 +214,7 @@ export class Coordinator {
     this.sessions.sendStores(storeId, this.addressBook());
     this.sessions.sendConfig(storeId, settingsToProto(this.cluster.settings));
     this.sessions.sendMembers(storeId, this.members.list());
-    this.#kick();
+    this.requestPlanning();
   }
 
   /** Hears a store while PD's records are lost: it is told where the others are, and nothing else. */
@@ -249,7 +249,7 @@ export class Coordinator {
     for (const result of message.stepResults) this.operations.onStepResult(result, nowMs);
     if (message.fullRound) this.#noteHeldPeers(storeId, message);
     if (message.stats === null) return;
-    if (!hadStats) this.#kick();
+    if (!hadStats) this.requestPlanning();
     for (const { regionId } of message.stats.faults) {
       const region = this.cluster.regions.get(regionId);
       if (region !== undefined && this.planner.check(region, nowMs) !== undefined) this.dispatch(regionId);
@@ -352,7 +352,7 @@ export class Coordinator {
       this.#configUpdate = merged;
       this.cluster.settings = settings;
       this.sessions.broadcastConfig(settingsToProto(settings));
-      this.#kick();
+      this.requestPlanning();
     });
     this.#configChange = done.catch(() => undefined);
     return done;
@@ -385,11 +385,6 @@ export class Coordinator {
   broadcastStore(storeId: number, news: StoreInit = {}): void {
     const store = this.cluster.stores.get(storeId);
     if (store !== undefined) this.sessions.broadcastStores([{ ...this.storeForWire(store), ...news }]);
-  }
-
-  /** Looks for work soon: something changed that gives room or reason. */
-  requestPlanning(): void {
-    this.#kick();
   }
 
   /** Ends every session and forgets. `error` is the sessions' last word. */
@@ -450,7 +445,7 @@ export class Coordinator {
     }
     if (isRequested) this.writeBehind.removeOperation(operationId);
     this.logger.log("info", `operation ${state}`, { operationId, regionId, kind, origin, message: operation.message });
-    this.#kick();
+    this.requestPlanning();
   }
 
   #noteHeldPeers(storeId: number, { heldPeers }: StoreToPd): void {
@@ -462,7 +457,8 @@ export class Coordinator {
     }
   }
 
-  #kick(): void {
+  /** Looks for work soon: something changed that gives room or reason. */
+  requestPlanning(): void {
     this.planner.wake();
     if (this.#isKicked || this.#isClosed) return;
     this.#isKicked = true;

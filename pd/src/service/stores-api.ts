@@ -11,8 +11,7 @@ import {
   type StoreRequest,
   type StoreResponseInit,
 } from "@rhea/proto";
-import { isLiveStore, storeForAll, type Cluster, type StoreView } from "../cluster/index.js";
-import type { OperationTable } from "../operations/index.js";
+import { isLiveStore, storeForAll, type StoreView } from "../cluster/index.js";
 import { drainStatus } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
 
@@ -76,6 +75,13 @@ function requireStore(coordinator: Coordinator, storeId: number): StoreView {
   return store;
 }
 
+/** Tells the other stores and the planner that a store has changed; returns the answer for who changed it. */
+function announce(store: StoreView, coordinator: Coordinator): StoreResponseInit {
+  coordinator.broadcastStore(store.storeId);
+  coordinator.requestPlanning();
+  return { store: storeInfo(store, coordinator) };
+}
+
 /** Begins to empty a store; it becomes a tombstone by itself. Repeating it changes nothing. */
 export async function drainStore(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
@@ -89,9 +95,7 @@ export async function drainStore(coordinator: Coordinator, request: StoreRequest
     coordinator.logger.log("info", "draining store", { storeId, regions: drainTotal, origin });
     return { lifecycle: "draining", drainTotal, drainOrigin: origin };
   });
-  coordinator.broadcastStore(storeId);
-  coordinator.requestPlanning();
-  return { store: storeInfo(store, coordinator) };
+  return announce(store, coordinator);
 }
 
 /** Ends a drain: nothing more leaves, what is half-way is put back by the checkers. Refused once the store is a tombstone. */
@@ -109,18 +113,14 @@ export async function cancelDrain(coordinator: Coordinator, request: StoreReques
     coordinator.logger.log("info", "drain cancelled", { storeId, origin: request.origin });
     return { lifecycle: "up", drainTotal: 0, drainOrigin: "" };
   });
-  const { operations, cluster } = coordinator;
-  cancelDrainOperations({ operations, cluster, nowMs: coordinator.nowMs() }, storeId);
-  coordinator.broadcastStore(storeId);
-  coordinator.requestPlanning();
-  return { store: storeInfo(store, coordinator) };
+  cancelDrainOperations(coordinator, storeId);
+  return announce(store, coordinator);
 }
 
 /** Ends the drain's own operations that would still take a peer or the leadership from the store. */
-function cancelDrainOperations(
-  { operations, cluster, nowMs }: { operations: OperationTable; cluster: Cluster; nowMs: number },
-  storeId: number,
-): void {
+function cancelDrainOperations(coordinator: Coordinator, storeId: number): void {
+  const { operations, cluster } = coordinator;
+  const nowMs = coordinator.nowMs();
   for (const operation of [...operations.running()]) {
     if (operation.kind !== "drain-leader" && operation.kind !== "drain-region") continue;
     const region = cluster.regions.get(operation.regionId);
@@ -170,9 +170,7 @@ export async function reportDiskLost(
     coordinator.logger.log("warn", "store has lost its disk", { storeId, reason: diskLostReason });
     return { diskLost: true, diskLostReason };
   });
-  coordinator.broadcastStore(storeId);
-  coordinator.requestPlanning();
-  return { store: storeInfo(store, coordinator) };
+  return announce(store, coordinator);
 }
 
 /**
@@ -198,11 +196,7 @@ export async function setStoreLabels(
     coordinator.logger.log("info", "store labels set", { storeId, labels: JSON.stringify(change), origin });
     return { setLabels: change };
   });
-  if (store.setLabels !== before) {
-    coordinator.broadcastStore(storeId);
-    coordinator.requestPlanning();
-  }
-  return { store: storeInfo(store, coordinator) };
+  return store.setLabels === before ? { store: storeInfo(store, coordinator) } : announce(store, coordinator);
 }
 
 /** Lets leaders leave a store for as long as the lease is renewed. Not persisted: a new PD leader forgets it. */

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { PeerRole } from "@rhea/proto";
 import fc from "fast-check";
-import { RegionMap, regionScore } from "./region-map.js";
+import { RegionMap, regionScore, UNREPORTED } from "./region-map.js";
 import type { RegionDescriptor } from "./region.js";
 
 /** A history of one keyspace: every descriptor that ever was, in order, and the present ones. */
@@ -152,20 +152,5 @@ describe("RegionMap", () => {
 });
 
 function report(leaderPeerId: number, leaderStoreId: number, megabytes: number) {
-  return {
-    leaderPeerId,
-    leaderStoreId,
-    term: 6,
-    downPeerIds: [],
-    pendingPeerIds: [],
-    caughtUpPeerIds: [],
-    reportedAtMs: 1,
-
-    approximateSize: megabytes * 1e6,
-    approximateKeys: 1,
-    bytesWritten: 0,
-    bytesRead: 0,
-    keysWritten: 0,
-    keysRead: 0,
-  };
+  return { ...UNREPORTED, leaderPeerId, leaderStoreId, term: 6, reportedAtMs: 1, approximateSize: megabytes * 1e6 };
 }

@@ -12,7 +12,14 @@ import { startPd, type PdConfig } from "./start-pd.js";
 
 const header = { clusterId: 3 };
 const deadline = { timeoutMs: 10_000 };
-const bytes = new Uint8Array();
+
+/** A new store, and the region with which it begins a cluster under the next two ids. */
+function founder(storeId: number) {
+  const life = { uuid: Buffer.alloc(16, 7), incarnation: 1, bootNonce: Buffer.alloc(16) };
+  const store = { storeId, name: "s1", address: "127.0.0.1:1", ...life };
+  const peer = { peerId: storeId + 2, storeId };
+  return { store, peer, region: { regionId: storeId + 1, epoch: { confVer: 1, version: 1 }, peers: [peer] } };
+}
 
 describe("startPd", () => {
   let directory: string;
@@ -35,27 +42,14 @@ describe("startPd", () => {
   });
 
   afterEach(async () => {
-    channel?.close();
-    await pd?.close();
-    pd = undefined;
+    await stop();
     rmSync(directory, { recursive: true, force: true });
   });
 
   function configOf(argv: readonly string[]): PdConfig {
-    const given = [
-      "--name",
-      "pd-1",
-      "--cluster-id",
-      "3",
-      "--data-dir",
-      join(directory, "pd"),
-      "--address",
-      "127.0.0.1:0",
-    ];
-    return loadConfig(PD_CONFIG, {
-      argv: [...given, "--status-address", "127.0.0.1:0", ...argv],
-      env: { RHEA_INSECURE: "true" },
-    });
+    const identity = ["--name", "pd-1", "--cluster-id", "3", "--data-dir", join(directory, "pd")];
+    const ports = ["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"];
+    return loadConfig(PD_CONFIG, { argv: [...identity, ...ports, ...argv], env: { RHEA_INSECURE: "true" } });
   }
 
   async function start(...argv: string[]): Promise<RpcChannel> {
@@ -75,9 +69,7 @@ describe("startPd", () => {
     const rpc = await start("--replicas", "1");
     const { firstId: storeId } = await rpc.unary(PdMethods.AllocId, { header, count: 4 }, deadline);
     const [regionId, peerId, leader] = [storeId + 1, storeId + 2, { peerId: storeId + 3, storeId }];
-    const life = { uuid: Buffer.alloc(16, 7), incarnation: 1, bootNonce: Buffer.alloc(16) };
-    const store = { storeId, name: "s1", address: "127.0.0.1:1", ...life };
-    const region = { regionId, epoch: { confVer: 1, version: 1 }, peers: [{ peerId, storeId }] };
+    const { store, region } = founder(storeId);
     await rpc.unary(PdMethods.PutStore, { header, store }, deadline);
     await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline);
     const epoch = { confVer: 7, version: 2 };
@@ -96,29 +88,12 @@ describe("startPd", () => {
     assert.equal(info.members[0]?.address, pd?.address);
     assert.equal(info.config?.replicas, 1);
     const { firstId: storeId } = await rpc.unary(PdMethods.AllocId, { header, count: 3 }, deadline);
-    const store = {
-      storeId,
-      name: "s1",
-      address: "127.0.0.1:1",
-      uuid: Buffer.alloc(16, 7),
-      incarnation: 1,
-      bootNonce: Buffer.alloc(16),
-    };
+    const { store, peer, region } = founder(storeId);
     await rpc.unary(PdMethods.PutStore, { header, store }, deadline);
-    const peer = { peerId: storeId + 2, storeId };
-    const region = {
-      regionId: storeId + 1,
-      startKey: bytes,
-      endKey: bytes,
-      epoch: { confVer: 1, version: 1 },
-      peers: [peer],
-    };
-    assert.equal((await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline)).won, true);
-    assert.equal(
-      (await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline)).won,
-      true,
-      "asked again after a restart",
-    );
+    for (const when of ["at first", "asked again after a restart"]) {
+      const { won } = await rpc.unary(PdMethods.Bootstrap, { header, store, region, isNew: true }, deadline);
+      assert.equal(won, true, when);
+    }
     await assert.rejects(rpc.unary(PdMethods.AllocId, { header: { clusterId: 9 } }, deadline), {
       code: "CLUSTER_MISMATCH",
     });

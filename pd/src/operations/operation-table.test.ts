@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
-import { StepKind } from "@rhea/proto";
+import { StepKind, StepResult } from "@rhea/proto";
+import { overWire } from "../testing/requests.js";
 import {
   addSampleRegion,
   addSampleStore,
@@ -195,22 +196,8 @@ describe("OperationTable", () => {
     const added = table.add(proposal([{ kind: "split", splitKey: "", childRegionId: 0, childPeerIds: [] }]), NOW);
     assert.ok(added.kind === "added");
     const { operationId } = added.operation;
-    const result = (code: string) => ({
-      operationId,
-      regionId: 7,
-      stepIndex: 0,
-      error: {
-        code,
-        message: "no key",
-        regionId: 7,
-        currentRegions: [],
-        leader: null,
-        leaderAddress: "",
-        retryAfterMs: 0,
-        maybeApplied: false,
-        issueAt: 0,
-      },
-    });
+    const result = (code: string) =>
+      overWire(StepResult, { operationId, regionId: 7, error: { code, message: "no key", regionId: 7 } });
     table.command(cluster.regions.get(7)!, NOW);
     table.hold(result("CONF_CHANGE_BUSY"), NOW + 1);
     table.onStepResult(result("CONF_CHANGE_BUSY"), NOW + 1);

@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { RegionStats } from "@rhea/proto";
 import { regionToProto, type RegionDescriptor } from "../cluster/index.js";
+import { overWire } from "../testing/requests.js";
 import { addSampleRegion, NOW, sampleCluster, sampleDescriptor, sampleTable } from "../testing/samples.js";
 import { builtInHandlers } from "./handlers.js";
 import { HeartbeatPipeline, type RegionReport } from "./pipeline.js";
@@ -24,7 +25,7 @@ function setUp() {
   for (const handler of handlers) pipeline.registerHandler(handler);
   const report = (descriptor: RegionDescriptor, storeId: number, term = 6) => {
     const leader = descriptor.peers.find((peer) => peer.storeId === storeId) ?? null;
-    const stats = RegionStats.decode(RegionStats.encode({ region: regionToProto(descriptor), leader, term }).finish());
+    const stats = overWire(RegionStats, { region: regionToProto(descriptor), leader, term });
     return pipeline.run({ storeId, stats, nowMs: NOW, newer: undefined, evicts: [], region: undefined });
   };
   const claim = (storeId: number, peerId: number) => (claims = [{ storeId, peerId }]);

@@ -18,6 +18,9 @@ const target = (proposal: Proposal | undefined) => {
   const step = proposal?.steps.find(({ kind }) => kind === "addLearner");
   return step !== undefined && "storeId" in step ? step.storeId : undefined;
 };
+const kinds = (proposal: Proposal | undefined) => proposal?.steps.map(({ kind }) => kind);
+const loseDisk = (cluster: Cluster, storeId: number) =>
+  cluster.stores.setIntent(storeId, { diskLost: true, diskLostReason: "test" });
 const drain = (cluster: Cluster, storeId: number) =>
   cluster.stores.setIntent(storeId, { lifecycle: "draining", drainTotal: 1, drainOrigin: "user" });
 
@@ -44,12 +47,9 @@ describe("checkers", () => {
     });
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2], [], { startKey: "", endKey: "x" }));
     const proposal = check(cluster);
-    assert.deepEqual(
-      proposal?.steps.map(({ kind }) => kind),
-      ["addLearner", "promote"],
-    );
+    assert.deepEqual(kinds(proposal), ["addLearner", "promote"]);
     assert.equal(target(proposal), 4);
-    assert.match(proposal.reason, /2 of 3 voters.*store 4 \(0 regions, 0\.0 MiB.*best of 2/);
+    assert.match(proposal!.reason, /2 of 3 voters.*store 4 \(0 regions, 0\.0 MiB.*best of 2/);
   });
 
   it("give up a learner that does not become a voter again and again, and try another store", () => {
@@ -92,7 +92,7 @@ describe("checkers", () => {
   it("count configured peers in the make-up, down ones included", () => {
     const cluster = sampleCluster(5, { repair: "operator" });
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]), { downPeerIds: [703] });
-    cluster.stores.setIntent(3, { diskLost: true, diskLostReason: "test" });
+    loseDisk(cluster, 3);
     assert.equal(check(cluster), undefined);
   });
 
@@ -124,7 +124,7 @@ describe("checkers", () => {
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2]));
     cluster.stores.setConnected(3, false);
     drain(cluster, 4);
-    cluster.stores.setIntent(5, { diskLost: true, diskLostReason: "test" });
+    loseDisk(cluster, 5);
     assert.equal(target(check(cluster)), 6);
   });
 
@@ -137,10 +137,7 @@ describe("checkers", () => {
       cluster.stores.setConnected(3, false);
       assert.equal(check(cluster, later - 2), undefined);
       const proposal = check(cluster, later);
-      assert.deepEqual(
-        proposal?.steps.map(({ kind }) => kind),
-        repair === "pd" ? ["addLearner", "promote", "removePeer"] : undefined,
-      );
+      assert.deepEqual(kinds(proposal), repair === "pd" ? ["addLearner", "promote", "removePeer"] : undefined);
     }
   });
 
@@ -166,7 +163,7 @@ describe("checkers", () => {
   it("remove a peer of a lost store at once when enough other voters are live", () => {
     const cluster = sampleCluster(4);
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3, 4]));
-    cluster.stores.setIntent(3, { diskLost: true, diskLostReason: "test" });
+    loseDisk(cluster, 3);
     assert.deepEqual(check(cluster)?.steps, [{ kind: "removePeer", storeId: 3, peerId: 703 }]);
   });
 
@@ -175,10 +172,7 @@ describe("checkers", () => {
     const fault = { regionId: 7, peerId: 703, code: "CORRUPTION", message: "bad" };
     addSampleStore(cluster, 3, { stats: { faults: [fault] } });
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]));
-    assert.deepEqual(
-      check(cluster)?.steps.map(({ kind }) => kind),
-      ["removePeer", "addLearner", "promote"],
-    );
+    assert.deepEqual(kinds(check(cluster)), ["removePeer", "addLearner", "promote"]);
     assert.equal(target(check(cluster)), 3);
     cluster.stores.setConnected(2, false);
     assert.equal(check(cluster), undefined);
@@ -195,10 +189,7 @@ describe("checkers", () => {
         misfits: (_, id) => (id === 3 ? 1 : 0),
       });
     };
-    assert.deepEqual(
-      proposalWith(3)?.steps.map(({ kind }) => kind),
-      ["removePeer", "addLearner", "promote"],
-    );
+    assert.deepEqual(kinds(proposalWith(3)), ["removePeer", "addLearner", "promote"]);
     assert.equal(target(proposalWith(4)), 4);
   });
 
@@ -218,7 +209,7 @@ describe("checkers", () => {
   it("remove an extra voter: a lost one first, never the leader's", () => {
     const cluster = sampleCluster(4, { repair: "operator" });
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3, 4]));
-    cluster.stores.setIntent(2, { diskLost: true, diskLostReason: "test" });
+    loseDisk(cluster, 2);
     assert.deepEqual(check(cluster)?.steps, [{ kind: "removePeer", storeId: 2, peerId: 702 }]);
     cluster.stores.setIntent(2, { diskLost: false, diskLostReason: "" });
     const step = check(cluster)?.steps[0];
@@ -234,7 +225,7 @@ describe("checkers", () => {
   it("keep a learner that may take a lost voter's place, though its store is away for a moment", () => {
     const cluster = sampleCluster(4);
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3], [4]));
-    cluster.stores.setIntent(2, { diskLost: true, diskLostReason: "test" });
+    loseDisk(cluster, 2);
     cluster.stores.setConnected(4, false);
     assert.equal(check(cluster), undefined);
     cluster.stores.setConnected(4, true);

@@ -1,25 +1,21 @@
 import { strict as assert } from "node:assert";
 import { Store, StoreState, StoreToPd } from "@rhea/proto";
 import { identityFromProto, storeToProto } from "../cluster/index.js";
+import { header, overWire } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { beginAnew } from "./begin-anew.js";
 import { drainStore, reportDiskLost } from "./stores-api.js";
 
-const header = { clusterId: 1 };
-
 describe("a store that asks to begin anew because its disk is an older image", () => {
   async function startCluster(repair: "pd" | "operator" = "pd") {
-    const { world, stores } = await VirtualCluster.of(
-      3,
-      { leaderBalanceLimit: 0, regionBalanceLimit: 0, repair },
-      20 * MIB,
-    );
+    const settings = { leaderBalanceLimit: 0, regionBalanceLimit: 0, repair };
+    const { world, stores } = await VirtualCluster.of(3, settings, 20 * MIB);
     await world.time.advance(10_000);
     assert.ok(world.isHealthy());
     return { world, stores };
   }
   const registered = (world: VirtualCluster, { storeId }: VirtualStore) =>
-    Store.decode(Store.encode(storeToProto(world.leading.cluster.stores.get(storeId)!, StoreState.STORE_UP)).finish());
+    overWire(Store, storeToProto(world.leading.cluster.stores.get(storeId)!, StoreState.STORE_UP));
   const ask = async (world: VirtualCluster, asker: VirtualStore, change: Partial<Store> = {}) => {
     const store = { ...registered(world, asker), bootNonce: Buffer.alloc(16, 9), ...change };
     const { waitsFor = "" } = await beginAnew(world.leading, { header, store });
@@ -43,7 +39,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     await world.time.advance(20_000);
     assert.ok(world.isHealthy());
     assert.equal(world.peersOn(fresh.storeId), 1);
-    assert.equal(world.leading.cluster.stores.get(old.storeId)?.lifecycle, "tombstone");
+    assert.equal(world.lifecycleOf(old), "tombstone");
   });
 
   it("waits where a leader has not been heard since PD leads: the whole site may have been set back", async () => {
@@ -57,7 +53,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
   it("is known by its shorter log after a restart of PD too, and leaves its place to the newest disk", async () => {
     const { world, stores } = await startCluster();
     const [store] = stores as [VirtualStore];
-    world.leading.onMessage(store.storeId, StoreToPd.decode(StoreToPd.encode({ stats: { logFrame: 70 } }).finish()));
+    world.leading.onMessage(store.storeId, overWire(StoreToPd, { stats: { logFrame: 70 } }));
     world.kill(store);
     await world.time.advance(4_000);
     await world.restartPd();

@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import fc from "fast-check";
+import { storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { cancelDrain, drainStore } from "./stores-api.js";
 
@@ -15,12 +16,9 @@ async function disturb(
   event: Event,
   pick: number,
 ): Promise<void> {
-  const { cluster } = world.leading;
-  const lifecycle = (store: VirtualStore) => cluster.stores.get(store.storeId)!.lifecycle;
-  const present = stores.filter((store) => lifecycle(store) !== "tombstone");
+  const present = stores.filter((store) => world.lifecycleOf(store) !== "tombstone");
   const store = present[pick % present.length]!;
-  const request = { header: { clusterId: 1 }, storeId: store.storeId, origin: "user", force: false };
-  const staying = present.filter((other) => other.isAlive && lifecycle(other) === "up");
+  const staying = present.filter((other) => other.isAlive && world.lifecycleOf(other) === "up");
   switch (event) {
     case "kill":
       if (store.isAlive && present.filter((other) => !other.isAlive).length < 2) world.kill(store);
@@ -29,10 +27,10 @@ async function disturb(
       if (!store.isAlive) await world.restart(store);
       return;
     case "drain":
-      if (staying.length > REPLICAS + 1) await drainStore(world.leading, request);
+      if (staying.length > REPLICAS + 1) await drainStore(world.leading, storeRequest(store));
       return;
     case "cancel":
-      await cancelDrain(world.leading, request);
+      await cancelDrain(world.leading, storeRequest(store));
       return;
     case "grow": {
       const region = [...world.regions.values()][pick % world.regions.size]!;
@@ -65,17 +63,16 @@ describe("virtual cluster under disturbance", () => {
           await disturb(world, stores, kind, pick);
           await world.time.advance(ms);
         }
-        const states = () => world.leading.cluster.stores;
         for (const store of stores) {
-          if (!store.isAlive && states().get(store.storeId)!.lifecycle !== "tombstone") await world.restart(store);
+          if (!store.isAlive && world.lifecycleOf(store) !== "tombstone") await world.restart(store);
         }
         await world.time.advance(400_000);
         assert.ok(world.isHealthy(REPLICAS), "full health");
         assert.equal(world.leading.cluster.regions.size, world.regions.size);
         assert.equal(world.leading.cluster.regions.findHole(), undefined);
         for (const store of stores) {
-          const { lifecycle } = states().get(store.storeId)!;
-          assert.notEqual(lifecycle, "draining", `store ${store.storeId}`);
+          const lifecycle = world.lifecycleOf(store)!;
+          assert.match(lifecycle, /^(up|tombstone)$/, `store ${store.storeId}`);
           if (lifecycle === "tombstone") assert.equal(world.peersOn(store.storeId), 0);
         }
         const before = world.stepCount;

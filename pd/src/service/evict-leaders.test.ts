@@ -1,25 +1,19 @@
 import { strict as assert } from "node:assert";
+import { header } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
-import { evictLeaders, getStores } from "./stores-api.js";
+import { evictLeaders } from "./stores-api.js";
 
-const header = { clusterId: 1 };
 const REGIONS = 12;
 
 async function startCluster(): Promise<{ world: VirtualCluster; store: VirtualStore }> {
-  const { world, stores } = await VirtualCluster.of(3);
+  const { world, stores } = await VirtualCluster.settled(3, REGIONS, {}, MIB);
   const store = stores[0]!;
-  await world.time.advance(3000);
-  await world.presplit(REGIONS, MIB);
-  await world.time.advance(60_000);
   assert.ok(world.leadersOn(store.storeId) > 0);
   return { world, store };
 }
 
 const evict = (world: VirtualCluster, { storeId }: VirtualStore, ttlMs: number, release = false) =>
   evictLeaders(world.leading, { header, storeId, ttlMs, release, origin: "operator" });
-const msLeft = (world: VirtualCluster, { storeId }: VirtualStore) =>
-  getStores(world.leading, { header, includeTombstones: false }).stores?.find(({ store }) => store?.storeId === storeId)
-    ?.evictLeadersMsLeft;
 
 describe("a lease under which leaders leave a store", () => {
   it("empties the store of leaders, keeps its followers, and ends by itself", async () => {
@@ -28,11 +22,11 @@ describe("a lease under which leaders leave a store", () => {
     await world.time.advance(10_000);
     assert.equal(world.leadersOn(store.storeId), 0);
     assert.equal(world.peersOn(store.storeId), REGIONS);
-    assert.equal(msLeft(world, store), 20_000);
+    assert.equal(world.infoOf(store).evictLeadersMsLeft, 20_000);
     await world.time.advance(19_000);
     assert.equal(world.leadersOn(store.storeId), 0, "no leader comes while it holds");
     await world.time.advance(31_000);
-    assert.equal(msLeft(world, store), 0);
+    assert.equal(world.infoOf(store).evictLeadersMsLeft, 0);
     assert.ok(world.leadersOn(store.storeId) > 0, "leaders come back when it is over");
     assert.equal(world.peersOn(store.storeId), REGIONS);
   });
@@ -52,7 +46,7 @@ describe("a lease under which leaders leave a store", () => {
     await world.time.advance(10_000);
     assert.equal(world.leadersOn(store.storeId), 0);
     evict(world, store, 0, true);
-    assert.equal(msLeft(world, store), 0);
+    assert.equal(world.infoOf(store).evictLeadersMsLeft, 0);
     await world.time.advance(30_000);
     assert.ok(world.leadersOn(store.storeId) > 0);
   });
@@ -81,7 +75,7 @@ describe("a lease under which leaders leave a store", () => {
     evict(world, store, 3_600_000);
     await world.time.advance(10_000);
     await world.restartPd();
-    assert.equal(msLeft(world, store), 0);
+    assert.equal(world.infoOf(store).evictLeadersMsLeft, 0);
     evict(world, store, 30_000);
     await world.time.advance(5_000);
     assert.equal(world.leadersOn(store.storeId), 0);

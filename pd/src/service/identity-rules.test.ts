@@ -1,27 +1,13 @@
 import { strict as assert } from "node:assert";
 import { StoreStats } from "@rhea/proto";
-import { NOW, sampleCluster } from "../testing/samples.js";
-import type { StoreIdentity } from "../cluster/index.js";
+import { overWire } from "../testing/requests.js";
+import { NOW, sampleCluster, sampleIdentity } from "../testing/samples.js";
+import type { Cluster, StoreIdentity } from "../cluster/index.js";
 import { requireAdmissible } from "./identity-rules.js";
 
-const known: StoreIdentity = {
-  storeId: 1,
-  name: "s1",
-  address: "s1:1",
-  statusAddress: "",
-  raftAddress: "",
-  uuid: "u1",
-  incarnation: 1,
-  bootNonce: "b",
-  labels: {},
-  version: "",
-  featureLevel: 1,
-};
+const known = sampleIdentity(1, { bootNonce: "b" });
 
-function admit(
-  change: Partial<StoreIdentity>,
-  prepare: (cluster: ReturnType<typeof sampleCluster>) => void = () => undefined,
-): string {
+function admit(change: Partial<StoreIdentity>, prepare: (cluster: Cluster) => void = () => undefined): string {
   const cluster = sampleCluster(2);
   prepare(cluster);
   try {
@@ -37,8 +23,7 @@ describe("requireAdmissible", () => {
     assert.equal(admit({}), "admitted");
     assert.equal(admit({ incarnation: 2, bootNonce: "c", address: "elsewhere:1" }), "admitted");
     const met = { bootNonce: "b".repeat(32) };
-    const prepare = (cluster: ReturnType<typeof sampleCluster>) =>
-      cluster.stores.putIdentity({ ...known, ...met }, NOW);
+    const prepare = (cluster: Cluster) => cluster.stores.putIdentity({ ...known, ...met }, NOW);
     const later = (...earlier: string[]) => ({
       bootNonce: "c".repeat(32) + earlier.map((one) => one.repeat(16)).join(""),
     });
@@ -51,14 +36,14 @@ describe("requireAdmissible", () => {
     assert.equal(admit({ incarnation: 0 }), "STALE_IDENTITY");
     assert.equal(admit({ uuid: "other", incarnation: 2 }), "STALE_IDENTITY");
     assert.equal(admit({ name: "other", incarnation: 2 }), "STALE_IDENTITY");
-    const bury = (cluster: ReturnType<typeof sampleCluster>) => cluster.stores.setIntent(1, { lifecycle: "tombstone" });
+    const bury = (cluster: Cluster) => cluster.stores.setIntent(1, { lifecycle: "tombstone" });
     assert.equal(admit({ incarnation: 2 }, bury), "STALE_IDENTITY");
   });
 
   it("refuses an image that was taken while the store ran: a later boot with a log that ends before what was durable", () => {
     const cluster = sampleCluster(2);
     cluster.stores.putIdentity(known, NOW);
-    cluster.stores.heard(1, StoreStats.decode(StoreStats.encode({ logFrame: 70 }).finish()), NOW);
+    cluster.stores.heard(1, overWire(StoreStats, { logFrame: 70 }), NOW);
     const start = (bootNonce: string, logEnd: number) => () =>
       requireAdmissible({ ...known, incarnation: bootNonce === "b" ? 1 : 2, bootNonce }, cluster, NOW, logEnd);
     assert.throws(start("c", 70), /its log ends before frame 70 after 70 was durable/);
@@ -70,7 +55,7 @@ describe("requireAdmissible", () => {
   it("judges a store that took part in only some regions meanwhile by the boots and log ends of then", () => {
     const cluster = sampleCluster(2);
     cluster.stores.putIdentity({ ...known, bootNonce: "b".repeat(32) }, NOW);
-    cluster.stores.heard(1, StoreStats.decode(StoreStats.encode({ logFrame: 70 }).finish()), NOW);
+    cluster.stores.heard(1, overWire(StoreStats, { logFrame: 70 }), NOW);
     const after = (incarnation: number, logEnd: number, boot: string) => () => {
       const heading = [incarnation, logEnd].map((each) => each.toString(16).padStart(16, "0")).join("");
       const bootNonce = "c".repeat(32) + heading + boot.repeat(16);
@@ -85,7 +70,7 @@ describe("requireAdmissible", () => {
   it("believes no length that a log cannot have: the store would be refused for ever", () => {
     const cluster = sampleCluster(2);
     cluster.stores.putIdentity(known, NOW);
-    cluster.stores.heard(1, StoreStats.decode(StoreStats.encode({ logFrame: 2 ** 53 - 1 }).finish()), NOW);
+    cluster.stores.heard(1, overWire(StoreStats, { logFrame: 2 ** 53 - 1 }), NOW);
     requireAdmissible({ ...known, incarnation: 2, bootNonce: "c" }, cluster, NOW, 71);
   });
 

@@ -1,31 +1,15 @@
 import assert from "node:assert/strict";
-import type { RheaError } from "@rhea/common";
-import { ClusterConfig } from "@rhea/proto";
-import type { ClusterSettings } from "../cluster/index.js";
+import { ClusterConfig, RebuildRecordsRequest, type RebuildRecordsRequestInit } from "@rhea/proto";
+import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { sampleIdentity } from "../testing/samples.js";
-import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
+import { VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { allocId, bootstrap, setClusterConfig } from "./cluster-api.js";
 import { addOperation } from "./operations-api.js";
 import { rebuildRecords } from "./rebuild-api.js";
 import { drainStore, removeStore } from "./stores-api.js";
 
-const header = { clusterId: 1 };
-const ask = (more: { preview?: boolean; incomplete?: boolean; since?: number } = {}) => ({
-  header,
-  preview: false,
-  incomplete: false,
-  since: 0,
-  origin: "user",
-  ...more,
-});
-
-async function startCluster(count: number, regions: number, settings: Partial<ClusterSettings> = {}) {
-  const { world, stores } = await VirtualCluster.of(count, settings);
-  await world.time.advance(5000);
-  await world.presplit(regions, 20 * MIB);
-  await world.time.advance(60_000);
-  return { world, stores };
-}
+const ask = (more: RebuildRecordsRequestInit = {}) =>
+  overWire(RebuildRecordsRequest, { header, origin: "user", ...more });
 
 const identityOf = (storeId: number, uuid: string) => sampleIdentity(storeId, { uuid, bootNonce: "01" });
 
@@ -50,7 +34,7 @@ async function wipe(world: VirtualCluster, heard: readonly VirtualStore[]): Prom
   await world.wipePd();
 }
 
-async function rebuild(world: VirtualCluster, how: Parameters<typeof ask>[0] = {}): Promise<void> {
+async function rebuild(world: VirtualCluster, how: RebuildRecordsRequestInit = {}): Promise<void> {
   await rebuildRecords(world.leading, ask(how));
   await world.reconnect();
 }
@@ -60,7 +44,7 @@ const destroyed = (stores: readonly VirtualStore[]) =>
 
 describe("PD that lost its records", () => {
   it("does nothing until they are rebuilt, also after restarts, and then knows and does everything again", async () => {
-    const { world, stores } = await startCluster(4, 8);
+    const { world, stores } = await VirtualCluster.settled(4, 8);
     const before = [...world.regions.keys()].sort();
     for (const store of stores) store.received.length = 0;
     await world.wipePd();
@@ -104,25 +88,18 @@ describe("PD that lost its records", () => {
   });
 
   it("schedules nothing before every range has been reported, and takes in a store that comes later", async () => {
-    const { world, stores } = await startCluster(3, 6);
+    const { world, stores } = await VirtualCluster.settled(3, 6);
     const [away, ...others] = stores;
     await wipe(world, others); // the regions that `away` led have not elected anybody yet
     await assert.rejects(rebuildRecords(world.leading, ask()), /key ranges have no leader, silent stores/);
     await rebuild(world, { incomplete: true });
     await world.time.advance(60_000);
     assert.equal(world.leading.loss.holdsScheduling, true);
-    const request = {
-      header,
-      kind: "split",
-      regionId: [...world.regions.keys()][0]!,
-      storeId: 0,
-      fromStoreId: 0,
-      peerId: 0,
-    };
-    await assert.rejects(
-      addOperation(world.leading, { ...request, splitKey: new Uint8Array(), origin: "user", reason: "" }),
-      (error: RheaError) => error.code === "OPERATION_REFUSED" && /not been reported/.test(error.message),
-    );
+    const split = operationRequest({ kind: "split", regionId: [...world.regions.keys()][0]! });
+    await assert.rejects(addOperation(world.leading, split), {
+      code: "OPERATION_REFUSED",
+      message: /not been reported/,
+    });
     await world.restart(away!);
     await world.time.advance(40_000);
     assert.equal(world.leading.loss.holdsScheduling, false);
@@ -131,7 +108,7 @@ describe("PD that lost its records", () => {
   });
 
   it("replaces a store whose process had begun anew under another id just before", async () => {
-    const { world, stores } = await startCluster(3, 4);
+    const { world, stores } = await VirtualCluster.settled(3, 4);
     const older = stores[0]!;
     world.kill(older);
     const anew = await world.addStore();
@@ -141,11 +118,11 @@ describe("PD that lost its records", () => {
     await rebuild(world, { incomplete: true });
     await world.time.advance(60_000);
     assert.equal(world.peersOn(anew.storeId), 4);
-    assert.equal(world.leading.cluster.stores.get(older.storeId)?.lifecycle, "tombstone");
+    assert.equal(world.lifecycleOf(older), "tombstone");
   });
 
   it("repairs what is left though ranges are lost for good", async () => {
-    const { world, stores } = await startCluster(5, 12, { maxDownTimeMs: 60_000 });
+    const { world, stores } = await VirtualCluster.settled(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) world.kill(store);
     await world.time.advance(5000);
     await world.wipePd();
@@ -166,31 +143,30 @@ describe("PD that lost its records", () => {
   });
 
   it("lets empty stores go though ranges are lost for good, but none with a peer of what is lost", async () => {
-    const { world, stores } = await startCluster(5, 12, { maxDownTimeMs: 60_000 });
+    const { world, stores } = await VirtualCluster.settled(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) world.kill(store);
     await world.time.advance(5000);
     await world.wipePd();
     await rebuild(world, { incomplete: true });
-    const requestFor = ({ storeId }: VirtualStore) => ({ header, storeId, force: true, origin: "user" });
     const [drained, removed, last] = [await world.addStore(), await world.addStore(), await world.addStore()];
     const keeping = await world.addStore();
     last.held.set(999, new Set([9990])); // nobody else has it any more
     keeping.keepsData = true; // of a peer that was moved away, and is lost there
-    for (const store of [drained, last, keeping]) await drainStore(world.leading, requestFor(store));
+    for (const store of [drained, last, keeping]) await drainStore(world.leading, storeRequest(store, true));
     await world.time.advance(59_000);
-    await assert.rejects(removeStore(world.leading, requestFor(removed)), /no leader has reported the range/);
+    await assert.rejects(removeStore(world.leading, storeRequest(removed, true)), /no leader has reported the range/);
     await world.time.advance(1_100);
-    await removeStore(world.leading, requestFor(removed));
-    await assert.rejects(removeStore(world.leading, requestFor(last)), /no leader has reported the range/);
+    await removeStore(world.leading, storeRequest(removed, true));
+    await assert.rejects(removeStore(world.leading, storeRequest(last, true)), /no leader has reported the range/);
     await world.time.advance(1000);
     assert.deepEqual(
-      [drained, removed, last, keeping].map(({ storeId }) => world.leading.cluster.stores.get(storeId)?.lifecycle),
+      [drained, removed, last, keeping].map((store) => world.lifecycleOf(store)),
       ["tombstone", "tombstone", "draining", "draining"],
     );
   });
 
   it("knows that the cluster has begun though no region has a leader: stores may wait for its word to serve at all", async () => {
-    const { world, stores } = await startCluster(3, 1);
+    const { world, stores } = await VirtualCluster.settled(3, 1);
     const waiting = stores.filter(({ storeId }) => world.leadersOn(storeId) === 0);
     await wipe(world, waiting);
     await rebuild(world, { incomplete: true });
@@ -202,7 +178,7 @@ describe("PD that lost its records", () => {
   });
 
   it("buries no store, drained or removed by force, while no region has been reported", async () => {
-    const { world, stores } = await startCluster(4, 1);
+    const { world, stores } = await VirtualCluster.settled(4, 1);
     const waiting = stores.filter(({ storeId }) => world.leadersOn(storeId) === 0 && world.peersOn(storeId) > 0);
     await wipe(world, waiting);
     await rebuild(world, { incomplete: true });
@@ -210,15 +186,14 @@ describe("PD that lost its records", () => {
     await drainStore(world.leading, drained!);
     await assert.rejects(removeStore(world.leading, removed!), /no region has been reported yet/);
     await world.time.advance(5000);
-    const { stores: known } = world.leading.cluster;
     assert.deepEqual(
-      waiting.map(({ storeId }) => known.get(storeId)?.lifecycle),
+      waiting.map((store) => world.lifecycleOf(store)),
       ["draining", "up"],
     );
   });
 
   it("is found out though a new store was first and began a new cluster", async () => {
-    const { world, stores } = await startCluster(3, 4);
+    const { world, stores } = await VirtualCluster.settled(3, 4);
     await wipe(world, []);
     const newcomer = newcomerOf(await world.leading.ids.allocate(3));
     await world.leading.putStore(newcomer);
@@ -231,7 +206,7 @@ describe("PD that lost its records", () => {
   });
 
   it("are not those of a cluster that begins after nobody with data was there to be asked", async () => {
-    const { world, stores } = await startCluster(3, 4);
+    const { world, stores } = await VirtualCluster.settled(3, 4);
     await wipe(world, []);
     await world.leading.loss.declare("started anew");
     await world.time.settle();
@@ -241,12 +216,13 @@ describe("PD that lost its records", () => {
     assert.equal(await world.leading.ids.allocate(100), newcomer.storeId);
     await world.leading.putStore(newcomer);
     assert.equal((await begin(world, newcomer)).won, true);
-    const isLost = (error: RheaError) => error.code === "PD_RECORDS_LOST";
-    await assert.rejects(world.leading.putStore(identityOf(stores[1]!.storeId, "02"), true), isLost);
+    await assert.rejects(world.leading.putStore(identityOf(stores[1]!.storeId, "02"), true), {
+      code: "PD_RECORDS_LOST",
+    });
   });
 
   it("shows by the first report that its records are an old copy, before it gives out an id twice", async () => {
-    const { world } = await startCluster(3, 4);
+    const { world } = await VirtualCluster.settled(3, 4);
     const copy = new Map(world.metadata);
     await world.leading.ids.allocate(5000);
     const late = await world.addStore();
@@ -264,7 +240,7 @@ describe("PD that lost its records", () => {
   });
 
   it("shows an old copy also where no id is above those set aside: a region has a peer on a store that PD never knew", async () => {
-    const { world } = await startCluster(3, 4);
+    const { world } = await VirtualCluster.settled(3, 4);
     await world.leading.ids.allocate(1); // what follows comes from the block of ids that is set aside by now
     const copy = new Map(world.metadata);
     const late = await world.addStore();
@@ -282,7 +258,7 @@ describe("PD that lost its records", () => {
   });
 
   it("refuses a store from then on that belonged to the cluster of a PD that knew nothing", async () => {
-    const { world, stores } = await startCluster(3, 4);
+    const { world, stores } = await VirtualCluster.settled(3, 4);
     await wipe(world, []);
     await world.leading.ids.allocate(100);
     const newcomer = newcomerOf(90);
@@ -295,11 +271,8 @@ describe("PD that lost its records", () => {
   });
 
   it("takes no replica away because the wish for more of them was lost with the records", async () => {
-    const { world } = await startCluster(5, 4);
-    await setClusterConfig(world.leading, {
-      header,
-      config: ClusterConfig.decode(ClusterConfig.encode({ replicas: 5 }).finish()),
-    });
+    const { world } = await VirtualCluster.settled(5, 4);
+    await setClusterConfig(world.leading, { header, config: overWire(ClusterConfig, { replicas: 5 }) });
     await world.time.advance(120_000);
     assert.ok(world.isHealthy(5));
     await world.wipePd();
@@ -310,7 +283,7 @@ describe("PD that lost its records", () => {
   });
 
   it("is not what a new cluster, a restarted PD or one store of another cluster look like", async () => {
-    const { world, stores } = await startCluster(3, 4);
+    const { world, stores } = await VirtualCluster.settled(3, 4);
     await world.restartPd();
     assert.equal(world.leading.loss.state, undefined);
     const known = world.leading.cluster.stores.get(stores[0]!.storeId)!;

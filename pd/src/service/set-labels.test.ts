@@ -1,8 +1,7 @@
 import { strict as assert } from "node:assert";
-import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
-import { drainStore, getStores, removeStore, setStoreLabels } from "./stores-api.js";
-
-const header = { clusterId: 1 };
+import { header, storeRequest } from "../testing/requests.js";
+import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
+import { drainStore, removeStore, setStoreLabels } from "./stores-api.js";
 
 async function setLabels(world: VirtualCluster, storeId: number, labels: Record<string, string>): Promise<void> {
   const done = setStoreLabels(world.leading, { header, storeId, labels, origin: "operator" });
@@ -10,25 +9,21 @@ async function setLabels(world: VirtualCluster, storeId: number, labels: Record<
   await done;
 }
 
-const labelsOf = (world: VirtualCluster, { storeId }: VirtualStore) =>
-  getStores(world.leading, { header, includeTombstones: true }).stores?.find(({ store }) => store?.storeId === storeId)
-    ?.store?.labels;
-
 describe("labels set through PD", () => {
   it("are laid over the store's own and win over them, also when it registers anew and PD restarts", async () => {
     const world = new VirtualCluster();
     const store = await world.addStore({ host: "n1", zone: "told" });
     await setLabels(world, store.storeId, { zone: "a" });
-    assert.deepEqual(labelsOf(world, store), { host: "n1", zone: "a" });
+    assert.deepEqual(world.infoOf(store).store?.labels, { host: "n1", zone: "a" });
     await setLabels(world, store.storeId, { rack: "r1" });
     const all = { host: "n2", zone: "a", rack: "r1" };
     store.labels["host"] = "n2";
     world.kill(store);
     await world.restart(store);
-    assert.deepEqual(labelsOf(world, store), all);
+    assert.deepEqual(world.infoOf(store).store?.labels, all);
     store.isAlive = false;
     await world.restartPd();
-    assert.deepEqual(labelsOf(world, store), all, "from what is persisted alone");
+    assert.deepEqual(world.infoOf(store).store?.labels, all, "from what is persisted alone");
   });
 
   it("uncover the store's own when they are taken away, also after a restart of PD", async () => {
@@ -38,7 +33,7 @@ describe("labels set through PD", () => {
     store.isAlive = false;
     await world.restartPd();
     await setLabels(world, store.storeId, { zone: "" });
-    assert.deepEqual(labelsOf(world, store), { zone: "told", rack: "r1" });
+    assert.deepEqual(world.infoOf(store).store?.labels, { zone: "told", rack: "r1" });
   });
 
   it("are not written again when nothing differs", async () => {
@@ -54,10 +49,7 @@ describe("labels set through PD", () => {
   });
 
   it("move replicas to where they belong by them", async () => {
-    const { world, stores } = await VirtualCluster.of(4);
-    await world.time.advance(3000);
-    await world.presplit(4, MIB);
-    await world.time.advance(60_000);
+    const { world, stores } = await VirtualCluster.settled(4, 4, {}, MIB);
     const zones = ["a", "a", "b", "c"];
     for (const [i, { storeId }] of stores.entries()) await setLabels(world, storeId, { zone: zones[i] ?? "" });
     await world.time.advance(120_000);
@@ -71,9 +63,8 @@ describe("labels set through PD", () => {
     const store = await world.addStore();
     await assert.rejects(setLabels(world, 77, { zone: "a" }), { code: "NOT_FOUND" });
     await assert.rejects(setLabels(world, store.storeId, { "": "a" }), { code: "INVALID_ARGUMENT" });
-    const request = { header, storeId: store.storeId, origin: "user", force: true };
-    await drainStore(world.leading, request);
-    await removeStore(world.leading, request);
+    await drainStore(world.leading, storeRequest(store, true));
+    await removeStore(world.leading, storeRequest(store, true));
     await assert.rejects(setLabels(world, store.storeId, { zone: "a" }), { code: "OPERATION_REFUSED" });
   });
 });

@@ -1,13 +1,9 @@
 import { strict as assert } from "node:assert";
 import { PeerRole } from "@rhea/proto";
+import { header, listRequest, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
 import { cancelOperation, listOperations } from "./operations-api.js";
 import { cancelDrain, drainStore, removeStore, reportDiskLost } from "./stores-api.js";
-
-const header = { clusterId: 1 };
-const requestFor = ({ storeId }: VirtualStore, force = false) => ({ header, storeId, origin: "user", force });
-const lifecycleOf = (world: VirtualCluster, { storeId }: VirtualStore) =>
-  world.leading.cluster.stores.get(storeId)?.lifecycle;
 
 async function startCluster(count: number) {
   const { world, stores } = await VirtualCluster.of(count, { leaderBalanceLimit: 0, regionBalanceLimit: 0 }, 20 * MIB);
@@ -27,30 +23,24 @@ describe("the life of a store", () => {
   it("does not end while a step that adds a peer is under way", async () => {
     const { world } = await startCluster(2);
     const store = await addWhileJoining(world);
-    await drainStore(world.leading, requestFor(store));
+    await drainStore(world.leading, storeRequest(store));
     world.leading.tick();
     await world.time.settle();
-    assert.equal(lifecycleOf(world, store), "draining");
-    await assert.rejects(removeStore(world.leading, requestFor(store, true)), /may still be under way/);
+    assert.equal(world.lifecycleOf(store), "draining");
+    await assert.rejects(removeStore(world.leading, storeRequest(store, true)), /may still be under way/);
   });
 
   it("does not end while a step of a cancelled operation may still add a peer", async () => {
     const { world } = await startCluster(2);
     const store = await addWhileJoining(world);
-    await drainStore(world.leading, requestFor(store));
-    const { operations = [] } = listOperations(world.leading, {
-      header,
-      includeFinished: false,
-      regionId: 0,
-      operationId: 0,
-      limit: 0,
-    });
+    await drainStore(world.leading, storeRequest(store));
+    const { operations = [] } = listOperations(world.leading, listRequest());
     await cancelOperation(world.leading, { header, operationId: operations[0]!.operationId!, origin: "user" });
     world.leading.tick();
     await world.time.settle();
-    assert.equal(lifecycleOf(world, store), "draining");
+    assert.equal(world.lifecycleOf(store), "draining");
     await world.time.advance(60_000);
-    assert.equal(lifecycleOf(world, store), "tombstone");
+    assert.equal(world.lifecycleOf(store), "tombstone");
     assert.equal(world.peersOn(store.storeId), 0);
   });
 
@@ -63,7 +53,7 @@ describe("the life of a store", () => {
     region!.peers.push({ peerId: 900, storeId: draining.storeId, role: 1 });
     region!.confVer++;
     world.report(region!);
-    await drainStore(world.leading, requestFor(draining));
+    await drainStore(world.leading, storeRequest(draining));
     await world.time.settle();
     for (const store of stores) world.kill(store);
     await world.pd.close();
@@ -71,8 +61,8 @@ describe("the life of a store", () => {
     await world.restartPd();
     world.leading.tick();
     await world.time.settle();
-    assert.equal(lifecycleOf(world, draining), "draining");
-    await assert.rejects(removeStore(world.leading, requestFor(draining)), /1 of 1 regions have not been reported/);
+    assert.equal(world.lifecycleOf(draining), "draining");
+    await assert.rejects(removeStore(world.leading, storeRequest(draining)), /1 of 1 regions have not been reported/);
   });
 
   it("can be ended by force though a region has no leader for good, but not where that region has a peer", async () => {
@@ -84,12 +74,15 @@ describe("the life of a store", () => {
     for (const store of gone) world.kill(store);
     await world.restartPd();
     await world.time.advance(1_800_000);
-    await assert.rejects(removeStore(world.leading, requestFor(empty, true)), /1 of 1 regions have not been reported/);
+    await assert.rejects(
+      removeStore(world.leading, storeRequest(empty, true)),
+      /1 of 1 regions have not been reported/,
+    );
     await world.time.advance(1000);
-    await assert.rejects(removeStore(world.leading, requestFor(empty)), /1 of 1 regions have not been reported/);
-    await assert.rejects(removeStore(world.leading, requestFor(left!, true)), /has peers of 1 regions/);
-    await removeStore(world.leading, requestFor(empty, true));
-    assert.equal(lifecycleOf(world, empty), "tombstone");
+    await assert.rejects(removeStore(world.leading, storeRequest(empty)), /1 of 1 regions have not been reported/);
+    await assert.rejects(removeStore(world.leading, storeRequest(left!, true)), /has peers of 1 regions/);
+    await removeStore(world.leading, storeRequest(empty, true));
+    assert.equal(world.lifecycleOf(empty), "tombstone");
   });
 
   /** A store whose only peer has left its region, but stays on its disk. */
@@ -97,7 +90,7 @@ describe("the life of a store", () => {
     const { world, stores } = await startCluster(4);
     const store = stores.find(({ storeId }) => world.peersOn(storeId) === 1 && world.leadersOn(storeId) === 0)!;
     store.keepsVotes = true;
-    await drainStore(world.leading, requestFor(store));
+    await drainStore(world.leading, storeRequest(store));
     while (world.peersOn(store.storeId) > 0) await world.time.advance(100);
     return { world, store };
   }
@@ -105,11 +98,11 @@ describe("the life of a store", () => {
   it("does not end while a removed peer there may still be needed for its vote", async () => {
     const { world, store } = await keepsVote();
     await world.time.advance(60_000);
-    assert.equal(lifecycleOf(world, store), "draining");
-    await assert.rejects(removeStore(world.leading, requestFor(store, true)), /1 removed peer .* vote/);
+    assert.equal(world.lifecycleOf(store), "draining");
+    await assert.rejects(removeStore(world.leading, storeRequest(store, true)), /1 removed peer .* vote/);
     store.held.clear();
     await world.time.advance(1600);
-    assert.equal(lifecycleOf(world, store), "tombstone");
+    assert.equal(world.lifecycleOf(store), "tombstone");
   });
 
   it("ends all the same when it is dead, which it is not as soon as PD or the store has restarted", async () => {
@@ -117,9 +110,9 @@ describe("the life of a store", () => {
     world.kill(store);
     await world.restartPd();
     await world.time.advance(10_000);
-    assert.equal(lifecycleOf(world, store), "draining");
+    assert.equal(world.lifecycleOf(store), "draining");
     await world.time.advance(11_000);
-    assert.equal(lifecycleOf(world, store), "tombstone");
+    assert.equal(world.lifecycleOf(store), "tombstone");
   });
 
   it("ends at once when its disk is lost, or by force when it is dead", async () => {
@@ -128,8 +121,8 @@ describe("the life of a store", () => {
       world.kill(store);
       const loss = { header, storeId: store.storeId, origin: "user", reason: "burnt" };
       if (isLost) await reportDiskLost(world.leading, loss);
-      await removeStore(world.leading, requestFor(store, !isLost));
-      assert.equal(lifecycleOf(world, store), "tombstone");
+      await removeStore(world.leading, storeRequest(store, !isLost));
+      assert.equal(world.lifecycleOf(store), "tombstone");
     }
   });
 
@@ -139,9 +132,9 @@ describe("the life of a store", () => {
     await world.time.advance(1000);
     const store = stores.find(({ storeId }) => world.peersOn(storeId) === 1 && world.leadersOn(storeId) === 0)!;
     store.keepsVotes = true;
-    await drainStore(world.leading, requestFor(store));
+    await drainStore(world.leading, storeRequest(store));
     await world.time.advance(10_000);
-    assert.equal(lifecycleOf(world, store), "tombstone");
+    assert.equal(world.lifecycleOf(store), "tombstone");
   });
 
   it("does not end by what it said before its last peer left", async () => {
@@ -162,26 +155,26 @@ describe("the life of a store", () => {
   it("goes on when its drain was cancelled just before it ended", async () => {
     const { world, stores } = await startCluster(4);
     const empty = stores.find(({ storeId }) => world.peersOn(storeId) === 0)!;
-    await drainStore(world.leading, requestFor(empty));
-    const cancelled = cancelDrain(world.leading, requestFor(empty));
+    await drainStore(world.leading, storeRequest(empty));
+    const cancelled = cancelDrain(world.leading, storeRequest(empty));
     world.leading.tick();
     await cancelled;
     await world.time.advance(5000);
-    assert.equal(lifecycleOf(world, empty), "up");
+    assert.equal(world.lifecycleOf(empty), "up");
     await world.restartPd();
-    assert.equal(lifecycleOf(world, empty), "up");
+    assert.equal(world.lifecycleOf(empty), "up");
   });
 
   it("keeps a drain that was asked for while the store registered anew, over a restart of PD", async () => {
     const { world, stores } = await startCluster(3);
     const store = stores[2]!;
     const known = world.leading.cluster.stores.get(store.storeId)!;
-    const drained = drainStore(world.leading, requestFor(store));
+    const drained = drainStore(world.leading, storeRequest(store));
     await world.leading.putStore({ ...known, incarnation: 2, bootNonce: "02" });
     await drained;
     store.incarnation = 2;
     for (const each of stores) world.kill(each);
     await world.restartPd();
-    assert.equal(lifecycleOf(world, store), "draining");
+    assert.equal(world.lifecycleOf(store), "draining");
   });
 });

@@ -1,30 +1,30 @@
 import { strict as assert } from "node:assert";
 import { ClusterConfig } from "@rhea/proto";
-import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
+import { header, listRequest, operationRequest, overWire, storeRequest } from "../testing/requests.js";
+import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
-import { cancelDrain, drainStore, getStores, removeStore, reportDiskLost } from "./stores-api.js";
-
-const header = { clusterId: 1 };
-const storeRequest = (store: VirtualStore) => ({ header, storeId: store.storeId, origin: "user", force: false });
-
-async function startCluster(options: {
-  stores: number;
-  regions?: number;
-  size?: number;
-  settings?: ConstructorParameters<typeof VirtualCluster>[0];
-}) {
-  const { world, stores } = await VirtualCluster.of(options.stores, options.settings);
-  await world.time.advance(5000);
-  if (options.regions !== undefined) await world.presplit(options.regions, options.size ?? 20 * MIB);
-  await world.time.advance(60_000);
-  return { world, stores };
-}
+import { cancelDrain, drainStore, removeStore, reportDiskLost } from "./stores-api.js";
 
 const spread = (counts: number[]) => Math.max(...counts) - Math.min(...counts);
-const info = (world: VirtualCluster, store: VirtualStore) =>
-  getStores(world.leading, { header, includeTombstones: true }).stores!.find(
-    ({ store: s }) => s!.storeId === store.storeId,
-  )!;
+
+/** A cluster with a store in each of these zones, after two minutes. */
+async function startInZones(zones: readonly string[], regions: number): Promise<VirtualCluster> {
+  const world = new VirtualCluster();
+  for (const zone of zones) {
+    const store = await world.addStore({ zone });
+    if (world.regions.size === 0) await world.bootstrap(store);
+  }
+  await world.time.advance(3000);
+  await world.presplit(regions, 20 * MIB);
+  await world.time.advance(120_000);
+  return world;
+}
+
+function assertThreeZones(world: VirtualCluster): void {
+  for (const { peers } of world.regions.values()) {
+    assert.equal(new Set(peers.map((peer) => world.stores.get(peer.storeId)!.labels["zone"])).size, 3);
+  }
+}
 
 async function assertQuiet(world: VirtualCluster): Promise<void> {
   const before = world.stepCount;
@@ -45,7 +45,7 @@ describe("virtual cluster", () => {
   });
 
   it("spreads peers and leaders over new stores with few moves, and then rests", async () => {
-    const { world, stores } = await startCluster({ stores: 3, regions: 30 });
+    const { world, stores } = await VirtualCluster.settled(3, 30);
     assert.ok(world.isHealthy());
     assert.ok(spread(stores.map((s) => world.leadersOn(s.storeId))) <= 2);
     const before = world.executed.get(1) ?? 0;
@@ -61,7 +61,7 @@ describe("virtual cluster", () => {
   });
 
   it("gives each of two new stores a peer even with four regions", async () => {
-    const { world, stores } = await startCluster({ stores: 3, regions: 4, size: 1000 });
+    const { world, stores } = await VirtualCluster.settled(3, 4, {}, 1000);
     stores.push(await world.addStore(), await world.addStore());
     await world.time.advance(30_000);
     for (const { storeId } of stores) assert.ok(world.peersOn(storeId) >= 1);
@@ -69,52 +69,48 @@ describe("virtual cluster", () => {
   });
 
   it("empties a draining store, leaders first, and makes it a tombstone", async () => {
-    const { world, stores } = await startCluster({ stores: 4, regions: 20 });
+    const { world, stores } = await VirtualCluster.settled(4, 20);
     const leaving = stores[1]!;
     await drainStore(world.leading, storeRequest(leaving));
     await world.time.advance(3000);
     assert.equal(world.leadersOn(leaving.storeId), 0);
     await world.time.advance(60_000);
     assert.equal(world.peersOn(leaving.storeId), 0);
-    assert.equal(info(world, leaving).store!.state, 4);
-    assert.equal(info(world, leaving).drainedRatio, 1);
+    assert.equal(world.infoOf(leaving).store!.state, 4);
+    assert.equal(world.infoOf(leaving).drainedRatio, 1);
     assert.equal(leaving.held.size, 0, "removed peers are destroyed");
     assert.ok(world.isHealthy());
     await assertQuiet(world);
   });
 
   it("says why a drain cannot make progress, and goes on when a store comes", async () => {
-    const { world, stores } = await startCluster({ stores: 3, regions: 4 });
+    const { world, stores } = await VirtualCluster.settled(3, 4);
     await drainStore(world.leading, storeRequest(stores[0]!));
     await world.time.advance(30_000);
-    assert.match(info(world, stores[0]!).drainBlocked!, /2 other live stores < 3 replicas/);
+    assert.match(world.infoOf(stores[0]!).drainBlocked!, /2 other live stores < 3 replicas/);
     await world.addStore();
     await world.time.advance(60_000);
-    assert.equal(info(world, stores[0]!).store!.state, 4);
+    assert.equal(world.infoOf(stores[0]!).store!.state, 4);
   });
 
   it("ends a drain half-way when it is cancelled and leaves no extra peer", async () => {
-    const { world, stores } = await startCluster({
-      stores: 4,
-      regions: 20,
-      settings: { operationLimit: 1, regionBalanceLimit: 0 },
-    });
+    const { world, stores } = await VirtualCluster.settled(4, 20, { operationLimit: 1, regionBalanceLimit: 0 });
     const leaving = stores[2]!;
     await drainStore(world.leading, storeRequest(leaving));
-    const total = info(world, leaving).drainTotal!;
+    const total = world.infoOf(leaving).drainTotal!;
     while (world.peersOn(leaving.storeId) >= total) await world.time.advance(50);
     await cancelDrain(world.leading, storeRequest(leaving));
     const left = world.peersOn(leaving.storeId);
     await world.time.advance(60_000);
     assert.ok(left > 0 && left < total);
     assert.ok(world.peersOn(leaving.storeId) >= left - 1);
-    assert.equal(info(world, leaving).store!.state, 0);
+    assert.equal(world.infoOf(leaving).store!.state, 0);
     assert.ok(world.isHealthy());
     await assertQuiet(world);
   });
 
   it("heals a dead store by itself after max_down_time where PD repairs", async () => {
-    const { world, stores } = await startCluster({ stores: 4, regions: 20, settings: { maxDownTimeMs: 60_000 } });
+    const { world, stores } = await VirtualCluster.settled(4, 20, { maxDownTimeMs: 60_000 });
     world.kill(stores[0]!);
     await world.time.advance(55_000);
     assert.ok(world.peersOn(stores[0]!.storeId) > 0);
@@ -125,30 +121,17 @@ describe("virtual cluster", () => {
   });
 
   it("leaves a dead store's peers to the operator, whose replace-peer is idempotent", async () => {
-    const { world, stores } = await startCluster({
-      stores: 3,
-      regions: 4,
-      settings: { repair: "operator", maxDownTimeMs: 60_000 },
-    });
+    const { world, stores } = await VirtualCluster.settled(3, 4, { repair: "operator", maxDownTimeMs: 60_000 });
     world.kill(stores[0]!);
     const dead = stores[0]!.storeId;
     await reportDiskLost(world.leading, { header, storeId: dead, origin: "operator", reason: "volume gone" });
     const spare = await world.addStore();
     await world.time.advance(120_000);
     assert.equal(world.peersOn(dead), 4);
-    assert.equal(info(world, stores[0]!).diskLost, true);
+    assert.equal(world.infoOf(stores[0]!).diskLost, true);
     await assert.rejects(removeStore(world.leading, storeRequest(stores[0]!)), /peers of 4 regions/);
-    const request = (regionId: number) => ({
-      header,
-      kind: "replace-peer",
-      regionId,
-      storeId: spare.storeId,
-      fromStoreId: dead,
-      peerId: 0,
-      splitKey: new Uint8Array(),
-      origin: "operator",
-      reason: `store ${dead} is dead`,
-    });
+    const replace = { kind: "replace-peer", storeId: spare.storeId, fromStoreId: dead, origin: "operator" };
+    const request = (regionId: number) => operationRequest({ ...replace, regionId, reason: `store ${dead} is dead` });
     for (const regionId of world.regions.keys()) {
       const first = await addOperation(world.leading, request(regionId));
       const again = await addOperation(world.leading, request(regionId));
@@ -164,22 +147,16 @@ describe("virtual cluster", () => {
       const done = await addOperation(world.leading, request(regionId));
       assert.equal(done.alreadyDone, true);
     }
-    const { operations } = listOperations(world.leading, {
-      header,
-      includeFinished: true,
-      regionId: 0,
-      operationId: 0,
-      limit: 0,
-    });
+    const { operations } = listOperations(world.leading, listRequest(true));
     const replacing = operations!.filter((o) => o.kind === "replace-peer" && o.state === "succeeded");
     assert.ok(replacing.length >= 4 && replacing.every((o) => o.origin === "operator"));
     await removeStore(world.leading, storeRequest(stores[0]!));
-    assert.equal(info(world, stores[0]!).store!.state, 4);
+    assert.equal(world.infoOf(stores[0]!).store!.state, 4);
     await assertQuiet(world);
   });
 
   it("destroys the peers of a store that was cut off while they were replaced", async () => {
-    const { world, stores } = await startCluster({ stores: 4, regions: 8, settings: { maxDownTimeMs: 30_000 } });
+    const { world, stores } = await VirtualCluster.settled(4, 8, { maxDownTimeMs: 30_000 });
     world.kill(stores[0]!);
     await world.time.advance(90_000);
     assert.ok(stores[0]!.held.size > 0);
@@ -192,7 +169,7 @@ describe("virtual cluster", () => {
   });
 
   it("rebuilds a broken peer of a live store under a new peer id", async () => {
-    const { world, stores } = await startCluster({ stores: 3, regions: 2 });
+    const { world, stores } = await VirtualCluster.settled(3, 2);
     const [region] = world.regions.values();
     const peer = region!.peers.find((p) => p.peerId !== region!.leaderPeerId)!;
     stores.find((s) => s.storeId === peer.storeId)!.faults = [
@@ -206,7 +183,7 @@ describe("virtual cluster", () => {
   });
 
   it("splits what is too large, again and again, and balances the pieces", async () => {
-    const { world, stores } = await startCluster({ stores: 3 });
+    const { world, stores } = await VirtualCluster.settled(3, 1, {}, 0);
     const [region] = world.regions.values();
     region!.size = 700 * MIB;
     world.report(region!);
@@ -218,30 +195,13 @@ describe("virtual cluster", () => {
   });
 
   it("keeps replicas of a region in different zones", async () => {
-    const world = new VirtualCluster();
-    const zones = ["a", "a", "b", "b", "c", "c"];
-    for (const zone of zones) {
-      const store = await world.addStore({ zone });
-      if (world.regions.size === 0) await world.bootstrap(store);
-    }
-    await world.time.advance(3000);
-    await world.presplit(18, 20 * MIB);
-    await world.time.advance(120_000);
-    for (const { peers } of world.regions.values()) {
-      assert.equal(new Set(peers.map((peer) => world.stores.get(peer.storeId)!.labels["zone"])).size, 3);
-    }
+    const world = await startInZones(["a", "a", "b", "b", "c", "c"], 18);
+    assertThreeZones(world);
     await assertQuiet(world);
   });
 
   it("looks less and less often for a better balance where zones of different sizes allow none", async () => {
-    const world = new VirtualCluster();
-    for (const zone of ["a", "a", "b", "c"]) {
-      const store = await world.addStore({ zone });
-      if (world.regions.size === 0) await world.bootstrap(store);
-    }
-    await world.time.advance(3000);
-    await world.presplit(60, 20 * MIB);
-    await world.time.advance(120_000);
+    const world = await startInZones(["a", "a", "b", "c"], 60);
     const { regions } = world.leading.cluster;
     const get = regions.get.bind(regions);
     let looks = 0;
@@ -265,9 +225,7 @@ describe("virtual cluster", () => {
     await world.addStore({ zone: "c", host: "5" });
     const before = world.executed.get(1) ?? 0;
     await world.time.advance(120_000);
-    for (const { peers } of world.regions.values()) {
-      assert.equal(new Set(peers.map((peer) => world.stores.get(peer.storeId)!.labels["zone"])).size, 3);
-    }
+    assertThreeZones(world);
     // Two peers of each region had to move.
     assert.ok((world.executed.get(1) ?? 0) - before <= 9 * 2 + 6, `${world.executed.get(1)} moves`);
     assert.ok(world.isHealthy());
@@ -275,10 +233,9 @@ describe("virtual cluster", () => {
   });
 
   it("adds and removes voters when the wanted number changes", async () => {
-    const { world } = await startCluster({ stores: 5, regions: 6 });
+    const { world } = await VirtualCluster.settled(5, 6);
     for (const replicas of [5, 1, 3]) {
-      const config = { ...emptyConfig, replicas };
-      await world.leading.setConfig(config);
+      await world.leading.setConfig(overWire(ClusterConfig, { replicas }));
       await world.time.advance(120_000);
       assert.ok(world.isHealthy(replicas), `${replicas} replicas`);
     }
@@ -286,17 +243,17 @@ describe("virtual cluster", () => {
   });
 
   it("loses no change of the settings when two come at once", async () => {
-    const { world } = await startCluster({ stores: 3, regions: 1 });
+    const { world } = await VirtualCluster.settled(3, 1);
     const { leading } = world;
-    const changes = [{ operationLimit: 7 }, { maxDownTimeMs: 700_000 }].map((one) => ({ ...emptyConfig, ...one }));
+    const changes = [{ operationLimit: 7 }, { maxDownTimeMs: 700_000 }].map((one) => overWire(ClusterConfig, one));
     await Promise.all(changes.map((change) => leading.setConfig(change)));
     const { operationLimit, maxDownTimeMs } = leading.cluster.settings;
     assert.deepEqual([operationLimit, maxDownTimeMs], [7, 700_000]);
   });
 
   it("calls no store disconnected that is only at rest, whatever somebody sets or an earlier version has written down", async () => {
-    const { world } = await startCluster({ stores: 1 });
-    const tooShort = { ...emptyConfig, disconnectedAfterMs: 5_000 };
+    const { world } = await VirtualCluster.settled(1, 1, {}, 0);
+    const tooShort = overWire(ClusterConfig, { disconnectedAfterMs: 5_000 });
     await assert.rejects(world.leading.setConfig(tooShort), /disconnectedAfterMs is 5000, allowed: at least 6000/);
     world.metadata.set("config", ClusterConfig.encode({ disconnectedAfterMs: 1_000, maxDownTimeMs: 2_000 }).finish());
     await world.restartPd();
@@ -305,39 +262,26 @@ describe("virtual cluster", () => {
   });
 
   it("has cancelled an operation for good when it says so, also for its next leader", async () => {
-    const { world } = await startCluster({ stores: 4, regions: 1 });
+    const { world } = await VirtualCluster.settled(4, 1);
     const [region] = world.regions.values();
     const spare = [...world.stores.keys()].find((storeId) => region!.peers.every((peer) => peer.storeId !== storeId))!;
-    const request = {
-      header,
-      kind: "add-peer",
-      regionId: region!.regionId,
-      storeId: spare,
-      fromStoreId: 0,
-      peerId: 0,
-      splitKey: new Uint8Array(),
-      origin: "user",
-      reason: "",
-    };
+    const request = operationRequest({ kind: "add-peer", regionId: region!.regionId, storeId: spare });
     const { operation } = await addOperation(world.leading, request);
     await cancelOperation(world.leading, { header, operationId: operation!.operationId!, origin: "user" });
     assert.equal(world.leading.writeBehind.pending, 0);
     await world.restartPd();
-    const all = { header, includeFinished: false, regionId: 0, operationId: 0, limit: 0 };
-    assert.deepEqual(listOperations(world.leading, all).operations, []);
+    assert.deepEqual(listOperations(world.leading, listRequest()).operations, []);
   });
 
   it("knows everything again after a restart of PD", async () => {
-    const { world, stores } = await startCluster({ stores: 4, regions: 12, settings: { operationLimit: 1 } });
+    const { world, stores } = await VirtualCluster.settled(4, 12, { operationLimit: 1 });
     await drainStore(world.leading, storeRequest(stores[3]!));
     await world.time.advance(500);
     await world.restartPd();
     assert.equal(world.leading.cluster.regions.size, 12);
-    assert.equal(info(world, stores[3]!).store!.state, 3);
+    assert.equal(world.infoOf(stores[3]!).store!.state, 3);
     await world.time.advance(120_000);
-    assert.equal(info(world, stores[3]!).store!.state, 4);
+    assert.equal(world.infoOf(stores[3]!).store!.state, 4);
     assert.ok(world.isHealthy());
   });
 });
-
-const emptyConfig = ClusterConfig.decode(new Uint8Array());

@@ -1,5 +1,5 @@
 /** Small stores, regions and contexts for tests of pure decisions. */
-import { PeerRole, StoreStats } from "@rhea/proto";
+import { PeerRole, StoreStats, type StoreStatsInit } from "@rhea/proto";
 import {
   createCluster,
   DEFAULT_SETTINGS,
@@ -8,8 +8,10 @@ import {
   type RegionDescriptor,
   type StoreIdentity,
 } from "../cluster/index.js";
+import { UNREPORTED, type RegionReportFields } from "../cluster/region-map.js";
 import { OperationTable } from "../operations/index.js";
 import { contextOf, type ScheduleContext } from "../schedule/index.js";
+import { overWire } from "./requests.js";
 
 /** The moment at which samples are judged, ms. */
 export const NOW = 1_000_000;
@@ -31,11 +33,11 @@ export function sampleIdentity(storeId: number, more: Partial<StoreIdentity> = {
 export function addSampleStore(
   cluster: Cluster,
   storeId: number,
-  options: { labels?: Record<string, string>; stats?: Parameters<typeof StoreStats.encode>[0] } = {},
+  options: { labels?: Record<string, string>; stats?: StoreStatsInit } = {},
 ): void {
   cluster.stores.putIdentity(sampleIdentity(storeId, { bootNonce: "b", labels: options.labels ?? {} }), NOW);
   const stats = { storeId, capacity: 1e12, available: 5e11, ...options.stats };
-  cluster.stores.heard(storeId, StoreStats.decode(StoreStats.encode(stats).finish()), NOW);
+  cluster.stores.heard(storeId, overWire(StoreStats, stats), NOW);
   cluster.stores.setConnected(storeId, true);
 }
 
@@ -55,23 +57,16 @@ export function sampleDescriptor(
 export function addSampleRegion(
   cluster: Cluster,
   descriptor: RegionDescriptor,
-  report: Partial<Parameters<Cluster["regions"]["report"]>[1]> = {},
+  report: Partial<RegionReportFields> = {},
 ): void {
   cluster.regions.put(descriptor);
   const [leader] = descriptor.peers;
   cluster.regions.report(descriptor.regionId, {
+    ...UNREPORTED,
     leaderPeerId: leader?.peerId ?? 0,
     leaderStoreId: leader?.storeId ?? 0,
     term: 6,
-    downPeerIds: [],
-    pendingPeerIds: [],
     caughtUpPeerIds: descriptor.peers.map(({ peerId }) => peerId),
-    approximateSize: 0,
-    approximateKeys: 0,
-    bytesWritten: 0,
-    bytesRead: 0,
-    keysWritten: 0,
-    keysRead: 0,
     reportedAtMs: NOW,
     ...report,
   });

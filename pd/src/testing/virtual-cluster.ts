@@ -26,6 +26,8 @@ import { MemoryMetadata } from "../metadata/index.js";
 import { bootstrap } from "../service/cluster-api.js";
 import { createPd, type Coordinator, type Pd } from "../service/index.js";
 import type { Listener } from "../service/sessions.js";
+import { getStores } from "../service/stores-api.js";
+import { header, overWire } from "./requests.js";
 import { executeStep, firstRegion, reportOf, type VirtualRegion } from "./virtual-region.js";
 
 const STEP_MS = 20;
@@ -116,6 +118,15 @@ export class VirtualCluster {
     return { world, stores };
   }
 
+  /** Makes a cluster whose regions of `size` bytes have had a minute to spread over its stores. */
+  static async settled(count: number, regions: number, settings: Partial<ClusterSettings> = {}, size = 20 * MIB) {
+    const { world, stores } = await VirtualCluster.of(count, settings);
+    await world.time.advance(5000);
+    await world.presplit(regions, size);
+    await world.time.advance(60_000);
+    return { world, stores };
+  }
+
   /** PD's engine. */
   get leading(): Coordinator {
     const { leading } = this.pd;
@@ -135,8 +146,7 @@ export class VirtualCluster {
     this.pd = this.#startPd();
     await this.time.settle();
     for (const store of this.stores.values()) {
-      const isGone = this.leading.cluster.stores.get(store.storeId)?.lifecycle === "tombstone";
-      if (isGone) store.isAlive = false;
+      if (this.lifecycleOf(store) === "tombstone") store.isAlive = false;
       else if (store.isAlive) await this.#connect(store);
     }
   }
@@ -186,7 +196,7 @@ export class VirtualCluster {
     const region = firstRegion(ids, ids + 1, store.storeId, size);
     this.#hold(store.storeId, region.regionId, ids + 1);
     const { region: wire } = reportOf(region, () => true);
-    const request = { header: { clusterId: 1 }, store: null, region: wire as never, isNew: true };
+    const request = { header, store: null, region: wire as never, isNew: true };
     await bootstrap(this.leading, request, 0);
     this.regions.set(region.regionId, region);
     this.report(region);
@@ -233,6 +243,19 @@ export class VirtualCluster {
     store.stream = this.#newStream(store);
     await this.#connect(store);
     this.#beatLater(store);
+  }
+
+  /** What PD wants of a store. */
+  lifecycleOf({ storeId }: VirtualStore) {
+    return this.leading.cluster.stores.get(storeId)?.lifecycle;
+  }
+
+  /** What PD's API says of a store. */
+  infoOf({ storeId }: VirtualStore) {
+    const { stores = [] } = getStores(this.leading, { header, includeTombstones: true });
+    const info = stores.find(({ store }) => store?.storeId === storeId);
+    if (info === undefined) throw new Error(`PD does not list store ${storeId}`);
+    return info;
   }
 
   /** Peers per store, by the truth. */
@@ -305,7 +328,7 @@ export class VirtualCluster {
   #newStream(store: VirtualStore): VirtualStore["stream"] {
     const stream = {
       send: (message: PdToStoreInit) => {
-        const decoded = PdToStore.decode(PdToStore.encode(message).finish());
+        const decoded = overWire(PdToStore, message);
         if (stream === store.stream && store.isAlive) this.#receive(store, decoded);
       },
       close: () => undefined,
@@ -342,10 +365,10 @@ export class VirtualCluster {
   }
 
   #send(store: VirtualStore, message: StoreToPdInit): void {
-    store.listener?.onMessage(StoreToPd.decode(StoreToPd.encode(message).finish()));
+    store.listener?.onMessage(overWire(StoreToPd, message));
     const { leading } = this.pd;
     if (leading?.sessions.get(store.storeId)?.stream !== store.stream) return;
-    leading.onMessage(store.storeId, StoreToPd.decode(StoreToPd.encode(message).finish()));
+    leading.onMessage(store.storeId, overWire(StoreToPd, message));
   }
 
   #receive(store: VirtualStore, message: PdToStore): void {

@@ -15,6 +15,15 @@ export interface CommandContext {
   admin(): Promise<Admin>;
 }
 
+/** Prints a result: the JSON value, or the text. */
+export async function printText(
+  { cli, output }: Pick<CommandContext, "cli" | "output">,
+  json: unknown,
+  text: string | Uint8Array,
+): Promise<void> {
+  await write(cli.stdout, output === "json" ? renderJson(json) : text);
+}
+
 /** Prints a result: the JSON value, or the table. */
 export async function print(
   context: CommandContext,

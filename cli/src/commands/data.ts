@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
-import { jsonBytes, keyText, renderJson, write } from "../output.js";
-import { fromText, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
+import { jsonBytes, keyText, write } from "../output.js";
+import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
 
 /** Options of commands that show or take bytes. */
 export interface BytesOptions {
@@ -21,13 +21,8 @@ async function valueOf(
     try {
       return readFileSync(options.file);
     } catch (cause) {
-      throw new RheaError(
-        "INVALID_ARGUMENT",
-        `put: --file ${options.file} cannot be read: ${RheaError.from(cause).message}`,
-        {
-          cause,
-        },
-      );
+      const { message } = RheaError.from(cause);
+      throw new RheaError("INVALID_ARGUMENT", `put: --file ${options.file} cannot be read: ${message}`, { cause });
     }
   }
   if (value === undefined)
@@ -52,7 +47,7 @@ export async function put(
   } else {
     await client.put(key, bytes);
   }
-  if (context.output === "json") await write(context.cli.stdout, renderJson({ key, bytes: bytes.length }));
+  await printText(context, { key, bytes: bytes.length }, "");
 }
 
 /** `get KEY`. Prints the value as it is, with a newline. */
@@ -64,15 +59,9 @@ export async function get(
   const client = await context.client();
   const value = await client.get(key, { readOnlySafe: options.stale !== true });
   if (value === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)}: it is absent`);
-  const { stdout } = context.cli;
-  if (context.output === "json") {
-    await write(stdout, renderJson({ key, ...jsonBytes("value", value, options.base64 === true) }));
-  } else {
-    await write(
-      stdout,
-      options.base64 === true ? `${value.toString("base64")}\n` : Buffer.concat([value, Buffer.from("\n")]),
-    );
-  }
+  const isBase64 = options.base64 === true;
+  const text = isBase64 ? `${value.toString("base64")}\n` : Buffer.concat([value, Buffer.from("\n")]);
+  await printText(context, { key, ...jsonBytes("value", value, isBase64) }, text);
 }
 
 export interface RangeOptions {
@@ -121,9 +110,7 @@ export async function del(context: CommandContext, keys: readonly string[], opti
   if (isRange) await client.deleteRange(start, end);
   else if (keys.length === 1) await client.delete(keys[0] ?? "");
   else await client.deleteAll(keys);
-  if (context.output === "json") {
-    await write(context.cli.stdout, renderJson(isRange ? { range: options } : { keys }));
-  }
+  await printText(context, isRange ? { range: options } : { keys }, "");
 }
 
 export interface ScanCommandOptions extends RangeOptions, BytesOptions {
@@ -170,19 +157,16 @@ export async function seq(
   key: string,
   options: { readonly step?: string; readonly latest?: boolean; readonly reset?: boolean },
 ): Promise<void> {
-  const step = options.step === undefined ? 1 : wholeNumber(options.step, "--step");
+  const step = optionalNumber(options.step, "--step") ?? 1;
   const client = await context.client();
-  const { stdout } = context.cli;
-  const show = async (json: unknown, text: string): Promise<void> =>
-    write(stdout, context.output === "json" ? renderJson(json) : text);
   if (options.reset === true) {
     await client.resetSequence(key);
-    await show({ key, reset: true }, "");
+    await printText(context, { key, reset: true }, "");
   } else if (options.latest === true) {
     const next = await client.getLatestSequence(key);
-    await show({ key, next }, `${next}\n`);
+    await printText(context, { key, next }, `${next}\n`);
   } else {
     const { start, end } = await client.getSequence(key, step);
-    await show({ key, start, end }, step === 1 ? `${start}\n` : `${start} ${end}\n`);
+    await printText(context, { key, start, end }, step === 1 ? `${start}\n` : `${start} ${end}\n`);
   }
 }

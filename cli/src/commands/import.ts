@@ -6,8 +6,7 @@ import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";
-import { renderJson, write } from "../output.js";
-import { fromText, wholeNumber, type CommandContext } from "./context.js";
+import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
 import type { BytesOptions } from "./data.js";
 
 /** Lines with errors that are shown one by one. */
@@ -169,7 +168,7 @@ export async function importLines(
   file: string | undefined,
   options: ImportOptions,
 ): Promise<void> {
-  const concurrency = options.concurrency === undefined ? 256 : wholeNumber(options.concurrency, "--concurrency");
+  const concurrency = optionalNumber(options.concurrency, "--concurrency") ?? 256;
   const { cli } = context;
   const input = file === undefined || file === "-" ? cli.stdin : await openFile(file);
   const startMs = cli.now();
@@ -178,7 +177,7 @@ export async function importLines(
   const seconds = Math.round((cli.now() - startMs) / 10) / 100;
   const { imported, failed, firstError } = run;
   const text = `imported ${imported} records, ${failed} failed, ${seconds} s\n`;
-  await write(cli.stdout, context.output === "json" ? renderJson({ imported, failed, seconds }) : text);
+  await printText(context, { imported, failed, seconds }, text);
   if (firstError !== undefined) {
     throw new RheaError(
       firstError.code,

@@ -40,25 +40,12 @@ export async function connectCluster(context: PluginContext, name: string): Prom
     timeoutMs: context.timeoutMs,
   };
   const kept = keepConnections(cli, target);
-  const shown = context.output === "json" ? ["-o", "json"] : [];
+  const flags = ["--pd", pd.join(","), "--timeout", String(context.timeoutMs)];
+  if (target.clusterId !== undefined) flags.push("--cluster-id", String(target.clusterId));
+  if (context.output === "json") flags.push("-o", "json");
+  const tunnelled = { ...cli, connect: () => kept.client(), connectAdmin: () => kept.admin() };
   return {
-    run: (args) =>
-      runCli(
-        [
-          "--pd",
-          pd.join(","),
-          ...(target.clusterId === undefined ? [] : ["--cluster-id", String(target.clusterId)]),
-          "--timeout",
-          String(context.timeoutMs),
-          ...shown,
-          ...args,
-        ],
-        {
-          ...cli,
-          connect: () => kept.client(),
-          connectAdmin: () => kept.admin(),
-        },
-      ),
+    run: (args) => runCli([...flags, ...args], tunnelled),
     async close() {
       await kept.close();
       tunnel.close();

@@ -1,6 +1,7 @@
 /** Commands that look: status, plan, explain. They read Kubernetes alone, so they work when the cluster does not. */
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
+import { printText } from "../commands/context.js";
 import { durationText, renderJson, renderTable, write } from "../output.js";
 import {
   findRheaCluster,
@@ -43,20 +44,12 @@ export async function showStatus({ kube, cli, output, wallMs }: PluginContext, n
 }
 
 /** `plan NAME`: what the operator does next, or would do in mode Plan. */
-export async function showPlan({ kube, cli, output }: PluginContext, name: string): Promise<void> {
-  const { status } = await findRheaCluster(kube, name);
-  const plan = status.plan ?? [];
-  if (output === "json") {
-    await write(cli.stdout, renderJson(plan));
-    return;
-  }
-  if (plan.length === 0) {
-    await write(cli.stdout, "nothing to do\n");
-    return;
-  }
-  for (const { action, reason, proof, undo } of plan) {
-    await write(cli.stdout, `${action}\n  why:   ${reason}\n  proof: ${proof}\n  undo:  ${undo}\n`);
-  }
+export async function showPlan(context: PluginContext, name: string): Promise<void> {
+  const { plan = [] } = (await findRheaCluster(context.kube, name)).status;
+  const steps = plan.map(
+    ({ action, reason, proof, undo }) => `${action}\n  why:   ${reason}\n  proof: ${proof}\n  undo:  ${undo}\n`,
+  );
+  await printText(context, plan, steps.join("") || "nothing to do\n");
 }
 
 /** `explain NAME [STORE]`: why the cluster, or a store, is as it is: its conditions, its pod and the last events about it. */

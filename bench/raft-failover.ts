@@ -33,11 +33,7 @@ async function killLeader(trio: Trio, leader: number): Promise<{ readonly next: 
   for (const member of followers) member.onLeading = undefined;
   await gone;
   await trio.restart(leader);
-  await trio.member(leader).call("createGroups", {
-    firstGroup: LOADED_GROUP,
-    count: 1,
-    stores: trio.stores,
-  });
+  await trio.member(leader).call("createGroups", { firstGroup: LOADED_GROUP, count: 1 });
   await untilCaughtUp(trio, next);
   return { next, ms };
 }
@@ -45,7 +41,7 @@ async function killLeader(trio: Trio, leader: number): Promise<{ readonly next: 
 async function untilCaughtUp(trio: Trio, leader: number): Promise<void> {
   const beginMs = performance.now();
   for (;;) {
-    const views = await Promise.all(trio.members.map((member) => member.call("group", LOADED_GROUP)));
+    const views = await trio.callAll("group", LOADED_GROUP);
     const led = views[leader - 1];
     const isSame = views.every((view) => view.leader === led?.leader && view.applied === led.lastIndex);
     if (isSame && led?.leader !== 0) return;

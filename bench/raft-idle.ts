@@ -1,7 +1,7 @@
 /** `npm run bench -- raft-idle`: what groups cost that nobody uses: CPU and memory of each of three hosts that all hold the same groups. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { residentBytes } from "./processes.js";
-import { Trio, type Member } from "./raft/members.js";
+import { Trio } from "./raft/members.js";
 import { readSettings } from "./raft/settings.js";
 import { row, say, sayMachine } from "./report.js";
 
@@ -19,15 +19,15 @@ const settings = readSettings();
 const groups = settings.count("groups", 10_000, 300);
 const seconds = settings.count("seconds", 15, 2);
 
-async function leadersOf(members: readonly Member[]): Promise<number[]> {
-  const usages = await Promise.all(members.map((member) => member.call("usage")));
+async function leadersOf(trio: Trio): Promise<number[]> {
+  const usages = await trio.callAll("usage");
   return usages.map(({ leaders }) => leaders);
 }
 
 async function untilLed(trio: Trio, groups: number): Promise<void> {
   const beginMs = performance.now();
   for (;;) {
-    const leaders = await leadersOf(trio.members);
+    const leaders = await leadersOf(trio);
     if (leaders.reduce((sum, each) => sum + each, 0) === groups) return;
     if (performance.now() - beginMs > SETTLE_LIMIT_MS)
       throw new Error(`${leaders.join(", ")} leaders on the three hosts after ${SETTLE_LIMIT_MS} ms, ${groups} groups`);
@@ -45,17 +45,17 @@ try {
   // Chunk by chunk: thousands of elections at once are another benchmark.
   for (let first = 1; first <= groups; first += CHUNK) {
     const count = Math.min(CHUNK, groups + 1 - first);
-    await trio.createGroups(first, count);
-    await trio.campaign(first, count);
+    await trio.callAll("createGroups", { firstGroup: first, count });
+    await trio.callAll("campaign", { firstGroup: first, count });
     await untilLed(trio, first + count - 1);
   }
   const startSeconds = ((performance.now() - beginMs) / 1_000).toFixed(1);
-  say(`    all led after ${startSeconds} s: ${(await leadersOf(members)).join(", ")} on the three hosts`);
+  say(`    all led after ${startSeconds} s: ${(await leadersOf(trio)).join(", ")} on the three hosts`);
   await sleep(settings.quick ? QUICK_QUIET_MS : QUIET_MS);
-  const before = await Promise.all(members.map((member) => member.call("usage")));
+  const before = await trio.callAll("usage");
   const fromMs = performance.now();
   await sleep(seconds * 1_000);
-  const after = await Promise.all(members.map((member) => member.call("usage")));
+  const after = await trio.callAll("usage");
   const elapsed = (performance.now() - fromMs) / 1_000;
   members.forEach(({ storeId, pid }, i) => {
     const [from, to, emptyBytes, bytes] = [before[i], after[i], empty[i], residentBytes(pid)];

@@ -102,8 +102,8 @@ function answer(latencies: Latencies, beginMs: number): LoadAnswer {
 const calls: MemberCalls = {
   async open(request) {
     member = await openHost(request, {
-      onApply: (_group, entries) => onApplied?.(entries),
-      onLeading: (group, term) => say({ kind: "leading", group, term }),
+      onApply: (entries) => onApplied?.(entries),
+      onLeading: () => say({ kind: "leading" }),
     });
     return { address: member.address };
   },

@@ -13,7 +13,7 @@ export interface Measured extends LoadAnswer {
 
 /** Makes the loaded group on all members, led by store 1. */
 export async function makeLoadedGroup(trio: Trio): Promise<void> {
-  await trio.createGroups(LOADED_GROUP, 1);
+  await trio.callAll("createGroups", { firstGroup: LOADED_GROUP, count: 1 });
   await trio.member(1).call("lead", LOADED_GROUP);
 }
 
@@ -24,9 +24,9 @@ export async function measure(
   kind: "propose" | "read",
   request: Omit<LoadRequest, "group">,
 ): Promise<Measured> {
-  const before = await usage(trio);
+  const before = await trio.callAll("usage");
   const done = await trio.member(storeId).call(kind, { group: LOADED_GROUP, ...request });
-  const after = await usage(trio);
+  const after = await trio.callAll("usage");
   const used = new Map(after.map((each, i) => [i + 1, difference(each, before[i])]));
   const cpu = [...used.values()].reduce((sum, { cpuMicroseconds }) => sum + cpuMicroseconds, 0);
   return { ...done, used, cpuPerOperation: cpu / done.operations };
@@ -39,10 +39,6 @@ export function renderCpu({ used, operations, cpuPerOperation }: Measured, leade
       `store ${storeId}${storeId === leader ? " (here)" : ""} ${(cpuMicroseconds / operations).toFixed(2)}`,
   );
   return `CPU ${cpuPerOperation.toFixed(2)} us per operation: ${parts.join(", ")}`;
-}
-
-function usage(trio: Trio): Promise<UsageAnswer[]> {
-  return Promise.all(trio.stores.map((storeId) => trio.member(storeId).call("usage")));
 }
 
 function difference(after: UsageAnswer, before: UsageAnswer | undefined): UsageAnswer {

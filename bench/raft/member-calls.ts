@@ -1,5 +1,8 @@
 /** What a benchmark asks of a member: a process with one raft host. Requests and answers go over the channel that Node opens to a forked process. */
 
+/** The store ids of the members. */
+export const STORES = [1, 2, 3];
+
 /** Where the members listen: store id and address. */
 export type Addresses = readonly (readonly [storeId: number, address: string])[];
 
@@ -16,7 +19,6 @@ export interface OpenRequest {
 export interface GroupsRequest {
   readonly firstGroup: number;
   readonly count: number;
-  readonly stores: readonly number[];
 }
 
 /** A closed loop of proposals or reads on one group, run inside the member. */
@@ -81,4 +83,4 @@ export interface MemberRequest {
 export type MemberMessage =
   | { readonly kind: "answer"; readonly id: number; readonly result: unknown }
   | { readonly kind: "error"; readonly id: number; readonly message: string }
-  | { readonly kind: "leading"; readonly group: number; readonly term: number };
+  | { readonly kind: "leading" };

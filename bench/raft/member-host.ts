@@ -15,7 +15,7 @@ import {
   type SnapshotFiles,
   type StateMachine,
 } from "@rhea/raft";
-import type { Addresses, GroupsRequest, OpenRequest } from "./member-calls.js";
+import { STORES, type Addresses, type GroupsRequest, type OpenRequest } from "./member-calls.js";
 
 function peerIdOf(group: number, storeId: number): number {
   return 10 * group + storeId;
@@ -23,8 +23,8 @@ function peerIdOf(group: number, storeId: number): number {
 
 /** What a member hears of its groups. */
 export interface MemberEvents {
-  onApply(group: number, entries: readonly CommittedEntry[]): void;
-  onLeading(group: number, term: number): void;
+  onApply(entries: readonly CommittedEntry[]): void;
+  onLeading(): void;
 }
 
 export interface MemberHost {
@@ -86,9 +86,9 @@ export async function openHost(request: OpenRequest, events: MemberEvents): Prom
       for (const [id, at] of given) addresses.set(id, at);
     },
     createGroups: (groups) => createGroups(host, log, storeId, groups, events),
-    campaign: ({ firstGroup, count, stores }) => {
+    campaign: ({ firstGroup, count }) => {
       for (let groupId = firstGroup; groupId < firstGroup + count; groupId++)
-        if (stores[groupId % stores.length] === storeId) host.group(groupId)?.campaign();
+        if (STORES[groupId % STORES.length] === storeId) host.group(groupId)?.campaign();
     },
     close: async () => {
       await host.close();
@@ -102,30 +102,23 @@ function createGroups(
   host: RaftHost,
   log: RaftLog,
   storeId: number,
-  { firstGroup, count, stores }: GroupsRequest,
+  { firstGroup, count }: GroupsRequest,
   events: MemberEvents,
 ): void {
   for (let groupId = firstGroup; groupId < firstGroup + count; groupId++) {
-    const peers = stores.map((id) => ({ peerId: peerIdOf(groupId, id), storeId: id, role: "voter" as const }));
+    const peers = STORES.map((id) => ({ peerId: peerIdOf(groupId, id), storeId: id, role: "voter" as const }));
     const voters = peers.map(({ peerId }) => peerId);
     const confState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
     // Nothing of what is applied is kept: after a restart it begins where the log does.
     const { truncatedIndex: applied = 0, truncatedTerm: appliedTerm = 0 } = log.group(groupId) ?? {};
-    host.createGroup({
-      groupId,
-      peerId: peerIdOf(groupId, storeId),
-      stateMachine: new CountingMachine({ groupId, applied, appliedTerm, confState, peers }, events),
-      applied,
-      appliedTerm,
-      confState,
-      peers,
-    });
+    const start = { applied, appliedTerm, confState, peers };
+    const stateMachine = new CountingMachine(start, events);
+    host.createGroup({ ...start, groupId, peerId: peerIdOf(groupId, storeId), stateMachine });
   }
 }
 
 /** What a counting machine counts, with the members, which never change. */
 interface Position {
-  readonly groupId: number;
   readonly applied: number;
   readonly appliedTerm: number;
   readonly confState: ConfState;
@@ -151,11 +144,11 @@ class CountingMachine implements StateMachine {
     if (last === undefined) return;
     this.#applied = last.index;
     this.#appliedTerm = last.term;
-    this.#events.onApply(this.#start.groupId, entries);
+    this.#events.onApply(entries);
   }
 
-  onLeaderStart(term: number): void {
-    this.#events.onLeading(this.#start.groupId, term);
+  onLeaderStart(): void {
+    this.#events.onLeading();
   }
 
   durableIndex(): number {

@@ -5,19 +5,19 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { MemberCalls, MemberMessage } from "./member-calls.js";
+import { STORES, type MemberCalls, type MemberMessage } from "./member-calls.js";
 
 /** Members run what is built, as an embedder's process does: running from the sources costs time in every closure. */
 const MAIN = fileURLToPath(new URL("../raft-member.ts", import.meta.url));
 
-type Argument<Call extends keyof MemberCalls> = Parameters<MemberCalls[Call]>[0];
+type Arguments<Call extends keyof MemberCalls> = Parameters<MemberCalls[Call]>;
 type Answer<Call extends keyof MemberCalls> = Awaited<ReturnType<MemberCalls[Call]>>;
 
 /** One running process. */
 export class Member {
   readonly storeId: number;
   /** Told when it began to lead a group. */
-  onLeading: ((group: number, term: number) => void) | undefined;
+  onLeading: (() => void) | undefined;
   readonly #process: ChildProcess;
   readonly #waiting = new Map<
     number,
@@ -43,10 +43,7 @@ export class Member {
   }
 
   /** Asks it to do something. Rejects when it fails or ends. */
-  call<Call extends keyof MemberCalls>(
-    call: Call,
-    ...argument: Argument<Call> extends undefined ? [] : [Argument<Call>]
-  ): Promise<Answer<Call>> {
+  call<Call extends keyof MemberCalls>(call: Call, ...argument: Arguments<Call>): Promise<Answer<Call>> {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
@@ -72,7 +69,7 @@ export class Member {
 
   #onMessage(message: MemberMessage): void {
     if (message.kind === "leading") {
-      this.onLeading?.(message.group, message.term);
+      this.onLeading?.();
       return;
     }
     const waiting = this.#waiting.get(message.id);
@@ -97,13 +94,9 @@ export class Trio {
   /** Starts three hosts that know each other, without groups. */
   static async start(profile: string | undefined): Promise<Trio> {
     const trio = new Trio(profile);
-    for (const storeId of trio.stores) trio.members.push(await trio.#open(storeId));
-    await trio.#connect();
+    for (const storeId of STORES) trio.members.push(await trio.#open(storeId));
+    await trio.callAll("connect", [...trio.#addresses]);
     return trio;
-  }
-
-  get stores(): readonly number[] {
-    return [1, 2, 3];
   }
 
   member(storeId: number): Member {
@@ -112,23 +105,15 @@ export class Trio {
     return member;
   }
 
-  async createGroups(firstGroup: number, count: number): Promise<void> {
-    const { stores } = this;
-    await Promise.all(this.members.map((each) => each.call("createGroups", { firstGroup, count, stores })));
-  }
-
-  /** Lets each member campaign for its share of these groups. */
-  async campaign(firstGroup: number, count: number): Promise<void> {
-    const { stores } = this;
-    await Promise.all(this.members.map((each) => each.call("campaign", { firstGroup, count, stores })));
+  /** Asks all members at once; the answers are in the order of their stores. */
+  callAll<Call extends keyof MemberCalls>(call: Call, ...argument: Arguments<Call>): Promise<Answer<Call>[]> {
+    return Promise.all(this.members.map((each) => each.call(call, ...argument)));
   }
 
   /** Starts a killed member again, on its directory, under a new port. */
-  async restart(storeId: number): Promise<Member> {
-    const member = await this.#open(storeId);
-    this.members[this.members.findIndex((each) => each.storeId === storeId)] = member;
-    await this.#connect();
-    return member;
+  async restart(storeId: number): Promise<void> {
+    this.members[STORES.indexOf(storeId)] = await this.#open(storeId);
+    await this.callAll("connect", [...this.#addresses]);
   }
 
   /** Ends all, in order where they can, and removes their files. */
@@ -146,10 +131,5 @@ export class Trio {
     const { address } = await member.call("open", { storeId, incarnation, directory });
     this.#addresses.set(storeId, address);
     return member;
-  }
-
-  async #connect(): Promise<void> {
-    const addresses = [...this.#addresses];
-    await Promise.all(this.members.map((each) => each.call("connect", addresses)));
   }
 }

@@ -57,8 +57,8 @@ describe("tar writer", () => {
       ["b", file("2")],
       ["a/c", file("1")],
     ]);
-    assert.equal(tar(new Map(entries)).sha256, tar(new Map([...entries].reverse())).sha256);
-    assert.notEqual(tar(new Map(entries)).sha256, tar(new Map([["b", file("3")]])).sha256);
+    assert.deepEqual(tar(new Map(entries)).chunks, tar(new Map([...entries].reverse())).chunks);
+    assert.notDeepEqual(tar(new Map(entries)).chunks, tar(new Map([["b", file("3")]])).chunks);
   });
 });
 

@@ -1,6 +1,5 @@
 // Writes tar archives (POSIX ustar, pax records for long names) that depend on nothing but their content: entries sorted by name, all
 // times zero, owners by number. Equal files give equal bytes.
-import { createHash } from "node:crypto";
 
 const BLOCK = 512;
 
@@ -16,7 +15,7 @@ const BLOCK = 512;
  * Makes an archive.
  *
  * @param {ReadonlyMap<string, Entry>} entries by path without a leading slash; the folders above an entry are added where they are missing
- * @returns {{ chunks: Buffer[], size: number, sha256: string }}
+ * @returns {{ chunks: Buffer[], size: number }}
  */
 export function tar(entries) {
   const all = withFolders(entries);
@@ -27,13 +26,7 @@ export function tar(entries) {
     chunks.push(...encode(name, entry));
   }
   chunks.push(Buffer.alloc(2 * BLOCK));
-  const hash = createHash("sha256");
-  let size = 0;
-  for (const chunk of chunks) {
-    hash.update(chunk);
-    size += chunk.length;
-  }
-  return { chunks, size, sha256: hash.digest("hex") };
+  return { chunks, size: chunks.reduce((sum, { length }) => sum + length, 0) };
 }
 
 /**

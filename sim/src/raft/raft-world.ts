@@ -79,7 +79,7 @@ class RaftWorld {
       restMs: shape.restMs,
       move: (storeId) => this.#ports.set(storeId, (this.#ports.get(storeId) ?? 7410) + 1),
     });
-    this.#scene = new FigureEight(stage, { patienceMs: 900, stayMs: [50, 300], drawsEveryDelay: false });
+    this.#scene = new FigureEight(stage, { patienceMs: 900, stayMs: [50, 300] });
     stage.net.tap = (from, to, path, message, isAnswer) => this.#tap(from, to, path, message, isAnswer);
   }
 

@@ -11,8 +11,6 @@ export interface Tempo {
   readonly patienceMs: number;
   /** From the last election to the end of the scene. */
   readonly stayMs: RangeMs;
-  /** Draws the delay of an exile also in steps that have none. This decides only which world a seed names. */
-  readonly drawsEveryDelay: boolean;
 }
 
 type SceneSetting = Stage & { readonly stores: () => readonly { readonly node: string }[] };
@@ -50,11 +48,11 @@ export class FigureEight {
     const scene = this.#scene;
     if (scene?.groupId !== groupId) return;
     const { random, count } = this.#setting;
-    const { patienceMs, stayMs, drawsEveryDelay } = this.#tempo;
+    const { patienceMs, stayMs } = this.#tempo;
     const act = random.chance(0.1) ? random.pick(PLOT) : (PLOT[scene.step] ?? "stays");
     scene.step++;
     count(`figureEight${scene.step}`);
-    const isDelayed = (act === "atOnce" || drawsEveryDelay) && !random.chance(0.85);
+    const isDelayed = act === "atOnce" && !random.chance(0.85);
     const delayMs = isDelayed ? random.fraction() ** 2 * 30 : 0;
     if (act === "stays") this.#unlessItMovesOn(random.between(...stayMs), () => this.end());
     else if (act === "atOldCommit") this.#awaited = { node, term };

@@ -34,7 +34,7 @@ export class Nemesis {
     this.#site = site;
     this.#isStormy = isStormy;
     this.#isSplitting = site.focus === "splits" || site.random.chance(0.4);
-    this.#figureEight = new FigureEight(site, { patienceMs: 3_500, stayMs: [100, 600], drawsEveryDelay: true });
+    this.#figureEight = new FigureEight(site, { patienceMs: 3_500, stayMs: [100, 600] });
   }
 
   /** The faults that each run must have, and this one has not had yet. */

@@ -63,9 +63,7 @@ class StoreWorld {
     // A third of the worlds are stormy: leaders last for milliseconds.
     const isStormy = random.chance(0.33);
     const pdSetting = { ...stage, settings: drawSettings(random), clusterId: 1 };
-    const members: SimPd[] = [];
-    // The bound is drawn anew for each member: six worlds in nine have one, two have two, one has three.
-    for (let i = 1; i <= random.pick([1, 1, 3]); i++) members.push(new SimPd(pdSetting, i));
+    const members = Array.from({ length: random.pick([1, 1, 3]) }, (_, i) => new SimPd(pdSetting, i + 1));
     const pd = members.map(({ address }) => address);
     this.#setting = {
       ...stage,

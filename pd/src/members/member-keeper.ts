@@ -128,6 +128,7 @@ export class MemberKeeper {
       );
     }
     requirePresent(known);
+    if (told.memberId === this.#options.self().memberId) return; // a copy of this member: the leader knows best where it is
     if (told.incarnation < (this.#announced.get(told.memberId) ?? known).incarnation) return;
     this.#announced.set(told.memberId, told);
     this.step();

@@ -39,6 +39,16 @@ async function startLeader() {
   return { time, metadata, leading, first, join };
 }
 
+describe("a PD leader", () => {
+  it("writes nothing when a copy of itself announces another address", async () => {
+    const { metadata, leading, first } = await startLeader();
+    const before = metadata.writes;
+    first.members.announce({ ...SELF, address: "copy:1", incarnation: 2 });
+    assert.equal((await leading()).members.list()[0]?.address, SELF.address);
+    assert.equal(metadata.writes, before);
+  });
+});
+
 describe("a PD member that takes over from itself", () => {
   it("refuses the writes that its earlier leadership had not begun", async () => {
     const { metadata, leading, join } = await startLeader();

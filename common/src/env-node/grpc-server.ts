@@ -254,6 +254,8 @@ export class GrpcServer implements RpcServer {
   }
 
   listen(address: string): Promise<string> {
+    const onEnded = (owner: string, why: string) =>
+      this.#options.logger.log("warn", "ended a connection", { owner, why });
     return new Promise((resolve, reject) => {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
         for (const listener of listenersOf(this.#server)) {
@@ -263,6 +265,7 @@ export class GrpcServer implements RpcServer {
               trusted: () => source.material.trusted,
               ownerOf: (socket) => readerOf(socket, source.material.owner),
               onRefused: (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
+              onEnded,
             });
           }
           this.#connections.watch(listener);
@@ -273,7 +276,7 @@ export class GrpcServer implements RpcServer {
               const caller = this.#certifiedOn(session);
               return caller === undefined ? (session.socket.remoteAddress ?? "") : callerUri(caller);
             },
-            (owner, why) => this.#options.logger.log("warn", "ended a connection", { owner, why }),
+            onEnded,
             (session) => this.#connections.socketOf(session.socket),
           );
         }

@@ -16,6 +16,7 @@ function afterWrites(count: number, mib: number) {
       },
       nextTurn: () => assert.fail("no turn is needed"),
     },
+    (why) => assert.match(why, /keep \d+ MiB/),
   );
   const ended: number[] = [];
   const connections = Array.from({ length: count }, (_, i) => ({ destroy: () => void ended.push(i) }));

@@ -18,12 +18,14 @@ interface Connection {
 export class KeptBuffers {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
+  readonly #onEnded: (why: string) => void;
   /** The one that was used longest ago comes first. */
   readonly #buffers = new Map<Connection, { readonly bytes: number; readonly usedMs: number }>();
   #bytes = 0;
   #timer: TimerHandle | undefined;
 
-  constructor(clock: Clock, scheduler: Scheduler) {
+  constructor(clock: Clock, scheduler: Scheduler, onEnded: (why: string) => void) {
+    this.#onEnded = onEnded;
     this.#clock = clock;
     this.#scheduler = scheduler;
   }
@@ -55,6 +57,7 @@ export class KeptBuffers {
         this.#timer = this.#scheduler.setTimer(leftMs, () => this.#trim());
         return;
       }
+      this.#onEnded(`its connections keep ${this.#bytes >> 20} MiB of buffers after large answers`);
       this.forget(connection);
       connection.destroy();
     }

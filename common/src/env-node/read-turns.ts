@@ -25,7 +25,11 @@ class Account {
   #isScheduled = false;
   /** Connections with unread bytes, in order. */
   readonly line = new Set<MeteredSocket>();
-  readonly buffers = new KeptBuffers(nodeClock, nodeScheduler);
+  readonly buffers: KeptBuffers;
+
+  constructor(onEnded: (why: string) => void) {
+    this.buffers = new KeptBuffers(nodeClock, nodeScheduler, onEnded);
+  }
 
   get hasTime(): boolean {
     return this.#spentMs < TURN_MS;
@@ -154,12 +158,15 @@ interface ReadRules {
   /** Whose time a connection takes after its handshake; undefined: no limit. All handshakes share one owner's. */
   readonly ownerOf: (socket: TLSSocket) => string | undefined;
   readonly onRefused: (remote: string | undefined, why: string) => void;
+  /** Told when a connection is ended to free memory. */
+  readonly onEnded?: (owner: string, why: string) => void;
 }
 
 /** Call it before adding listeners for "connection". */
-export function readInTurns(server: Server, { trusted, ownerOf, onRefused }: ReadRules): void {
+export function readInTurns(server: Server, { trusted, ownerOf, onRefused, onEnded }: ReadRules): void {
   const listeners = server.listeners("connection") as ((socket: Duplex) => void)[];
-  const strangers = new Account();
+  const openAccount = (owner: string) => new Account((why) => onEnded?.(owner, why));
+  const strangers = openAccount("strangers");
   const accounts = new Map<string | undefined, Account>();
   server.removeAllListeners("connection").on("connection", (socket) => {
     const metered = new MeteredSocket(socket, strangers, new CertificateScreen(trusted()));
@@ -173,7 +180,7 @@ export function readInTurns(server: Server, { trusted, ownerOf, onRefused }: Rea
     if (socket.destroyed) return;
     const metered = meteredUnder(socket);
     const owner = ownerOf(socket);
-    if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, new Account());
+    if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, openAccount(owner));
     metered.chargeTo(accounts.get(owner), socket);
     const { remoteAddress, remotePort } = metered.socket;
     Object.defineProperties(socket, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });

@@ -111,6 +111,12 @@ describe("the processes with wrong settings", () => {
       );
     });
 
+    it(`${name} lists its flags for --help`, async () => {
+      const { code, out } = await run(program, ["--help"]);
+      assert.equal(code, 0);
+      assert.match(out, /^ {2}--status-address \(default .*\n {6}\w/m);
+    });
+
     it(`${name} refuses an address that is none, and a directory that cannot be made`, async () => {
       const wrong = await run(program, ["--name", "x", "--data-dir", dataDir, "--address", "nonsense"]);
       assert.equal(wrong.code, 2);

@@ -94,6 +94,16 @@ function describe(key: ConfigKey): string {
   return `a ${key.type}`;
 }
 
+/** The text of `--help`. */
+export function describeFlags(schema: ConfigSchema): string {
+  const flags = Object.entries(schema).map(([name, key]) => {
+    const preset = key.default === undefined ? "" : ` (default ${JSON.stringify(key.default)})`;
+    return `  ${flagName(name)}${key.required === true ? " (required)" : preset}\n      ${key.doc}\n`;
+  });
+  const rule = "Each flag can also be set in the environment or the file: --data-dir as RHEA_DATA_DIR or dataDir.";
+  return `${rule}\n\n  --config\n      YAML file; the environment and flags override it\n${flags.join("")}`;
+}
+
 /** Checks a value against its key; undefined if it does not fit. */
 function conform(key: ConfigKey, value: unknown): ConfigValue | undefined {
   switch (key.type) {

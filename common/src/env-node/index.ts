@@ -8,5 +8,6 @@ export type { GrpcNetOptions } from "./grpc-net.js";
 export { memberNet } from "./member-net.js";
 export { startStatusServer } from "./status-server.js";
 export type { StatusPage } from "./status-server.js";
+export { readConfigFile, readProcessConfig } from "./process-config.js";
 export { runMain } from "./run-main.js";
 export type { MainContext } from "./run-main.js";

@@ -104,7 +104,13 @@ export async function startStatusServer(options: {
   const host = options.address.slice(0, split);
   await new Promise<void>((resolve, reject) => {
     server.on("error", (cause) => {
-      reject(new RheaError("UNAVAILABLE", `cannot listen on ${options.address}: ${cause.message}`, { cause }));
+      reject(
+        new RheaError(
+          "UNAVAILABLE",
+          `the status pages cannot listen on ${options.address}: ${cause.message}: choose another address for them`,
+          { cause },
+        ),
+      );
     });
     server.listen(Number(options.address.slice(split + 1)), host.replace(/^\[|\]$/g, ""), resolve);
   });

@@ -1,6 +1,5 @@
 /** The store process on Node: configuration, status pages, signals. */
-import { readFileSync } from "node:fs";
-import { RheaError, loadConfig, type LogLevel } from "@rhea/common";
+import type { LogLevel, RheaError } from "@rhea/common";
 import {
   createLogger,
   memberNet,
@@ -8,6 +7,8 @@ import {
   nodeDisk,
   nodeRng,
   nodeScheduler,
+  readConfigFile,
+  readProcessConfig,
   startStatusServer,
   type MainContext,
 } from "@rhea/common/env-node";
@@ -32,7 +33,8 @@ interface Refused {
 
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
 export async function storeMain(context: MainContext): Promise<void> {
-  const config = readConfig(context);
+  const config = await readProcessConfig(STORE_CONFIG, context);
+  if (config === undefined) return;
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
   const { net, refusals, hasDebugPages } = memberNet(config, "store", logger);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
@@ -59,7 +61,7 @@ export async function storeMain(context: MainContext): Promise<void> {
     const refused = new Promise<RheaError>((resolve) => (refuse = resolve));
     const starting = startStore(config, {
       env,
-      fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readText(config.fakePd)),
+      fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readConfigFile(config.fakePd)),
       statusAddress: status.address,
       openKv: (directory) => ballast.during(() => openKv(config, directory)),
       onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
@@ -106,26 +108,6 @@ async function abandon(config: StoreConfig, store: RunningStore, refusal: RheaEr
   const isPinned = store.engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
   await store.abandon();
   return { store, isPinned, refusal };
-}
-
-function readConfig(context: MainContext): StoreConfig {
-  const argv = [...context.argv];
-  const at = argv.findIndex((argument) => argument === "--config" || argument.startsWith("--config="));
-  if (at === -1) return loadConfig(STORE_CONFIG, { argv, env: context.env });
-  const [flag, next] = argv.splice(at, argv[at] === "--config" ? 2 : 1);
-  const name = flag === "--config" ? next : flag?.slice("--config=".length);
-  if (name === undefined || name === "") throw new RheaError("INVALID_CONFIG", "--config needs a file");
-  return loadConfig(STORE_CONFIG, { file: { name, text: readText(name) }, argv, env: context.env });
-}
-
-function readText(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (cause) {
-    throw new RheaError("INVALID_CONFIG", `${file}: ${cause instanceof Error ? cause.message : String(cause)}`, {
-      cause,
-    });
-  }
 }
 
 async function openKv(config: StoreConfig, directory: string): Promise<KvEngine> {

@@ -37,6 +37,11 @@ describe("a status port that is flooded", () => {
     assert.equal(made, 1);
   });
 
+  it("makes no page for a long query", async () => {
+    assert.equal((await fetch(`http://${server.address}/metrics?${"%ff=%ff&".repeat(100)}`)).status, 414);
+    assert.equal(made, 0);
+  });
+
   it("answers 400 to a path that is none", async () => {
     assert.equal((await fetch(`http://${server.address}//`)).status, 400);
   });

@@ -7,7 +7,7 @@ describe("the status server", () => {
   let server: Awaited<ReturnType<typeof startStatusServer>>;
   beforeEach(async () => {
     const routes = {
-      "/livez": (query: URLSearchParams) => ({ status: 200, body: `ok ${query.get("a") ?? ""}\n` }),
+      "/livez": (query: string) => ({ status: 200, body: `ok ${query}\n` }),
       "/debug/keys": () => ({ status: 200, body: "secret\n" }),
     };
     server = await startStatusServer({ address: "0.0.0.0:0", routes });
@@ -43,7 +43,7 @@ describe("the status server", () => {
       assert.match(await get(target), /^HTTP\/1\.1 4\d\d /, target);
     for (const text of ["\r\n\r\n", "GET\r\n\r\n", "GET / HTTP/9.9\r\n\r\n", "x".repeat(100_000), "\0\x16\x03\x01"])
       await send(text);
-    assert.match(await get("/livez?a=1?2"), /^HTTP\/1\.1 200 [^]*ok 1/);
+    assert.match(await get("/livez?a=1?2"), /^HTTP\/1\.1 200 [^]*ok a=1\?2/);
   });
 
   it("shows what is under /debug/ to its own machine alone", async function () {

@@ -19,12 +19,14 @@ export interface StatusPage {
 const FOR_THIS_MACHINE = "/debug/";
 
 const HEAD_BYTES = 16 << 10;
+const LINE_BYTES = 256;
 const CONNECTIONS = 128;
 const SILENCE_MS = 10_000;
 /** After a page that takes work, so many times as long passes before it is made again. */
 const REST_PER_WORK = 9;
 
-type Route = (query: URLSearchParams) => Promise<StatusPage> | StatusPage;
+/** `query` is what follows the `?`, as it came: anybody may send one, and `URLSearchParams` takes 90 ms for 32 KiB of bad escapes. */
+type Route = (query: string) => Promise<StatusPage> | StatusPage;
 
 /** All who ask while a page rests get the next one that is made. */
 function shared(route: Route): Route {
@@ -33,7 +35,7 @@ function shared(route: Route): Route {
   const make = (): Promise<StatusPage> => {
     next = undefined;
     const beganMs = performance.now();
-    const page = Promise.resolve().then(() => route(new URLSearchParams()));
+    const page = Promise.resolve().then(() => route(""));
     rest = Promise.allSettled([page]).then(() =>
       sleep(Math.min(1_000, REST_PER_WORK * (performance.now() - beganMs)), undefined, { ref: false }),
     );
@@ -53,7 +55,7 @@ function converse(socket: Socket, pageFor: (line: string) => Promise<StatusPage>
   const end = () => socket.destroy();
   socket.setTimeout(SILENCE_MS, end).on("error", end).on("end", end);
   socket.on("data", (chunk: Buffer) => {
-    head += chunk.toString("latin1", 0, HEAD_BYTES);
+    head += chunk.toString("latin1", 0, HEAD_BYTES - head.length);
     if (!/\n\r?\n/.test(head) && head.length < HEAD_BYTES) return;
     socket.off("end", end).pause();
     void pageFor(head.slice(0, head.indexOf("\n")).trimEnd())
@@ -80,7 +82,9 @@ export async function startStatusServer(options: {
     Object.entries(options.routes).map(([path, route]) => [path, takesWork(path) ? shared(route) : route]),
   );
   const pageFor = async (line: string, from: string | undefined): Promise<StatusPage> => {
-    const [, method, path, query] = /^([A-Z]+) (\/(?!\/)[^ ?]*)(?:\?([^ ]*))? HTTP\/1\.[01]$/.exec(line) ?? [];
+    if (line.length > LINE_BYTES)
+      return { status: 414, body: `a request's first line has ${LINE_BYTES} bytes at most\n` };
+    const [, method, path, query = ""] = /^([A-Z]+) (\/(?!\/)[^ ?]*)(?:\?([^ ]*))? HTTP\/1\.[01]$/.exec(line) ?? [];
     if (path === undefined) return { status: 400, body: "a request begins like: GET /livez HTTP/1.1\n" };
     if (path.startsWith(FOR_THIS_MACHINE)) {
       if (options.hasDebugPages === false) return { status: 403, body: "off: start with --debug-pages\n" };
@@ -89,7 +93,7 @@ export async function startStatusServer(options: {
     }
     if (method !== "GET" && method !== "HEAD") return { status: 405, body: "only GET\n" };
     return (
-      routes.get(path)?.(new URLSearchParams(query)) ?? {
+      routes.get(path)?.(query) ?? {
         status: 404,
         body: `known: ${[...routes.keys()].join(" ")}\n`,
       }

@@ -10,7 +10,7 @@ describe("status pages of a store that starts", () => {
       createVirtualEnv(),
       () => phase,
     );
-    const page = (path: string) => pages[path]?.(new URLSearchParams());
+    const page = (path: string) => pages[path]?.("");
     assert.equal((await page("/livez"))?.status, 200);
     assert.deepEqual(await page("/readyz"), { status: 503, body: "starting: opening its data\n" });
     phase = "recovering its log, segment 2 of 7";

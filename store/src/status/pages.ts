@@ -12,7 +12,7 @@ export interface Page {
 }
 
 /** Pages by path. */
-export type Pages = Readonly<Record<string, (query: URLSearchParams) => Promise<Page>>>;
+export type Pages = Readonly<Record<string, (query: string) => Promise<Page>>>;
 
 /** Makes the pages. `store` gives undefined until the store serves: alive, not ready; `phase` says what the start is at. */
 export function createPages(
@@ -41,7 +41,10 @@ export function createPages(
       const isReady = checks.every(({ isFine }) => isFine);
       const lines = checks.map(({ name, isFine, detail }) => `[${isFine ? "+" : "-"}] ${name}: ${detail}\n`).join("");
       const verdict = isReady ? "ok\n" : "not ready\n";
-      return { status: isReady ? 200 : 503, body: query.has("verbose") || !isReady ? lines + verdict : verdict };
+      return {
+        status: isReady ? 200 : 503,
+        body: /(?:^|&)verbose\b/.test(query) || !isReady ? lines + verdict : verdict,
+      };
     },
     "/metrics": onceServing(async (running) => {
       if (measured?.store !== running) {

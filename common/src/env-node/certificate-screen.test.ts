@@ -116,6 +116,14 @@ describe("the screening of a client's certificates", () => {
     assert.throws(screened(`0015${vector(2, "00".repeat(9_000))}`), /bytes of a hello/);
   });
 
+  it("refuses a handshake that comes in tiny records, of whatever kind", () => {
+    const hello = "1603010004" + "01001000";
+    for (const record of ["160301000100", "140301000101", "15030100020100"]) {
+      const bytes = Buffer.from(hello + record.repeat(80), "hex");
+      assert.throws(() => new CertificateScreen(trusted).isPassedWith(bytes), /over 80 records/);
+    }
+  });
+
   for (const [what, chain, why] of [
     ["a home-made CA", leaf(middle) + certificate(middle, middle), /no trusted CA/],
     ["a signer that only has a CA's name", leaf(stranger), /no trusted CA/],

@@ -9,7 +9,9 @@ import { X509Certificate, constants, createDecipheriv, createHmac, verify } from
 /** OpenSSL's work on a hello grows with the square of its length. */
 const HELLO = { name: "a hello", type: 1, maxBytes: 8 << 10 } as const;
 const CERTIFICATE = { name: "certificates", type: 11, maxBytes: 16 << 10 } as const;
-const CHAIN = { certificates: 6, records: 48 } as const;
+const CHAIN_CERTIFICATES = 6;
+/** Up to the certificates. Two hellos and a chain fit into so many of 512 bytes; in records of one byte, a hello alone costs 30 ms. */
+const RECORDS = 80;
 const DIGESTS = ["sha256", "sha384", "sha512"];
 const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE-----" } as const;
 
@@ -40,6 +42,7 @@ export class CertificateScreen {
   /** What has come of the next record, and of the next message. */
   #record = Buffer.alloc(0);
   #message = Buffer.alloc(0);
+  #records = 0;
   #sequence = 0;
   readonly #trusted: readonly X509Certificate[];
 
@@ -59,6 +62,7 @@ export class CertificateScreen {
     while (this.#record.length >= RECORD.headerBytes) {
       const end = RECORD.headerBytes + this.#record.readUInt16BE(3);
       if (this.#record.length < end) break;
+      if (++this.#records > RECORDS) throw new Error(`a handshake in over ${RECORDS} records`);
       const record = this.#record.subarray(0, end);
       this.#record = this.#record.subarray(end);
       if (record[0] === RECORD.handshake) this.#takePlain(record.subarray(RECORD.headerBytes));
@@ -100,7 +104,6 @@ export class CertificateScreen {
     const [secret, sequence] = [this.#secret, this.#sequence++];
     if (secret === undefined) throw new Error("an encrypted record before the key exchange");
     if (sequence === 0 && this.#message.length > 0) throw new Error("an encrypted record within a hello");
-    if (sequence === CHAIN.records) throw new Error(`certificates in over ${CHAIN.records} records`);
     const { cipher, keyBytes, hash } = SUITES[secret.length === 48 ? 48 : 32];
     const nonce = expandLabel(hash, secret, "iv", 12);
     nonce.writeUInt8(nonce.readUInt8(11) ^ sequence, 11);
@@ -131,7 +134,7 @@ function checkChain(message: Reader, trusted: readonly X509Certificate[]): void 
   message.vector(1);
   const unproven = new Set<Buffer>();
   for (const list = message.vector(3); list.rest.length > 0; list.vector(2)) unproven.add(list.vector(3).rest);
-  if (unproven.size > CHAIN.certificates) throw new Error(`a chain of over ${CHAIN.certificates} certificates`);
+  if (unproven.size > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
   const signers = [...trusted];
   for (const signer of signers) {
     for (const der of unproven) {

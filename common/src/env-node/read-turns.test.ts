@@ -40,7 +40,7 @@ describe("reading in turns", () => {
 
   it("ends a connection whose handshake is over 64 KiB", async () => {
     let bytes = 0;
-    await serve([Buffer.alloc(100_000)], (socket) => socket.on("data", ({ length }: Buffer) => (bytes += length)));
+    await serve([Buffer.alloc(100_000, "x")], (socket) => socket.on("data", ({ length }: Buffer) => (bytes += length)));
     assert.ok(bytes > 0 && bytes <= 64 << 10);
   });
 });

@@ -34,6 +34,12 @@ describe("the buffers that TLS keeps for an owner", () => {
     assert.deepEqual(afterWrites(66, 4).ended, [0, 1]);
   });
 
+  it("count twice for a connection whose writes grow", () => {
+    const { ended, write } = afterWrites(40, 4);
+    for (let i = 20; i < 40; i++) write(i, 5 * MIB);
+    assert.deepEqual(ended, [0]);
+  });
+
   it("shrink to 32 MiB after 20 s without use, and a small write is no use", () => {
     const { ended, write, pass } = afterWrites(10, 4);
     pass(19_000);

@@ -1,6 +1,7 @@
 /**
- * Node's TLS keeps an output buffer as large as a connection's largest write, until the connection ends. So idle connections that each took one large
- * answer would hold gigabytes. This counts those buffers for one owner, and ends the connections that used theirs longest ago. Clients connect again.
+ * Node's TLS keeps two output buffers for a connection, as large as its largest write and the largest before that, until the connection ends.
+ * So idle connections that each took one large answer would hold gigabytes.
+ * This counts those buffers for one owner, and ends the connections that used theirs longest ago. Clients connect again.
  */
 import type { Clock, Scheduler, TimerHandle } from "../env.js";
 
@@ -20,7 +21,10 @@ export class KeptBuffers {
   readonly #scheduler: Scheduler;
   readonly #onEnded: (why: string) => void;
   /** The one that was used longest ago comes first. */
-  readonly #buffers = new Map<Connection, { readonly bytes: number; readonly usedMs: number }>();
+  readonly #buffers = new Map<
+    Connection,
+    { readonly largest: number; readonly bytes: number; readonly usedMs: number }
+  >();
   #bytes = 0;
   #timer: TimerHandle | undefined;
 
@@ -33,11 +37,12 @@ export class KeptBuffers {
   /** A connection writes so many bytes at once. It uses its buffer if that fills half of it. */
   onWrite(connection: Connection, bytes: number): void {
     if (bytes < COUNTED_BYTES) return;
-    const before = this.#buffers.get(connection)?.bytes ?? 0;
-    if (2 * bytes < before) return;
+    const before = this.#buffers.get(connection) ?? { largest: 0, bytes: 0 };
+    if (2 * bytes < before.largest) return;
+    const kept = bytes > before.largest ? { largest: bytes, bytes: bytes + before.largest } : before;
     this.forget(connection);
-    this.#buffers.set(connection, { bytes: Math.max(before, bytes), usedMs: this.#clock.monotonicMs() });
-    this.#bytes += Math.max(before, bytes);
+    this.#buffers.set(connection, { ...kept, usedMs: this.#clock.monotonicMs() });
+    this.#bytes += kept.bytes;
     this.#trim();
   }
 

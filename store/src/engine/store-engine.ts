@@ -14,6 +14,7 @@ import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import { createKvService } from "../service/kv-service.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { LargeResults } from "../sessions/large-results.js";
+import { RangeDeletions } from "../region/range-deletions.js";
 import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
@@ -457,6 +458,7 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       largeResults: new LargeResults(options.env.clock),
+      rangeDeletions: new RangeDeletions(),
       rewrites: new RewriteBudget(options.env.clock),
       get host() {
         return engine.host;

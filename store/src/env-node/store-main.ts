@@ -1,5 +1,5 @@
 /** The store process on Node: configuration, status pages, signals. */
-import type { LogLevel, RheaError } from "@rhea/common";
+import { RheaError, type LogLevel } from "@rhea/common";
 import {
   createLogger,
   memberNet,

@@ -292,6 +292,9 @@ async function applyAlone(
   return withView(region, entry, [application], (view) => applyInSteps(region, entry, application, view));
 }
 
+/** A range deletion that takes so long is heavy work of its user. */
+const SLOW_DELETION_MS = 50;
+
 type ApplyAlone = (region: Region, entry: CommittedEntry, application: Application) => void | Promise<void>;
 
 /** Each sets the applied index itself. */
@@ -308,7 +311,14 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
   },
   [CommandKind.CMD_DELETE_RANGE]: async (region, entry, application) => {
     const range = namespaceRange(DATA, toLatin1(application.command.key), toLatin1(application.command.endKey));
-    await region.runExclusive(() => region.context.overlay.clearRange(region.regionId, range));
+    const { env, overlay, rangeDeletions } = region.context;
+    const clear = async (): Promise<void> => {
+      const beganMs = env.clock.monotonicMs();
+      await overlay.clearRange(region.regionId, range);
+      const tookMs = env.clock.monotonicMs() - beganMs;
+      if (tookMs >= SLOW_DELETION_MS) application.pending?.sink.onSlowRead?.(tookMs);
+    };
+    await region.runExclusive(() => rangeDeletions.inLine(application.user, clear));
     region.revision++;
     region.load.invalidate();
     finish(region, application, APPLIED);

@@ -6,6 +6,7 @@ import type { RangeHolder } from "../engine/range-index.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { LargeResults } from "../sessions/large-results.js";
+import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { SessionTable } from "../sessions/session-table.js";
 import type { RegionLoad } from "./load.js";
@@ -20,6 +21,7 @@ export interface StoreView {
   readonly turns: TurnQueue;
   readonly largeResults: LargeResults;
   readonly rewrites: RewriteBudget;
+  readonly rangeDeletions: RangeDeletions;
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
   /** The cluster's feature level in force: formats and commands of a higher one must not be written. */

@@ -1,7 +1,7 @@
 /** Wrong input and rude treatment, as a user of `npm start`, `rheactl` and the two processes meets them. Runs the built programs. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -84,7 +84,10 @@ describe("rheactl without a cluster", () => {
   it("says how to get one", async () => {
     const { code, err } = await run(PROGRAMS.rheactl, ["--data-dir", join(tmpdir(), "rhea-nowhere"), "get", "a"]);
     assert.equal(code, 2);
-    assert.match(err, /^error INVALID_ARGUMENT: --data-dir: there is no .*cluster\.json: is this .* npm start\?\n$/);
+    assert.match(
+      err,
+      /^error INVALID_ARGUMENT: --data-dir: there is no .*cluster\.json: start .* npm start, or check the path\n$/,
+    );
   });
 
   it("ends with the code for unavailable where nobody answers", async () => {
@@ -193,6 +196,16 @@ describe("a running cluster", function () {
     const { code, err } = await run(PROGRAMS.start, [file, "--data-dir", dataDir]);
     assert.equal(code, 3);
     assert.match(err, new RegExp(`is in use by process ${operator?.pid}:`));
+  });
+
+  it("reads the file that was named for its directory when a later start names none", async () => {
+    const [other, gone] = [join(folder, "other"), join(folder, "gone.yaml")];
+    const state = readFileSync(join(dataDir, "operator", "state.json"), "utf8");
+    mkdirSync(join(other, "operator"), { recursive: true });
+    writeFileSync(join(other, "operator", "state.json"), state.replace(file, gone));
+    const { code, err } = await run(PROGRAMS.start, ["--data-dir", other]);
+    assert.equal(code, 2, err);
+    assert.ok(err.includes(gone), err);
   });
 
   it("answers wrong keys and values with typed errors", async () => {

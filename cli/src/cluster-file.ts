@@ -167,7 +167,7 @@ export function findCluster(search: ClusterSearch): FoundCluster {
     if (found !== undefined) return withId(found);
     throw new RheaError(
       "INVALID_ARGUMENT",
-      `--data-dir: there is no ${path}: is this the data directory of an npm start?`,
+      `--data-dir: there is no ${path}: start the cluster of this directory with npm start, or check the path`,
     );
   }
   const { RHEA_CLUSTER_FILE: namedFile = "" } = search.env;

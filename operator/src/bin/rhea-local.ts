@@ -6,6 +6,7 @@ import { runMain, type MainContext } from "@rhea/common/env-node";
 import { Command, CommanderError } from "commander";
 import {
   inspectLocalCluster,
+  namedFileOf,
   renderHints,
   renderStatus,
   resetLocalCluster,
@@ -41,7 +42,6 @@ runMain("rhea-local", async (context) => {
     throw new RheaError("INVALID_ARGUMENT", `${error.message.replace(/^error: /, "")}: see npm start -- --help`);
   }
   const options = command.opts<Options>();
-  const file = shorten(command.args[0] ?? `${PROJECT}examples/rheacluster.yaml`);
   const modes = [options.once, options.status, options.stop, options.reset].filter((flag) => flag === true);
   if (modes.length > 1) throw new RheaError("INVALID_ARGUMENT", "use only one of --once, --status, --stop, --reset");
   if (options.moved === true && options.copied === true)
@@ -49,13 +49,16 @@ runMain("rhea-local", async (context) => {
   if (options.status === true) return showStatus(options);
   if (options.stop === true) return stop(options);
   if (options.reset === true) return reset(options);
-  return run(file, options, context);
+  return run(command.args[0] ?? namedFileOf(options.dataDir), options, context);
 });
 
 function makeCommand(): Command {
   return new Command("npm start --")
     .description("Runs the cluster in FILE as local processes, and follows changes to FILE.")
-    .argument("[FILE]", "the RheaCluster (default: examples/rheacluster.yaml)")
+    .argument(
+      "[FILE]",
+      "the RheaCluster (default: the last FILE of the data directory, else examples/rheacluster.yaml)",
+    )
     .option("--data-dir <DIR>", "directory for the cluster's data, logs and settings", `${PROJECT}.rhea`)
     .option("--once", "wait until Ready, print the table, and leave the cluster running")
     .option("--status", "print the state of the cluster")
@@ -74,7 +77,8 @@ function shorten(path: string): string {
   return fromHere.startsWith("..") ? resolve(path) : fromHere;
 }
 
-async function run(file: string, options: Options, { shutdown }: MainContext): Promise<void> {
+async function run(named: string | undefined, options: Options, { shutdown }: MainContext): Promise<void> {
+  const file = shorten(named ?? `${PROJECT}examples/rheacluster.yaml`);
   const screen = createScreen(process.stdout);
   const hints = (status: LocalStatus) =>
     renderHints(
@@ -86,6 +90,7 @@ async function run(file: string, options: Options, { shutdown }: MainContext): P
   const cluster = await startLocalCluster({
     dataDir: options.dataDir,
     source: { file },
+    namedFile: named === undefined ? undefined : resolve(named),
     place: options.moved === true ? "moved" : options.copied === true ? "copied" : undefined,
     onEvent: (line) => screen.event(line),
     ...(isLive

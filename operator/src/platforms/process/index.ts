@@ -4,7 +4,7 @@
  * `supervisor` (processes), `platform` (observe and execute), `state-file` and `lock` (memory of a data directory), `status-table`.
  * It runs on one machine and knows nothing of Kubernetes.
  */
-export { startLocalCluster } from "./local-cluster.js";
+export { namedFileOf, startLocalCluster } from "./local-cluster.js";
 export type { LocalCluster } from "./local-cluster.js";
 export type { LocalStatus, ProcessRow } from "./local-status.js";
 export { inspectLocalCluster, resetLocalCluster, stopLocalCluster } from "./maintenance.js";

@@ -26,6 +26,8 @@ export interface LocalClusterOptions {
   readonly dataDir: string;
   /** A file, watched for changes, or a fixed cluster. */
   readonly source: ClusterSource;
+  /** A file that a user has named, for {@link namedFileOf} to remember. */
+  readonly namedFile?: string | undefined;
   /**
    * What a data directory that is not where it was is: `moved`, and goes on; or `copied`, and becomes a cluster of its own with a new id.
    * Default: such a directory is refused.
@@ -93,7 +95,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
             refusedFile: undefined,
             generation: before.generation + (isSame(before.accepted, first) ? 0 : 1),
           };
-    const found = takeInFound(layout, state);
+    const found = takeInFound(layout, { ...state, namedFile: options.namedFile ?? state.namedFile });
     await writeState(layout, found.state);
     if (found.names.length > 0)
       options.onEvent?.(
@@ -104,6 +106,13 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     lock.release();
     throw error;
   }
+}
+
+/** The cluster file that was last named for a data directory. To start with another one unasked would shrink the cluster to fit it. */
+export function namedFileOf(dataDir: string): string | undefined {
+  const layout = layoutOf(dataDir);
+  requirePlace(layout);
+  return readState(layout)?.namedFile;
 }
 
 /** The state of a cluster that goes on here: it is the only one of its id, and its processes are of that id. */

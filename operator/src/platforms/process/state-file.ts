@@ -47,6 +47,8 @@ export interface OperatorState {
   readonly generation: number;
   /** The cluster as it was accepted last: what the transition rules compare with. */
   readonly accepted: RheaCluster;
+  /** The cluster file that a user named last; absent: none ever was. */
+  readonly namedFile?: string | undefined;
   /** Why the cluster file as it is now is not taken over; absent if it is. For a look from another process. */
   readonly refusedFile?: string | undefined;
   /** Ordinals are never used again, so this only rises. */

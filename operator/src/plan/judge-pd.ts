@@ -36,7 +36,7 @@ export function isUnproven({ process }: PdRecord, { ageMs }: PdView, now: number
 }
 
 /** Takes PD's word back for followers that are known not to serve: they have ended, or are not ready. */
-export function withoutEarlierRuns(view: PdView, records: readonly PdRecord[]): PdView {
+export function distrustUnready(view: PdView, records: readonly PdRecord[]): PdView {
   const isAway = (record: PdRecord): boolean => record.process.kind !== "running" || record.process.isReady === false;
   const away = records.filter(isAway).map(({ name }) => name);
   const members = view.members.map((member) =>

@@ -1,5 +1,5 @@
 import type { DesiredCluster } from "../api/resolve.js";
-import { judgePds, withoutEarlierRuns, type JudgedPd } from "./judge-pd.js";
+import { distrustUnready, judgePds, type JudgedPd } from "./judge-pd.js";
 import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf, seconds } from "./member-facts.js";
 import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
@@ -50,7 +50,7 @@ export interface Context {
 export function makeContext(observed: Observed, desired: DesiredCluster, now: number): Context {
   const view =
     observed.view !== undefined && isCurrent(observed.view, observed)
-      ? withoutEarlierRuns(observed.view, observed.pds)
+      ? distrustUnready(observed.view, observed.pds)
       : undefined;
   const isRollingOut = observed.stores.some(
     ({ process }) => process.kind === "running" && outdatedOf(process) !== undefined,

@@ -115,9 +115,6 @@ const functionLength = {
   },
 };
 
-/** Files with functions that are still too long. Nothing is added here. */
-const TOO_LONG = ["sim/src/kubernetes/api-server/simulated-watch.ts"];
-
 export default defineConfig(
   globalIgnores(["**/dist/", "**/gen/", "coverage/", ".cache/", ".rhea/"]),
   { linterOptions: { reportUnusedDisableDirectives: "error" } },
@@ -133,7 +130,6 @@ export default defineConfig(
     },
   },
   {
-    ignores: TOO_LONG,
     plugins: { rhea: { rules: { "max-lines-per-function": functionLength } } },
     rules: { "rhea/max-lines-per-function": ["error", { max: 70 }] },
   },

@@ -1,5 +1,5 @@
 /** A watch of the simulated API server: late, lost, cut, expired. */
-import { RheaError, type TimerHandle } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { KubeObject, Resource, WatchEvent, WatchOptions } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
 import type { ApiServer, HistoryEntry } from "./api-server.js";
@@ -27,90 +27,118 @@ export interface WatchSetting {
   readonly delayMs: (plural: string) => number;
 }
 
+/** What reaches a watcher: an event, or the end of the watch, good or bad. */
+type Arrival<T extends KubeObject> = WatchEvent<T> | Error | "end";
+
 /** Yields events as {@link WatchOptions} ask for. Its place in `open` is given up when it ends. */
 export async function* simulatedWatch<T extends KubeObject>(
   { server, queue, open, delayMs }: WatchSetting,
   resource: Resource<T>,
   options: WatchOptions,
 ): AsyncGenerator<WatchEvent<T>> {
-  const what = `watch ${resource.plural}`;
+  const { plural } = resource;
+  const what = `watch ${plural}`;
   const isWanted = compileSelector(options);
   const since = Number(options.resourceVersion);
   const missed = server.changesAfter(resource, since);
   if (missed === undefined) {
     throw refusal(what, 410, "Expired", `too old resource version: ${since} (${server.version})`);
   }
-  const arrived: (WatchEvent<T> | Error | undefined)[] = [];
-  const timers: TimerHandle[] = [];
-  const onWay: WatchEvent<T>[] = [];
-  let wake: (() => void) | undefined;
-  let isDead = false;
-  let lastAtMs = queue.nowMs;
-  const arrive = (what: WatchEvent<T> | Error | undefined): void => {
-    arrived.push(what);
-    wake?.();
-  };
-  const send = (event: WatchEvent<T>): void => {
-    if (isDead) return;
-    // In order, however late.
-    lastAtMs = Math.max(lastAtMs, queue.nowMs + delayMs(resource.plural));
-    onWay.push(event);
-    queue.plan(lastAtMs - queue.nowMs, () => {
-      if (!isDead) arrive(onWay.shift());
-    });
-  };
+  const line = new Line<T>(what, queue, () => delayMs(plural));
   const listen = (entry: HistoryEntry): void => {
-    if (entry.plural !== resource.plural) return;
-    const event = eventOf<T>(entry, isWanted);
-    if (event !== undefined) send(event);
+    const event = entry.plural === plural ? eventOf<T>(entry, isWanted) : undefined;
+    if (event !== undefined) line.send(event);
   };
   const bookmark = (): void => {
-    if (isDead) return;
-    send({ type: "BOOKMARK", object: bookmarkOf(resource, server.version) as T });
-    timers[0] = queue.plan(BOOKMARK_MS, bookmark);
+    if (line.isSilent) return;
+    line.send({ type: "BOOKMARK", object: bookmarkOf(resource, server.version) as T });
+    nextBookmark = queue.plan(BOOKMARK_MS, bookmark);
   };
   const self: OpenWatch = {
-    plural: resource.plural,
+    plural,
     end(how) {
       server.offChange(listen);
-      if (how === "silent") isDead = true;
-      else if (how === "end") arrive(undefined);
-      else if (how === "gone") arrive(refusal(what, 410, "Expired", "the server has forgotten this version"));
-      else arrive(new RheaError("UNAVAILABLE", `${what}: the connection broke`));
+      line.end(how);
     },
   };
   for (const entry of missed) listen(entry);
   server.onChange(listen);
   open.add(self);
-  timers[0] = queue.plan(BOOKMARK_MS, bookmark);
-  timers[1] = queue.plan(options.timeoutSeconds * 1000, () => {
-    if (!isDead) arrive(undefined);
+  let nextBookmark = queue.plan(BOOKMARK_MS, bookmark);
+  const timeout = queue.plan(options.timeoutSeconds * 1000, () => {
+    if (!line.isSilent) line.end("end");
   });
-  const onAbort = (): void => arrive(new RheaError("CANCELLED", `${what}: given up`));
+  const onAbort = (): void => line.arrive(new RheaError("CANCELLED", `${what}: given up`));
   options.signal?.addEventListener("abort", onAbort);
   try {
-    for (;;) {
-      const [next] = arrived;
-      if (arrived.length > 0) {
-        arrived.shift();
-        if (next === undefined) return;
-        if (next instanceof Error) throw next;
-        yield next;
-        continue;
-      }
-      const idle = queue.plan(options.idleTimeoutMs, () => {
-        arrive(new RheaError("DEADLINE_EXCEEDED", `${what}: nothing came for ${options.idleTimeoutMs} ms`));
-      });
-      await new Promise<void>((resolve) => {
-        wake = resolve;
-      });
-      idle.cancel();
-    }
+    yield* line.read(options.idleTimeoutMs);
   } finally {
-    for (const timer of timers) timer.cancel();
+    nextBookmark.cancel();
+    timeout.cancel();
     options.signal?.removeEventListener("abort", onAbort);
     server.offChange(listen);
     open.delete(self);
+  }
+}
+
+/** The connection from the server to one watcher. Events keep their order, however late they are. */
+class Line<T extends KubeObject> {
+  isSilent = false;
+  readonly #what: string;
+  readonly #queue: WatchSetting["queue"];
+  readonly #delayMs: () => number;
+  readonly #onWay: WatchEvent<T>[] = [];
+  readonly #arrived: Arrival<T>[] = [];
+  #lastAtMs = 0;
+  #wake: (() => void) | undefined;
+
+  constructor(what: string, queue: WatchSetting["queue"], delayMs: () => number) {
+    this.#what = what;
+    this.#queue = queue;
+    this.#delayMs = delayMs;
+  }
+
+  send(event: WatchEvent<T>): void {
+    const { nowMs } = this.#queue;
+    this.#lastAtMs = Math.max(this.#lastAtMs, nowMs + this.#delayMs());
+    this.#onWay.push(event);
+    this.#queue.plan(this.#lastAtMs - nowMs, () => {
+      const oldest = this.#onWay.shift();
+      if (oldest !== undefined && !this.isSilent) this.arrive(oldest);
+    });
+  }
+
+  end(how: WatchEnd): void {
+    if (how === "silent") this.isSilent = true;
+    else if (how === "end") this.arrive("end");
+    else if (how === "gone") this.arrive(refusal(this.#what, 410, "Expired", "the server has forgotten this version"));
+    else this.arrive(new RheaError("UNAVAILABLE", `${this.#what}: the connection broke`));
+  }
+
+  /** Overtakes whatever is on its way. */
+  arrive(arrival: Arrival<T>): void {
+    this.#arrived.push(arrival);
+    this.#wake?.();
+  }
+
+  async *read(idleTimeoutMs: number): AsyncGenerator<WatchEvent<T>> {
+    for (;;) {
+      const next = this.#arrived.shift();
+      if (next === "end") return;
+      if (next instanceof Error) throw next;
+      if (next === undefined) await this.#waitForArrival(idleTimeoutMs);
+      else yield next;
+    }
+  }
+
+  async #waitForArrival(timeoutMs: number): Promise<void> {
+    const idle = this.#queue.plan(timeoutMs, () => {
+      this.arrive(new RheaError("DEADLINE_EXCEEDED", `${this.#what}: nothing came for ${timeoutMs} ms`));
+    });
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+    idle.cancel();
   }
 }
 

@@ -77,7 +77,7 @@ export class World {
   }
 
   set spec(spec: RheaClusterSpec) {
-    this.server.apply(RESOURCES.rheaClusters, { metadata: { ...CLUSTER }, spec }, { ...KUBECTL, force: true });
+    this.server.apply(RESOURCES.rheaClusters, { metadata: { ...CLUSTER }, spec }, KUBECTL);
   }
 
   get pods(): Pod[] {

@@ -50,19 +50,11 @@ describe("simulated API server", () => {
     assert.deepEqual(after.metadata?.labels, { theirs: "1" });
   });
 
-  it("a field that another manager changed is a conflict without force, and taken back with it", () => {
+  it("an apply takes back a field that another manager changed, and is its only owner again", () => {
     server.apply(RESOURCES.services, service([1], { x: "1" }), MINE);
     server.patch(RESOURCES.services, KEY, { metadata: { labels: { x: "2" } } }, USER);
-    assert.equal(
-      codeOf(() => server.apply(RESOURCES.services, service([1], { x: "1" }), MINE)),
-      "KUBE_CONFLICT",
-    );
-    const forced = server.apply(RESOURCES.services, service([1], { x: "1" }), { ...MINE, force: true });
-    assert.equal(forced.metadata?.labels?.["x"], "1");
-    assert.equal(
-      codeOf(() => server.apply(RESOURCES.services, service([1], { x: "1" }), MINE)),
-      "none",
-    );
+    assert.equal(server.apply(RESOURCES.services, service([1], { x: "1" }), MINE).metadata?.labels?.["x"], "1");
+    assert.deepEqual(server.apply(RESOURCES.services, service([1]), MINE).metadata?.labels, {});
   });
 
   it("status and spec are written apart, and only the spec counts generations", () => {
@@ -115,11 +107,11 @@ describe("simulated API server", () => {
     assert.equal(server.find(persistentVolumeClaims, KEY), undefined);
   });
 
-  it("a namespace that is being deleted takes nothing new", () => {
+  it("a namespace that is gone takes nothing new", () => {
     server.delete(RESOURCES.namespaces, { name: "ns" }, USER);
     assert.equal(
       codeOf(() => server.create(RESOURCES.pods, pod(), MINE)),
-      "KUBE_FORBIDDEN",
+      "KUBE_NOT_FOUND",
     );
   });
 

@@ -2,30 +2,29 @@
  * The API server: objects with versions, owners of fields, status subresources, deletion with preconditions, finalizers and grace. It answers at once and
  * in order; delays and faults are the business of each client (`simulated-client.ts`), what acts on objects that of `nodes/`.
  */
-import type { KubeObject, ObjectKey, Resource } from "@rhea/operator/kube";
+import { RESOURCES, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
 import { refusalOfChange, withDefaults } from "./defaults.js";
 import {
   addOwned,
   applyFields,
   changedFields,
+  cloneOwned,
   fieldsOf,
   giveUpChanged,
   nothingOwned,
   type OwnedFields,
 } from "./field-ownership.js";
-import { copy, freeze, isSame, mergePatch, type Fields, type StoredObject } from "./json.js";
+import { asFields, copy, freeze, isSame, mergePatch, type Fields, type StoredObject } from "./json.js";
 import {
-  asFields,
-  cloneOwned,
   graceOf,
   identityOf,
+  keyOf,
   managerKey,
   notFound,
   ownable,
   partOf,
   pathOf,
   refusal,
-  replaceChildren,
   requireUid,
   requireVersion,
   stringAt,
@@ -98,7 +97,7 @@ export class ApiServer {
   }
 
   find<T extends KubeObject>(resource: Resource<T>, key: ObjectKey): T | undefined {
-    return this.#objects.get(resource.plural)?.get(pathOf(key))?.object as T | undefined;
+    return this.#entryOf(resource, key)?.object as T | undefined;
   }
 
   list<T extends KubeObject>(resource: Resource<T>, isWanted: Selector = () => true): T[] {
@@ -110,13 +109,9 @@ export class ApiServer {
   }
 
   create<T extends KubeObject>(resource: Resource<T>, wanted: T, options: WriteOptions): T {
-    const metadata = wanted.metadata ?? {};
-    const key = {
-      name: metadata.name ?? "",
-      ...(metadata.namespace === undefined ? {} : { namespace: metadata.namespace }),
-    };
+    const key = keyOf(wanted);
     const what = `create ${resource.kind} ${pathOf(key)}`;
-    this.#admit(resource, key, what);
+    this.#admit(key, what);
     if (this.find(resource, key) !== undefined) {
       throw refusal(what, 409, "AlreadyExists", `${resource.plural} "${key.name}" already exists`);
     }
@@ -127,36 +122,28 @@ export class ApiServer {
   }
 
   apply<T extends KubeObject>(resource: Resource<T>, wanted: T, options: WriteOptions): T {
-    const { name = "", namespace, resourceVersion } = wanted.metadata ?? {};
-    const key = { name, ...(namespace === undefined ? {} : { namespace }) };
+    const key = keyOf(wanted);
     const what = `apply ${resource.kind} ${pathOf(key)}`;
     const fields = ownable(copy(wanted) as Fields);
     const mine = partOf(resource, fields, options.subresource);
-    const entry = this.#objects.get(resource.plural)?.get(pathOf(key));
+    const entry = this.#entryOf(resource, key);
     if (entry === undefined) {
       if (options.subresource !== undefined) throw notFound(what, resource, key);
-      this.#admit(resource, key, what);
+      this.#admit(key, what);
       const managers = new Map([[managerKey(options, "Apply"), fieldsOf(mine)]]);
-      return this.#insert(
-        resource,
-        key,
-        { ...mine, metadata: { ...asFields(mine["metadata"]), name, namespace } },
-        managers,
-        options,
-      ) as T;
+      const named = { ...mine, metadata: { ...asFields(mine["metadata"]), ...key } };
+      return this.#insert(resource, key, named, managers, options) as T;
     }
-    requireVersion(what, entry.object, resourceVersion);
+    requireVersion(what, entry.object, wanted.metadata?.resourceVersion);
     requireUid(what, entry.object, wanted.metadata?.uid);
     const own = managerKey(options, "Apply");
     const before = entry.managers.get(own) ?? nothingOwned();
-    const others = [...entry.managers].filter(([manager]) => manager !== own).map(([, owned]) => owned);
-    const held = others.map(cloneOwned);
-    const { value, conflicts } = applyFields(entry.object as unknown as Fields, mine, before, held);
-    if (conflicts.length > 0 && options.force !== true) {
-      throw refusal(what, 409, "Conflict", `Apply failed with ${conflicts.length} conflicts: ${conflicts.join(", ")}`);
-    }
+    // On copies: a change that is refused takes nothing from anybody.
+    const others = new Map([...entry.managers].map(([manager, owned]) => [manager, cloneOwned(owned)]));
+    others.delete(own);
+    const value = applyFields(asFields(entry.object), mine, before, [...others.values()]);
     const saved = this.#save(resource, key, value, options, what);
-    others.forEach((owned, index) => replaceChildren(owned, held[index] ?? nothingOwned()));
+    for (const [manager, owned] of others) entry.managers.set(manager, owned);
     entry.managers.set(own, fieldsOf(mine));
     return saved as T;
   }
@@ -164,24 +151,23 @@ export class ApiServer {
   /** Merge patch. `metadata.resourceVersion` in the patch is a precondition. */
   patch<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, patch: Fields, options: WriteOptions): T {
     const what = `patch ${resource.kind} ${pathOf(key)}`;
-    const old = this.#require(resource, key, what);
+    const old = this.#require(resource, key, what).object;
     requireVersion(what, old, stringAt(patch["metadata"], "resourceVersion"));
     requireUid(what, old, stringAt(patch["metadata"], "uid"));
     const wanted = partOf(resource, mergePatch(old, patch) as Fields, options.subresource);
-    return this.#update(resource, key, { ...(old as unknown as Fields), ...wanted }, options, what) as T;
+    return this.#update(resource, key, { ...old, ...wanted }, options, what) as T;
   }
 
   replace<T extends KubeObject>(resource: Resource<T>, wanted: T, options: WriteOptions): T {
-    const { name = "", namespace, resourceVersion } = wanted.metadata ?? {};
-    const key = { name, ...(namespace === undefined ? {} : { namespace }) };
+    const key = keyOf(wanted);
     const what = `replace ${resource.kind} ${pathOf(key)}`;
-    const old = this.#require(resource, key, what);
-    requireVersion(what, old, resourceVersion);
+    const old = this.#require(resource, key, what).object;
+    requireVersion(what, old, wanted.metadata?.resourceVersion);
     requireUid(what, old, wanted.metadata?.uid);
     const fields = copy(wanted) as Fields;
     const kept =
       options.subresource === "status"
-        ? { ...(old as unknown as Fields), status: fields["status"] }
+        ? { ...old, status: fields["status"] }
         : { ...fields, status: WITH_STATUS.has(resource.plural) ? old.status : fields["status"] };
     return this.#update(resource, key, kept, options, what) as T;
   }
@@ -202,7 +188,7 @@ export class ApiServer {
   /** Begins to delete, or deletes. Absent is gone. */
   delete(resource: AnyResource, key: ObjectKey, options: DeleteOptions): "deleting" | "gone" {
     const what = `delete ${resource.kind} ${pathOf(key)}`;
-    const old = this.#objects.get(resource.plural)?.get(pathOf(key))?.object;
+    const old = this.#entryOf(resource, key)?.object;
     if (old === undefined) return "gone";
     if (
       (options.uid !== undefined && options.uid !== old.metadata.uid) ||
@@ -217,7 +203,7 @@ export class ApiServer {
     }
     const graceSeconds = resource.plural === "pods" ? graceOf(old, options) : 0;
     const finalizers = old.metadata.finalizers ?? [];
-    if (graceSeconds === 0 && finalizers.length === 0 && resource.plural !== "namespaces") {
+    if (graceSeconds === 0 && finalizers.length === 0) {
       this.remove(resource, key, options.manager);
       return "gone";
     }
@@ -227,7 +213,7 @@ export class ApiServer {
         resource,
         key,
         {
-          ...(old as unknown as Fields),
+          ...old,
           metadata: {
             ...old.metadata,
             deletionTimestamp: old.metadata.deletionTimestamp ?? this.#timestamp(),
@@ -243,21 +229,16 @@ export class ApiServer {
 
   /** Takes an object away for good. */
   remove(resource: AnyResource, key: ObjectKey, manager: string): void {
-    const entry = this.#objects.get(resource.plural)?.get(pathOf(key));
+    const entry = this.#entryOf(resource, key);
     if (entry === undefined) return;
     this.#objects.get(resource.plural)?.delete(pathOf(key));
     const last = { ...entry.object, metadata: { ...entry.object.metadata, resourceVersion: String(++this.version) } };
     this.#tell(resource, "DELETED", freeze(last), entry.object, manager);
   }
 
-  #admit(resource: AnyResource, key: ObjectKey, what: string): void {
-    if (key.namespace === undefined) return;
-    const namespace = this.#objects.get("namespaces")?.get(key.namespace)?.object;
-    if (namespace === undefined) throw refusal(what, 404, "NotFound", `namespaces "${key.namespace}" not found`);
-    if (namespace.metadata.deletionTimestamp !== undefined) {
-      const message = `unable to create new content in namespace ${key.namespace} because it is being terminated`;
-      throw refusal(what, 403, "Forbidden", message);
-    }
+  #admit({ namespace }: ObjectKey, what: string): void {
+    if (namespace !== undefined && this.find(RESOURCES.namespaces, { name: namespace }) === undefined)
+      throw notFound(what, RESOURCES.namespaces, { name: namespace });
   }
 
   #insert(
@@ -288,8 +269,7 @@ export class ApiServer {
   }
 
   #update(resource: AnyResource, key: ObjectKey, wanted: Fields, options: WriteOptions, what: string): StoredObject {
-    const entry = this.#objects.get(resource.plural)?.get(pathOf(key));
-    if (entry === undefined) throw notFound(what, resource, key);
+    const entry = this.#require(resource, key, what);
     const old = entry.object;
     const saved = this.#save(resource, key, wanted, options, what);
     if (saved === old) return saved;
@@ -308,8 +288,7 @@ export class ApiServer {
     options: { readonly manager: string },
     what: string,
   ): StoredObject {
-    const entry = this.#objects.get(resource.plural)?.get(pathOf(key));
-    if (entry === undefined) throw notFound(what, resource, key);
+    const entry = this.#require(resource, key, what);
     const old = entry.object;
     const filled = withDefaults(resource.kind, wanted, 0);
     const { uid, creationTimestamp, generation, name, namespace } = old.metadata;
@@ -340,7 +319,7 @@ export class ApiServer {
     if (
       object.metadata.deletionTimestamp !== undefined &&
       (object.metadata.finalizers ?? []).length === 0 &&
-      !["pods", "namespaces"].includes(resource.plural)
+      resource.plural !== "pods"
     ) {
       this.remove(resource, key, options.manager);
       return object;
@@ -351,10 +330,14 @@ export class ApiServer {
     return object;
   }
 
-  #require(resource: AnyResource, key: ObjectKey, what: string): StoredObject {
-    const entry = this.#objects.get(resource.plural)?.get(pathOf(key));
+  #entryOf({ plural }: AnyResource, key: ObjectKey): Entry | undefined {
+    return this.#objects.get(plural)?.get(pathOf(key));
+  }
+
+  #require(resource: AnyResource, key: ObjectKey, what: string): Entry {
+    const entry = this.#entryOf(resource, key);
     if (entry === undefined) throw notFound(what, resource, key);
-    return entry.object;
+    return entry;
   }
 
   #tell(

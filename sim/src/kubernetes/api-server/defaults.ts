@@ -1,5 +1,5 @@
 /** What the API server fills in when an object is written, and which changes it refuses. The part that a comparison of wanted and live objects meets. */
-import { isFields, isSame, type Fields, type StoredObject } from "./json.js";
+import { asFields, isFields, isSame, type Fields, type StoredObject } from "./json.js";
 
 type Draft = Record<string, unknown>;
 
@@ -7,10 +7,10 @@ type Draft = Record<string, unknown>;
 export function withDefaults(kind: string, object: Fields, number: number): Fields {
   switch (kind) {
     case "Service":
-      return over(object, { spec: serviceSpec(fieldsAt(object, "spec"), number) });
+      return over(object, { spec: serviceSpec(asFields(object["spec"]), number) });
     case "Pod":
       return over(object, {
-        spec: podSpec(fieldsAt(object, "spec")),
+        spec: podSpec(asFields(object["spec"])),
         status: over({ phase: "Pending" }, object["status"]),
       });
     case "PersistentVolumeClaim":
@@ -20,24 +20,15 @@ export function withDefaults(kind: string, object: Fields, number: number): Fiel
       });
     case "Secret":
       return over({ type: "Opaque" }, object);
-    case "PodDisruptionBudget":
-      return object;
     case "NetworkPolicy":
-      return over(object, { spec: networkPolicySpec(fieldsAt(object, "spec")) });
-    case "Namespace":
-      return over(object, { status: over({ phase: "Active" }, object["status"]) });
+      return over(object, { spec: networkPolicySpec(asFields(object["spec"])) });
     default:
       return object;
   }
 }
 
 function over(base: unknown, top: unknown): Draft {
-  return { ...(isFields(base) ? base : {}), ...(isFields(top) ? top : {}) };
-}
-
-function fieldsAt(object: Fields, key: string): Fields {
-  const value = object[key];
-  return isFields(value) ? value : {};
+  return { ...asFields(base), ...asFields(top) };
 }
 
 function eachOf(spec: Fields, key: string, fill: (item: Fields) => Fields): Draft {
@@ -142,7 +133,7 @@ function networkPolicySpec(spec: Fields): Fields {
 
 /** Why a change of a stored object is refused; undefined if it is not. */
 export function refusalOfChange(kind: string, old: StoredObject, now: Fields): string | undefined {
-  const [before, after] = [old.spec ?? {}, fieldsAt(now, "spec")];
+  const [before, after] = [old.spec ?? {}, asFields(now["spec"])];
   switch (kind) {
     case "Pod":
       return isSame(withoutMutable(before), withoutMutable(after))
@@ -160,7 +151,7 @@ export function refusalOfChange(kind: string, old: StoredObject, now: Fields): s
         ? undefined
         : `Service "${old.metadata.name}" is invalid: spec.clusterIP: Invalid value: field is immutable`;
     case "Secret":
-      return isSame((old as unknown as Fields)["type"], now["type"])
+      return isSame(asFields(old)["type"], now["type"])
         ? undefined
         : `Secret "${old.metadata.name}" is invalid: type: Invalid value: field is immutable`;
     default:

@@ -1,8 +1,8 @@
 /**
- * Server-side apply on plain JSON: who owns which field, what an apply changes, removes and conflicts with. Follows the API server
+ * Server-side apply on plain JSON: who owns which field, what an apply changes, removes and takes over. Follows the API server
  * (KEP-555) with lists keyed by the table below instead of each kind's schema; every list that is not in it is replaced as a whole.
  */
-import { copy, isFields, isSame, type Fields } from "./json.js";
+import { asFields, copy, isFields, isSame, type Fields } from "./json.js";
 
 /** The fields that a manager owns: the shape of `managedFields`. A leaf has no children; an item of a keyed list is `k:<its key>`. */
 export interface OwnedFields {
@@ -54,6 +54,10 @@ export function nothingOwned(): OwnedFields {
   return { children: new Map() };
 }
 
+export function cloneOwned({ children }: OwnedFields): OwnedFields {
+  return { children: new Map([...children].map(([key, child]) => [key, cloneOwned(child)])) };
+}
+
 /** Lists the fields of a value. */
 export function fieldsOf(value: unknown, field = ""): OwnedFields {
   const owned = nothingOwned();
@@ -70,28 +74,6 @@ export function fieldsOf(value: unknown, field = ""): OwnedFields {
   return owned;
 }
 
-/** What an apply would do. */
-export interface Applied {
-  readonly value: Fields;
-  /** Paths that another manager owns with another value. They have been taken over in `value`. */
-  readonly conflicts: readonly string[];
-}
-
-/**
- * Applies `wanted` to `live`. `before`: what this manager applied last time; what is in it and not in `wanted` goes, unless another
- * manager owns it. `others`: what other managers own; on a conflict the field is taken out of theirs.
- */
-export function applyFields(
-  live: Fields,
-  wanted: Fields,
-  before: OwnedFields,
-  others: readonly OwnedFields[],
-): Applied {
-  const conflicts: string[] = [];
-  const value = mergeObject(live, wanted, before, others, "", conflicts);
-  return { value, conflicts };
-}
-
 function childrenOf(nodes: readonly OwnedFields[], key: string): OwnedFields[] {
   const found: OwnedFields[] = [];
   for (const node of nodes) {
@@ -101,49 +83,39 @@ function childrenOf(nodes: readonly OwnedFields[], key: string): OwnedFields[] {
   return found;
 }
 
-function mergeObject(
-  live: Fields,
-  wanted: Fields,
-  before: OwnedFields,
-  others: readonly OwnedFields[],
-  path: string,
-  conflicts: string[],
-): Fields {
+/**
+ * Applies `wanted` to `live` by force, as the operator does. `before`: what this manager applied last time; what is in it and not in `wanted` goes,
+ * unless another manager owns it. `others`: what other managers own; a field that gets another value is taken out of theirs.
+ */
+export function applyFields(live: Fields, wanted: Fields, before: OwnedFields, others: readonly OwnedFields[]): Fields {
   const result: Record<string, unknown> = { ...live };
   for (const [key, value] of Object.entries(wanted)) {
     if (value === undefined) continue;
     const owned = before.children.get(key) ?? nothingOwned();
-    result[key] = mergeValue(key, live[key], value, owned, childrenOf(others, key), `${path}.${key}`, conflicts);
-    if (conflicts.at(-1) === `${path}.${key}`) for (const other of others) other.children.delete(key);
+    const merged = mergeParts(key, live[key], value, owned, childrenOf(others, key));
+    const isTakenOver = merged === undefined && live[key] !== undefined && !isSame(live[key], value);
+    if (isTakenOver) for (const other of others) other.children.delete(key);
+    result[key] = merged ?? copy(value);
   }
   for (const [key, owned] of before.children) {
-    if (wanted[key] !== undefined || live[key] === undefined) continue;
-    const rest = without(key, live[key], owned, childrenOf(others, key));
-    result[key] = rest;
+    if (wanted[key] === undefined && live[key] !== undefined)
+      result[key] = without(key, live[key], owned, childrenOf(others, key));
   }
   return result;
 }
 
-function mergeValue(
+/** Merges an object or a keyed list; undefined for a value that is replaced as a whole. */
+function mergeParts(
   field: string,
   live: unknown,
   wanted: unknown,
   before: OwnedFields,
   others: readonly OwnedFields[],
-  path: string,
-  conflicts: string[],
 ): unknown {
-  if (isFields(wanted) && !ATOMIC.has(field))
-    return mergeObject(isFields(live) ? live : {}, wanted, before, others, path, conflicts);
-  if (Array.isArray(wanted)) {
-    const list: readonly unknown[] = wanted;
-    const keys = keysOf(field, list);
-    if (keys !== undefined && (live === undefined || Array.isArray(live))) {
-      return mergeList((live ?? []) as readonly unknown[], list, keys, before, others, path, conflicts);
-    }
-  }
-  if (others.length > 0 && live !== undefined && !isSame(live, wanted)) conflicts.push(path);
-  return copy(wanted);
+  if (isFields(wanted) && !ATOMIC.has(field)) return applyFields(asFields(live), wanted, before, others);
+  if (!Array.isArray(wanted)) return undefined;
+  const keys = keysOf(field, wanted);
+  return keys && mergeList(Array.isArray(live) ? live : [], wanted, keys, before, others);
 }
 
 function mergeList(
@@ -152,8 +124,6 @@ function mergeList(
   keys: readonly string[],
   before: OwnedFields,
   others: readonly OwnedFields[],
-  path: string,
-  conflicts: string[],
 ): unknown[] {
   const wantedByKey = new Map(wanted.map((item) => [keyOf(item, keys), item]));
   const result: unknown[] = [];
@@ -163,7 +133,7 @@ function mergeList(
     const owned = before.children.get(key);
     const theirs = childrenOf(others, key);
     if (mine !== undefined) {
-      result.push(mergeValue("", item, mine, owned ?? nothingOwned(), theirs, `${path}[${key}]`, conflicts));
+      result.push(applyFields(asFields(item), asFields(mine), owned ?? nothingOwned(), theirs));
       wantedByKey.delete(key);
     } else if (owned === undefined || theirs.length > 0) result.push(item);
   }
@@ -185,10 +155,7 @@ function without(field: string, live: unknown, owned: OwnedFields, others: reado
   }
   if (!isFields(live)) return undefined;
   const rest: Record<string, unknown> = { ...live };
-  for (const [key, child] of owned.children) {
-    const inner = without(key, live[key], child, childrenOf(others, key));
-    rest[key] = inner;
-  }
+  for (const [key, child] of owned.children) rest[key] = without(key, live[key], child, childrenOf(others, key));
   return Object.values(rest).every((inner) => inner === undefined) ? undefined : rest;
 }
 

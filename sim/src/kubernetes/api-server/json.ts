@@ -18,6 +18,11 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
+/** Reads a value as an object; anything else is an empty one. */
+export function asFields(value: unknown): Fields {
+  return isFields(value) ? value : {};
+}
+
 /** Whether two JSON values are equal; an absent field and an undefined one are. */
 export function isSame(a: unknown, b: unknown): boolean {
   if (a === b) return true;

@@ -1,14 +1,11 @@
 /** The parts of requests and of objects that the API server goes by: what is asked, what is refused, what can be owned. */
 import { errorOfAnswer, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
-import type { OwnedFields } from "./field-ownership.js";
-import { copy, isFields, type Fields, type StoredObject } from "./json.js";
+import { asFields, copy, type Fields, type StoredObject } from "./json.js";
 
 export interface WriteOptions {
   /** Field manager. */
   readonly manager: string;
   readonly subresource?: "status" | undefined;
-  /** Apply only. */
-  readonly force?: boolean | undefined;
 }
 
 export interface DeleteOptions {
@@ -23,9 +20,10 @@ export type AnyResource = Pick<Resource<KubeObject>, "group" | "version" | "plur
 
 /** Kinds whose status is written apart from the rest. */
 export const WITH_STATUS = new Set([
-  ...["pods", "nodes", "persistentvolumeclaims", "persistentvolumes", "services", "namespaces"],
+  ...["pods", "nodes", "persistentvolumeclaims", "persistentvolumes", "services"],
   ...["poddisruptionbudgets", "rheaclusters", "rheastores"],
 ]);
+
 /** Makes the error of a refused request, as the real client makes it of the answer. */
 export function refusal(
   what: string,
@@ -43,14 +41,14 @@ export function identityOf({ group, version, kind }: AnyResource): { apiVersion:
   return { apiVersion: group === "" ? version : `${group}/${version}`, kind };
 }
 
+export function keyOf({ metadata }: KubeObject): ObjectKey {
+  const { name = "", namespace } = metadata ?? {};
+  return namespace === undefined ? { name } : { name, namespace };
+}
+
 /** Writes the place of an object: `namespace/name`. */
 export function pathOf({ name, namespace }: ObjectKey): string {
   return namespace === undefined || namespace === "" ? name : `${namespace}/${name}`;
-}
-
-/** Reads a value as an object; anything else is an empty one. */
-export function asFields(value: unknown): Fields {
-  return isFields(value) ? value : {};
 }
 
 /** Reads a text field. */
@@ -113,15 +111,4 @@ export function graceOf(pod: StoredObject, { gracePeriodSeconds }: DeleteOptions
     terminationGracePeriodSeconds?: number;
   };
   return nodeName === undefined ? 0 : (gracePeriodSeconds ?? terminationGracePeriodSeconds);
-}
-
-/** Copies a tree of fields. */
-export function cloneOwned(owned: OwnedFields): OwnedFields {
-  return { children: new Map([...owned.children].map(([key, child]) => [key, cloneOwned(child)])) };
-}
-
-/** Makes one tree of fields equal to another. */
-export function replaceChildren(owned: OwnedFields, by: OwnedFields): void {
-  owned.children.clear();
-  for (const [key, child] of by.children) owned.children.set(key, child);
 }

@@ -44,8 +44,8 @@ export interface SimulatedClientOptions {
 
 /** A client and what chaos can do to it. */
 export interface SimulatedClient extends KubeClient {
-  /** Ends watches: of one kind, or all. Returns how many. */
-  endWatches(how: WatchEnd, plural?: string): number;
+  /** Ends watches: of one kind, or all. */
+  endWatches(how: WatchEnd, plural?: string): void;
   /** Calls by verb. */
   readonly calls: Map<string, number>;
 }
@@ -132,9 +132,7 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
     ...writesOf(options, call),
     calls,
     endWatches(how, plural) {
-      const chosen = [...open].filter((watch) => plural === undefined || watch.plural === plural);
-      for (const watch of chosen) watch.end(how);
-      return chosen.length;
+      for (const watch of open) if (plural === undefined || watch.plural === plural) watch.end(how);
     },
     find: (resource, key, given) =>
       call(infoOf("get", resource, pathOf(key), false), given, () => server.find(resource, key)),
@@ -155,7 +153,7 @@ function writesOf(
 ): Pick<KubeClient, "create" | "apply" | "applyStatus" | "mergePatch" | "replace" | "delete"> {
   const write = (verb: string, resource: AnyResource, key: Partial<ObjectKey> | undefined): CallInfo =>
     infoOf(verb, resource, pathOf({ name: key?.name ?? "", namespace: key?.namespace ?? "" }), true);
-  const as = { manager: fieldManager, force: true };
+  const as = { manager: fieldManager };
   return {
     create: (resource, object, given) =>
       call(write("create", resource, object.metadata), given, () => server.create(resource, object, as)),

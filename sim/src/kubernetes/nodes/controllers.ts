@@ -2,7 +2,7 @@
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "@rhea/operator/kube";
 import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
-import type { AnyResource } from "../api-server/requests.js";
+import { keyOf, type AnyResource } from "../api-server/requests.js";
 import { timestampOf } from "../timestamp.js";
 import type { Machines } from "./machines.js";
 import type { Volumes } from "./volumes.js";
@@ -14,7 +14,7 @@ const RETRY_MS = 10_000;
 const NAMESPACED: readonly AnyResource[] = [
   ...[RESOURCES.rheaClusters, RESOURCES.rheaStores, RESOURCES.pods, RESOURCES.persistentVolumeClaims],
   ...[RESOURCES.services, RESOURCES.secrets, RESOURCES.podDisruptionBudgets, RESOURCES.networkPolicies],
-  ...[RESOURCES.configMaps, RESOURCES.leases, RESOURCES.events],
+  ...[RESOURCES.leases, RESOURCES.events],
 ];
 /** Kinds whose changes these controllers care for. */
 const TRIGGERS = new Set([
@@ -160,15 +160,10 @@ function collectGarbage(server: ApiServer): void {
   const alive = new Set<string>();
   for (const resource of NAMESPACED) for (const { metadata } of server.list(resource)) alive.add(metadata?.uid ?? "");
   for (const resource of NAMESPACED) {
-    for (const { metadata } of server.list(resource)) {
-      const owners = metadata?.ownerReferences ?? [];
-      if (owners.length === 0 || owners.some(({ uid }) => alive.has(uid))) continue;
-      if (metadata?.deletionTimestamp !== undefined) continue;
-      server.delete(
-        resource,
-        { name: metadata?.name ?? "", namespace: metadata?.namespace ?? "" },
-        { manager: "garbage-collector" },
-      );
+    for (const object of server.list(resource)) {
+      const { ownerReferences: owners = [], deletionTimestamp } = object.metadata ?? {};
+      if (owners.length === 0 || owners.some(({ uid }) => alive.has(uid)) || deletionTimestamp !== undefined) continue;
+      server.delete(resource, keyOf(object), { manager: "garbage-collector" });
     }
   }
 }

@@ -2,6 +2,7 @@
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
+import { keyOf } from "../api-server/requests.js";
 import { timestampOf } from "../timestamp.js";
 import type { PodNetwork } from "./pod-network.js";
 
@@ -143,8 +144,4 @@ export class Machines {
       status: { conditions: [{ type: "Ready", status: ready, lastTransitionTime }] },
     }));
   }
-}
-
-function keyOf({ metadata }: Pod): { readonly name: string; readonly namespace: string } {
-  return { name: metadata?.name ?? "", namespace: metadata?.namespace ?? "" };
 }

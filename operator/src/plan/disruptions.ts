@@ -1,5 +1,5 @@
 import { answers, isMember, type Context } from "./judge.js";
-import type { MemberRecord } from "./observed.js";
+import { looksReady } from "./member-facts.js";
 
 /** How many processes must go on when somebody drains hosts: for a PodDisruptionBudget. */
 export interface Disruptions {
@@ -14,10 +14,6 @@ export interface Disruptions {
  */
 export function computeDisruptions({ view, stores, pds }: Context): Disruptions {
   return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };
-}
-
-function looksReady({ record: { process } }: { readonly record: MemberRecord }): boolean {
-  return process.kind === "running" && process.isReady === true;
 }
 
 function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {

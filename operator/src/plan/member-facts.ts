@@ -10,6 +10,11 @@ export function outdatedOf(process: ProcessState): string | undefined {
   return "outdated" in process ? process.outdated : undefined;
 }
 
+/** Whether it passes its own readiness check; false where there is none. */
+export function looksReady({ record: { process } }: { readonly record: MemberRecord }): boolean {
+  return process.kind === "running" && process.isReady === true;
+}
+
 /** Says how the disk is known to be lost; undefined if it is not. */
 export function diskLossOf({ process, initialised, directory }: MemberRecord): string | undefined {
   if (process.kind === "exited" && process.code === EXIT_DISK_LOST) {

@@ -221,6 +221,23 @@ describe("plan of processes", () => {
     assert.deepEqual(actionsOf(seen(runs(400_000), runs(25_000), runs(410_000))), ["restart demo-store-2"]);
   });
 
+  it("does not restart a silent store that is ready while another voter is away: it may lead, unknown to PD", () => {
+    const ready: ProcessState = { kind: "running", sinceMs: NOW - 90_000, isReady: true };
+    const unheard = (ordinal: number) => pdStore(ordinal, { state: "disconnected", heartbeatMsAgo: 25_000 });
+    const regions = [region(5, [0, 1, 2], { downPeerIds: [501, 502], hasQuorum: false })];
+    const seen = (isReady: boolean, third: Parameters<typeof record>[1]) =>
+      observed({
+        stores: [record(0), record(1, { process: { ...ready, isReady, outdated: "image a -> b" } }), record(2, third)],
+        view: view({ stores: [pdStore(0), unheard(1), unheard(2)], regions }),
+      });
+    const host = { name: "n", state: "notReady", isCordoned: false, labels: {} } as const;
+    const away = { process: ready, host };
+    assert.deepEqual(actionsOf(seen(true, away)), []);
+    assert.match(blockedOf(seen(true, away)), /demo-store-1: .*not restarted: without it region 5 may have no quorum/);
+    assert.deepEqual(actionsOf(seen(false, away)), ["restart demo-store-1"], "it hangs");
+    assert.deepEqual(actionsOf(seen(true, { process: ready })), ["restart demo-store-1"], "the other two go on");
+  });
+
   it("does not restart a store that is connected again and has not reported yet", () => {
     const process: ProcessState = { kind: "running", sinceMs: NOW - 1_000_000 };
     const regions = [region(5, [0, 1, 2], { reportedMsAgo: 60_000 })];

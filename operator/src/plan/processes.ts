@@ -132,7 +132,7 @@ function start(record: MemberRecord, now: number, action: PlanPart["actions"][nu
 /**
  * Restarts what runs and has not been heard of for long, or cannot be because its settings are outdated. One at a time, the one that is unheard for
  * longest first: when many are silent it may be the way to PD that is broken, and then they serve all the same, but not if all of them stop.
- * Never one that a region known to serve hangs on. Not on a lost host: nobody there would do it, and the process would be gone when the host
+ * Never one that a region may be serving with and cannot spare. Not on a lost host: nobody there would do it, and the process would be gone when the host
  * is back.
  */
 function restartSilent(context: Context): PlanPart {

@@ -1,4 +1,5 @@
 import { answers, type Context, type JudgedStore } from "./judge.js";
+import { hostLossOf, looksReady } from "./member-facts.js";
 import type { PdRegion, PdView } from "./observed.js";
 
 /** A leader reports all its regions every 30 s; older than this is not proof of anything. */
@@ -29,12 +30,25 @@ export function quorumOf(
   };
 }
 
-/** The regions that are known to serve and may not go on if this store stops, even if PD does not hear it. */
-export function regionsThatNeed(context: Context, store: JudgedStore): readonly PdRegion[] {
-  const { view } = context;
-  return (view?.regions ?? []).filter((region) => {
-    const peer = region.peers.find(({ storeId, isVoter }) => isVoter && storeId === store.pd?.storeId);
-    if (peer === undefined || region.downPeerIds.includes(peer.peerId)) return false;
-    return region.hasQuorum && view !== undefined && isFresh(region, view) && !quorumOf(context, region, store).holds;
+/**
+ * The regions that may lose their quorum if a store stops that PD does not hear. PD's word is no help here: it has all peers of such a store as
+ * down, and the store may lead them. So whatever passes its readiness check counts as serving; where there is no such check, silence means that it hangs.
+ */
+export function regionsThatNeed({ view, stores }: Context, store: JudgedStore): readonly PdRegion[] {
+  if (!looksReady(store)) return [];
+  const others = stores.filter((other) => other !== store);
+  const heard = new Set(others.filter(answers).map(({ pd }) => pd?.storeId));
+  const cutOff = new Set(others.filter(isCutOff).map(({ pd }) => pd?.storeId));
+  return (view?.regions ?? []).filter(({ peers, downPeerIds }) => {
+    const voters = peers.filter(({ isVoter }) => isVoter);
+    const left = voters.filter(
+      ({ storeId, peerId }) => cutOff.has(storeId) || (heard.has(storeId) && !downPeerIds.includes(peerId)),
+    );
+    return voters.some(({ storeId }) => storeId === store.pd?.storeId) && left.length * 2 <= voters.length;
   });
+}
+
+/** Whether nothing but its way to PD seems to be broken. */
+function isCutOff(store: JudgedStore): boolean {
+  return store.verdict.kind === "silent" && looksReady(store) && hostLossOf(store.record) === undefined;
 }

@@ -215,7 +215,7 @@ describe("informer", () => {
       onWatch = () => undefined;
     });
 
-    it("cuts a silent watch and goes on from the last version; a bookmark is a sign of life", async () => {
+    it("cuts a silent watch and lists anew, so that what it missed is not replayed; a bookmark is a sign of life", async () => {
       start(address());
       await until(() => watchers.length === 1 && time.delays.includes(180_000), "the watch");
       await time.advance(179_999);
@@ -227,8 +227,7 @@ describe("informer", () => {
       await until(() => informer.counters.failures === 1, "the cut");
       assert.match(String(logged?.["error"]), /silent for 180000 ms/);
       await passBackOff(() => watchers.length === 2, "the next watch");
-      assert.equal(watchers[1]!.from, "150");
-      assert.equal(listed, 1);
+      assert.equal(listed, 2);
     });
 
     it("goes on after a connection that dropped inside an event", async () => {

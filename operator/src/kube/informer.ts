@@ -67,9 +67,9 @@ export interface InformerOptions<T extends KubeObject> extends Selection {
 
 /**
  * A running cache. It lists the newest state, then watches from there. A watch that ends is begun again from the last version seen,
- * without a list; a failing one after a back-off of 0.8..30 s with jitter. It lists again when the version is gone (410), and when three
- * watches in a row brought nothing. What vanished between two lists is told as deleted; what is gone and back under another uid, as
- * deleted and added.
+ * without a list; a failing one after a back-off of 0.8..30 s with jitter. It lists again when the version is gone (410), when a watch fell
+ * silent, and when three watches in a row brought nothing. What vanished between two lists is told as deleted; what is gone and back under
+ * another uid, as deleted and added.
  */
 export class Informer<T extends KubeObject> implements InformerView<T> {
   readonly resource: Resource<T>;
@@ -239,7 +239,9 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       const error = RheaError.from(thrown);
       this.#counters.failures += 1;
       this.#failuresInRow += 1;
-      if (isGone(error) || this.#failuresInRow % FAILURES_BEFORE_RELIST === 0) this.#wantsRelist = true;
+      // A watch would replay what minutes of silence hid, and listeners would act on each state that is long past.
+      const wasSilent = error.code === "DEADLINE_EXCEEDED";
+      if (isGone(error) || wasSilent || this.#failuresInRow % FAILURES_BEFORE_RELIST === 0) this.#wantsRelist = true;
       this.#options.logger.log("warn", "informer: list or watch failed", {
         kind: this.resource.kind,
         code: error.code,

@@ -199,12 +199,14 @@ async function settle({ world, until }: Stage, when: string, limitMs: number, st
 /** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
 async function rest(stage: Stage, durationMs: number): Promise<void> {
   const { fleet } = stage;
+  // Healing does not end a silent watch: the operator notices it minutes later, and lists that kind once.
+  const silentWatches = fleet.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);
   await wait(stage, 15_000); // late counts may still be written
   const { length: operators } = fleet.running;
   const limits = {
     write: 0,
     "change of PD": 0,
-    list: 0,
+    list: silentWatches,
     get: operators > 1 ? Math.ceil(durationMs / 2_000) : 0,
     watch: 11 * operators * Math.ceil(durationMs / 300_000),
   };

@@ -46,6 +46,8 @@ export interface SimulatedClientOptions {
 export interface SimulatedClient extends KubeClient {
   /** Ends watches: of one kind, or all. */
   endWatches(how: WatchEnd, plural?: string): void;
+  /** How many watches are silent and have not been given up yet. */
+  silentWatches(): number;
   /** Calls by verb. */
   readonly calls: Map<string, number>;
 }
@@ -134,6 +136,7 @@ export function createSimulatedClient(options: SimulatedClientOptions): Simulate
     endWatches(how, plural) {
       for (const watch of open) if (plural === undefined || watch.plural === plural) watch.end(how);
     },
+    silentWatches: () => [...open].filter((watch) => watch.isSilent()).length,
     find: (resource, key, given) =>
       call(infoOf("get", resource, pathOf(key), false), given, () => server.find(resource, key)),
     list,

@@ -15,6 +15,7 @@ export type WatchEnd = "end" | "cut" | "gone" | "silent";
 /** A watch under way, as its client keeps it. */
 export interface OpenWatch {
   readonly plural: string;
+  isSilent(): boolean;
   end(how: WatchEnd): void;
 }
 
@@ -56,6 +57,7 @@ export async function* simulatedWatch<T extends KubeObject>(
   };
   const self: OpenWatch = {
     plural,
+    isSilent: () => line.isSilent,
     end(how) {
       server.offChange(listen);
       line.end(how);

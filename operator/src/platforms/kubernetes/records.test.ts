@@ -105,6 +105,7 @@ describe("records of stores", () => {
 
   it("have their disk for as long as their pod does, though the claim is gone or has lost its volume", () => {
     const lost = claim({}, "Lost");
+    const lostAndDeleted = claim({ deletionTimestamp: "2026-01-01T00:00:00Z" }, "Lost");
     const runs = { running: { startedAt: "1970-01-01T00:00:00Z" } };
     const waits = { waiting: { reason: "CrashLoopBackOff" } };
     const ended = { terminated: { exitCode: 1, finishedAt: "1970-01-01T00:00:00Z" } };
@@ -114,6 +115,8 @@ describe("records of stores", () => {
       { claims: [], phase: "Failed", state: ended, directory: "missing" },
       { claims: [lost], phase: "Running", state: runs, directory: "terminating" },
       { claims: [lost], phase: "Running", state: waits, directory: "missing" },
+      { claims: [lostAndDeleted], phase: "Running", state: runs, directory: "terminating" },
+      { claims: [lostAndDeleted], phase: "Running", state: waits, directory: "missing" },
     ];
     for (const { claims, phase, state, directory } of cases) {
       const containerStatuses = [containerWith({ restartCount: 1, state, lastState: ended })];

@@ -165,9 +165,10 @@ function directoryOf(
   wanted: number,
   process: ProcessState,
 ): MemberRecord["directory"] {
-  if (claims.some(({ metadata }) => metadata?.deletionTimestamp !== undefined)) return "terminating";
+  const isLost = claims.some(({ status }) => status?.phase === "Lost");
+  if (!isLost && claims.some(({ metadata }) => metadata?.deletionTimestamp !== undefined)) return "terminating";
   const isAbsent = claims.length < wanted;
-  if (!isAbsent && !claims.some(({ status }) => status?.phase === "Lost")) return "present";
+  if (!isAbsent && !isLost) return "present";
   const isBetweenRuns =
     process.kind === "exited" && process.restartsByItself === true && process.code !== EXIT_DISK_LOST;
   return process.kind === "running" || (isAbsent && isBetweenRuns) ? "terminating" : "missing";

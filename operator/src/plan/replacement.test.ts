@@ -125,6 +125,17 @@ describe("plan of replacement", () => {
     );
   });
 
+  it("gives the place to a learner that an interrupted move has left: PD keeps it for that", () => {
+    const peers = region(5, [0, 1, 2, 3]).peers.map((peer) => ({ ...peer, isVoter: peer.storeId !== 13 }));
+    const regions = [region(5, [], { peers })];
+    assert.deepEqual(actionsOf(withRegions(...regions)), [replace(5)]);
+    const withEmpty = observed({
+      stores: [...spare.stores, record(4)],
+      view: view({ stores: [...lostStores, pdStore(4, { regionCount: 0 })], regions }),
+    });
+    assert.deepEqual(actionsOf(withEmpty, wanted({ storeReplicas: 4 })), [replace(5)]);
+  });
+
   it("spreads over the live stores with the fewest regions", () => {
     const seen = observed({
       nextOrdinal: 5,

@@ -152,21 +152,22 @@ function refuse(context: Context, view: PdView, region: PdRegion): { readonly re
 }
 
 /**
- * The live store without a peer of the region: not on a cordoned host if there is another, in the domains with the fewest peers
- * of it, with the fewest regions, those planned just now included.
+ * The live store without a voter of the region: one with a learner of it, which PD keeps for this; not on a cordoned host if there is another,
+ * in the domains with the fewest voters of it, with the fewest regions, those planned just now included.
  */
 function targetFor(
   { stores, desired }: Context,
   region: PdRegion,
   planned: ReadonlyMap<number, number>,
 ): RegisteredStore | undefined {
-  const taken = new Set(region.peers.map(({ storeId }) => storeId));
+  const taken = new Set(region.peers.filter(({ isVoter }) => isVoter).map(({ storeId }) => storeId));
   const staying = stores.filter((store) => isServing(store) && store.pd !== undefined && taken.has(store.pd.storeId));
   const load = ({ pd }: RegisteredStore) => pd.regionCount + (planned.get(pd.storeId) ?? 0);
   const candidates = stores
     .filter(isRegistered)
     .filter((store) => isServing(store) && isMember(store) && !taken.has(store.pd.storeId));
   const orderOf = (store: RegisteredStore) => [
+    region.peers.some(({ storeId }) => storeId === store.pd.storeId) ? 0 : 1,
     store.record.host?.isCordoned === true ? 1 : 0,
     ...desired.storePod.topologyKeys.map(
       (key) => staying.filter(({ record }) => isSameDomain(record, store.record, key)).length,

@@ -1136,6 +1136,10 @@ spec:
                   message:
                     description: Why PD is not responding.
                     type: string
+                  nextOrdinal:
+                    description: Ordinal that the next member's name will end in.
+                    format: int32
+                    type: integer
                   ready:
                     description: Whether PD is responding.
                     type: boolean
@@ -1721,4 +1725,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 76d13ec826fd9a3fa20e9481366c9ae3308b93832260ce2ba2aa0d40abc178c7
+# checksum: 6ed0663b9ab6715f8c0438762a18d1c141918ef554423c4f56e140a6aae55b28

@@ -58,6 +58,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     file: `${KUBERNETES}/records.ts`,
     find: "Number(service?.metadata?.annotations?.[NEXT_ORDINAL_ANNOTATION] ?? 0)",
     replace: "0",
+    also: [{ file: `${KUBERNETES}/records.ts`, find: "objects.object.status?.pd?.nextOrdinal ?? 0", replace: "0" }],
     breaks: "the name of a member that has left is given out again",
     flavour: "losses",
     caughtWithin: 20,

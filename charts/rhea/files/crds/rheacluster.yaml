@@ -738,6 +738,10 @@ spec:
                     message:
                       description: Why PD is not responding.
                       type: string
+                    nextOrdinal:
+                      description: Ordinal that the next member's name will end in.
+                      type: integer
+                      format: int32
                     list:
                       description: Status of each member.
                       type: array

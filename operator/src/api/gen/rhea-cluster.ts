@@ -321,6 +321,8 @@ export interface PdStatus {
   readonly leader?: string;
   /** Why PD is not responding. */
   readonly message?: string;
+  /** Ordinal that the next member's name will end in. */
+  readonly nextOrdinal?: number;
   /** Status of each member. */
   readonly list?: readonly PdMemberStatus[];
 }
@@ -1670,6 +1672,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "message": {
               "description": "Why PD is not responding.",
               "type": "string"
+            },
+            "nextOrdinal": {
+              "description": "Ordinal that the next member's name will end in.",
+              "type": "integer",
+              "format": "int32"
             },
             "list": {
               "description": "Status of each member.",

@@ -242,6 +242,13 @@ describe("ordinals", () => {
     assert.equal(nextOrdinal(sources(fixture), "store"), 12);
     assert.equal(nextOrdinal(sources(fixture), "pd"), 0);
   });
+
+  it("of PD members outlast their Service in the status", () => {
+    const fixture = makeFixture();
+    fixture.put(CLUSTERS, { ...fixture.get(CLUSTERS, "demo")!, status: { pd: { ready: true, nextOrdinal: 3 } } });
+    assert.equal(nextOrdinal(sources(fixture), "pd"), 3);
+    assert.equal(nextOrdinal(sources(fixture), "store"), 0);
+  });
 });
 
 describe("objects of an earlier cluster of the same name", () => {

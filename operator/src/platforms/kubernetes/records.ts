@@ -72,6 +72,8 @@ export function nextOrdinal({ objects, caches, view }: RecordSources, component:
   const { identity } = objects;
   const service = caches.services.store.get(`${identity.namespace}/${serviceName(identity, component)}`);
   const remembered = Number(service?.metadata?.annotations?.[NEXT_ORDINAL_ANNOTATION] ?? 0);
+  // Anybody may delete a Service. Stores leave tombstones in PD, its own members leave nothing.
+  const told = component === "pd" ? (objects.object.status?.pd?.nextOrdinal ?? 0) : 0;
   const names = [
     ...objects.pods[component].keys(),
     ...[...objects.claims[component].keys(), ...objects.leaving].map(memberOfClaim),
@@ -79,7 +81,7 @@ export function nextOrdinal({ objects, caches, view }: RecordSources, component:
     ...(component === "store" ? (view?.stores ?? []) : (view?.members ?? [])).map(({ name }) => name),
   ];
   const used = names.flatMap((name) => ordinalOf(identity, component, name) ?? []);
-  return Math.max(0, Number.isSafeInteger(remembered) ? remembered : 0, ...used.map((ordinal) => ordinal + 1));
+  return Math.max(told, Number.isSafeInteger(remembered) ? remembered : 0, ...used.map((ordinal) => ordinal + 1));
 }
 
 function members(sources: RecordSources, component: Component, others: readonly string[]): readonly MemberRecord[] {

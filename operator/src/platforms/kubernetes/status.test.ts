@@ -111,6 +111,10 @@ describe("status of a cluster", () => {
     assert.equal(statusAt(0, planOf(false), live).pd?.list?.[0]?.id, 7);
   });
 
+  it("has the next ordinal of PD's members", () => {
+    assert.equal(statusAt(0, planOf(true)).pd?.nextOrdinal, observed.nextPdOrdinal);
+  });
+
   it("has the selector of the stores, for the scale subresource", () => {
     assert.equal(statusAt(0, planOf(true)).selector, "rheakv.io/cluster=demo,app.kubernetes.io/component=store");
   });

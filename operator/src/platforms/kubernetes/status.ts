@@ -39,7 +39,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       .map(([key, value]) => `${key}=${value}`)
       .join(","),
     conditions: withTimes(withBlocked(conditions, plan, blocked), live?.conditions ?? [], formatTime(times.wallMs)),
-    pd: { ...pd, list: pd.list.map((member) => pdMember(input, member)) },
+    pd: { ...pd, nextOrdinal: input.observed.nextPdOrdinal, list: pd.list.map((member) => pdMember(input, member)) },
     blocked: blockedStatus(blocked, live?.blocked ?? [], times),
     endpoints: { pd: serviceAddress(identity, "pd"), stores: store, clientSecret: clientSecretName(identity) },
     ...defined({

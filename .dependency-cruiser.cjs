@@ -117,9 +117,10 @@ module.exports = {
     },
     {
       name: "declared",
-      comment: "A package lists what it imports in its own package.json.",
+      comment:
+        "A package lists what it imports in its own package.json. Tests and their support may use the root's tools.",
       severity: "error",
-      from: { path: `^${anyOf(PACKAGES)}/src/`, pathNot: "(?:\\.test|-suite)\\.ts$" },
+      from: { path: `^${anyOf(PACKAGES)}/src/`, pathNot: ["/testing/", "(?:\\.test|-suite)\\.ts$"] },
       to: { dependencyTypes: ["npm-no-pkg", "npm-unknown"] },
     },
     {

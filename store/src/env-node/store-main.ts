@@ -34,7 +34,10 @@ interface Refused {
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
 export async function storeMain(context: MainContext): Promise<void> {
   const config = await readProcessConfig(STORE_CONFIG, context);
-  if (config === undefined) return;
+  if (config !== undefined) await runStore(config, context);
+}
+
+async function runStore(config: StoreConfig, context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
   const { net, refusals, hasDebugPages } = memberNet(config, "store", logger);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };

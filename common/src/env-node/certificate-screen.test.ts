@@ -103,7 +103,7 @@ describe("the screening of a client's certificates", () => {
     assert.deepEqual([answer, isResumed], ["served", false]);
   });
 
-  it("refuses a hello that is long or offers early data, in whatever records it comes", () => {
+  it("refuses a hello that is long, has a long list or offers early data, in whatever records it comes", () => {
     const vector = (lengthBytes: number, hex: string) =>
       (hex.length / 2).toString(16).padStart(2 * lengthBytes, "0") + hex;
     const screened = (extensions: string) => () => {
@@ -113,6 +113,9 @@ describe("the screening of a client's certificates", () => {
     };
     assert.equal(screened("002b0003020304")(), false);
     assert.throws(screened("002b0003020304002a0000"), /early data/);
+    assert.equal(screened(`0033${vector(2, "00".repeat(2_000))}`)(), false);
+    for (const type of ["000d", "0032", "000a"])
+      assert.throws(screened(`${type}${vector(2, "0403".repeat(201))}`), /a list of over 400 bytes/);
     assert.throws(screened(`0015${vector(2, "00".repeat(9_000))}`), /bytes of a hello/);
   });
 

@@ -18,6 +18,10 @@ const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE--
 const RECORD = { headerBytes: 5, tagBytes: 16, alert: 21, handshake: 22, encrypted: 23 } as const;
 const MESSAGE_HEADER_BYTES = 4;
 const EARLY_DATA = 42;
+/** OpenSSL compares the lists of a hello with each other: two of 4 KiB take it 100 ms. Real ones have under 200 bytes. */
+const LIST_BYTES = 400;
+/** Extensions that may be longer, since they hold keys, names or padding: padding, ticket, pre-shared key, cookie, CAs, key share, encrypted hello. */
+const LONG_EXTENSIONS = [21, 35, 41, 44, 47, 51, 0xfe0d];
 const DER = { integer: 0x02, bits: 0x03, sequence: 0x30, version: 0xa0 } as const;
 /** By the length of the secret: Node does not tell the suite before the handshake is over. */
 const SUITES = {
@@ -120,13 +124,18 @@ export function expandLabel(hash: string, secret: Buffer, name: string, bytes: n
   return createHmac(hash, secret).update(info).digest().subarray(0, bytes);
 }
 
-/** Only where early data is offered does OpenSSL skip records. Such a one could show the screen something harmless. */
 function checkHello(hello: Reader): void {
   // Version and random; session, suites and compression.
   hello.take(2 + 32);
-  for (const lengthBytes of [1, 2, 1]) hello.vector(lengthBytes);
-  for (const extensions = hello.vector(2); extensions.rest.length > 0; extensions.vector(2))
-    if (extensions.take(2).readUInt16BE() === EARLY_DATA) throw new Error("a hello that offers early data");
+  const lists = [1, 2, 1].map((lengthBytes) => hello.vector(lengthBytes));
+  for (const extensions = hello.vector(2); extensions.rest.length > 0;) {
+    const [type, body] = [extensions.take(2).readUInt16BE(), extensions.vector(2)];
+    // Only where early data is offered does OpenSSL skip records. Such a one could show the screen something harmless.
+    if (type === EARLY_DATA) throw new Error("a hello that offers early data");
+    if (!LONG_EXTENSIONS.includes(type)) lists.push(body);
+  }
+  if (lists.some(({ rest }) => rest.length > LIST_BYTES))
+    throw new Error(`a hello with a list of over ${LIST_BYTES} bytes`);
 }
 
 /** Each certificate must be signed by a trusted CA, or by a CA among the others. */

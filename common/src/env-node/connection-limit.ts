@@ -1,67 +1,84 @@
 /** Bounds the connections of a port: a process without file descriptors cannot reach its own disk. Who floods the port loses its own connections first. */
 import type { Server, Socket } from "node:net";
 
-/** The connections from one address, by their port there, oldest first. */
-interface Host {
-  readonly all: Map<number, Socket>;
-  readonly unproven: Map<number, Socket>;
+type Remote = Pick<Socket, "remoteAddress" | "remotePort">;
+
+const keyOf = ({ remoteAddress = "", remotePort = 0 }: Remote): string => `${remoteAddress} ${remotePort}`;
+
+/** Up to so many sockets, by whose they are. Beyond that, who has most loses its oldest. */
+class Pool {
+  readonly #most: number;
+  readonly #byHolder = new Map<string, Set<Socket>>();
+  readonly #holders = new Map<Socket, string>();
+
+  constructor(most: number) {
+    this.#most = most;
+  }
+
+  add(socket: Socket, holder: string): void {
+    const own = this.#byHolder.get(holder) ?? new Set();
+    // Among holders with as many, the one whose last connection is oldest loses: never the one that has just come.
+    this.#byHolder.delete(holder);
+    this.#byHolder.set(holder, own.add(socket));
+    this.#holders.set(socket, holder);
+    if (this.#holders.size <= this.#most) return;
+    const [oldest = socket] = [...this.#byHolder.values()].reduce((a, b) => (b.size > a.size ? b : a));
+    this.delete(oldest);
+    oldest.destroy();
+  }
+
+  /** Says whether it was there. */
+  delete(socket: Socket): boolean {
+    const holder = this.#holders.get(socket);
+    if (holder === undefined) return false;
+    const own = this.#byHolder.get(holder);
+    own?.delete(socket);
+    if (own?.size === 0) this.#byHolder.delete(holder);
+    return this.#holders.delete(socket);
+  }
 }
 
+/** Connections count for their address until they have carried a call, and from then on for their caller. Neither kind takes the other's room. */
 export class ConnectionLimit {
-  readonly #most: number;
-  readonly #mostUnproven: number;
-  readonly #hosts = new Map<string, Host>();
-  #count = 0;
-  #unproven = 0;
+  readonly #sockets = new Map<string, Socket>();
+  readonly #unproven: Pool;
+  readonly #proven: Pool;
 
-  /** `mostUnproven`: an unfinished TLS handshake may hold 180 KiB. */
+  /** `mostUnproven` is part of `most`: an unfinished TLS handshake may hold 180 KiB. */
   constructor(most: number, mostUnproven = most) {
-    this.#mostUnproven = mostUnproven;
-    this.#most = most;
+    this.#unproven = new Pool(mostUnproven);
+    this.#proven = new Pool(most - mostUnproven);
   }
 
   watch(server: Server): void {
     server.prependListener("connection", (socket) => this.#add(socket));
   }
 
-  /** Says that a connection has carried a call that was let in: it goes after those that have not. */
-  prove({ remoteAddress = "", remotePort = 0 }: Pick<Socket, "remoteAddress" | "remotePort">): void {
-    if (this.#hosts.get(remoteAddress)?.unproven.delete(remotePort) === true) this.#unproven--;
+  /** Says that a connection has carried a call of `owner` that was let in. */
+  prove(remote: Remote, owner: string): void {
+    const socket = this.socketOf(remote);
+    if (socket !== undefined && this.#unproven.delete(socket)) this.#proven.add(socket, owner);
   }
 
   /** The socket below TLS and HTTP/2. Destroying it does not wait for what it has still to send. */
-  socketOf({ remoteAddress = "", remotePort = 0 }: Pick<Socket, "remoteAddress" | "remotePort">): Socket | undefined {
-    return this.#hosts.get(remoteAddress)?.all.get(remotePort);
+  socketOf(remote: Remote): Socket | undefined {
+    return this.#sockets.get(keyOf(remote));
   }
 
   /** Ends all of them. */
   close(): void {
-    for (const { all } of this.#hosts.values()) for (const socket of all.values()) socket.destroy();
+    for (const socket of this.#sockets.values()) socket.destroy();
   }
 
   #add(socket: Socket): void {
-    const { remoteAddress = "", remotePort = 0 } = socket;
-    const host: Host = this.#hosts.get(remoteAddress) ?? { all: new Map(), unproven: new Map() };
-    this.#drop(host, remotePort);
-    // Among hosts with as many, the one whose last connection is oldest loses: never the one that has just come.
-    this.#hosts.delete(remoteAddress);
-    this.#hosts.set(remoteAddress, host);
-    host.all.set(remotePort, socket);
-    host.unproven.set(remotePort, socket);
+    const key = keyOf(socket);
+    this.#sockets.get(key)?.destroy();
+    this.#sockets.set(key, socket);
     socket.once("close", () => {
-      if (host.all.get(remotePort) === socket) this.#drop(host, remotePort);
-      if (this.#hosts.get(remoteAddress)?.all.size === 0) this.#hosts.delete(remoteAddress);
+      if (this.#sockets.get(key) === socket) this.#sockets.delete(key);
+      this.#unproven.delete(socket);
+      this.#proven.delete(socket);
     });
-    const kind = ++this.#unproven > this.#mostUnproven ? "unproven" : "all";
-    if (++this.#count <= this.#most && kind === "all") return;
-    const busiest = [...this.#hosts.values()].reduce((a, b) => (b[kind].size > a[kind].size ? b : a));
-    const [oldest = 0] = (busiest.unproven.size > 0 ? busiest.unproven : busiest.all).keys();
-    this.#drop(busiest, oldest);
-  }
-
-  #drop({ all, unproven }: Host, port: number): void {
-    all.get(port)?.destroy();
-    if (unproven.delete(port)) this.#unproven--;
-    if (all.delete(port)) this.#count--;
+    this.#unproven.add(socket, socket.remoteAddress ?? "");
   }
 }

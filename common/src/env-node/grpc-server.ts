@@ -163,11 +163,12 @@ export class GrpcServer implements RpcServer {
       const remote = call.getPeer();
       const verdict = this.#judge(call, method);
       const caller = verdict instanceof RheaError ? undefined : verdict;
+      const owner = caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`;
       const flow = this.#flows.open(streamOf(call), {
         path,
         maxRequestBytes,
         isUnary: kind === "unary",
-        owner: caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`,
+        owner,
         judgeAgain: verdict === undefined ? () => this.#judgeUnproven(call, method) : undefined,
         onCut: (error) => {
           if (this.#onIdle === undefined)
@@ -181,6 +182,7 @@ export class GrpcServer implements RpcServer {
       } else if (call.writable) {
         const { session } = streamOf(call);
         if (session?.destroyed === false) {
+          this.#connections.prove(session.socket, owner);
           this.#watchConnection(call, session.socket);
           if (kind !== "unary" && method.callers?.includes("client") === false) this.#widen(session);
         }
@@ -211,7 +213,6 @@ export class GrpcServer implements RpcServer {
   #watchConnection(call: Call, { remoteAddress, remotePort }: Socket): void {
     const from = { remoteAddress, remotePort };
     const stream = streamOf(call);
-    this.#connections.prove(from);
     const endIfUnread = (): void => {
       if (stream.writableLength > LEFT_OVER_BYTES) setImmediate(() => this.#connections.socketOf(from)?.destroy());
     };

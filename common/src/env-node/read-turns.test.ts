@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { readInTurns } from "./read-turns.js";
 
@@ -36,6 +36,33 @@ describe("reading in turns", () => {
     });
     assert.ok(most <= 2, `${most} slices in a turn`);
     assert.deepEqual(received.map(String).sort(), sent.map(String));
+  });
+
+  it("reads a newcomer before most connections of an address that floods the port", async () => {
+    const order: string[] = [];
+    const sockets: Socket[] = [];
+    const accepted = new EventEmitter();
+    server = createServer((socket) => {
+      accepted.emit("one");
+      socket.on("data", (from: Buffer) => {
+        order.push(String(from));
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+        socket.destroy();
+      });
+    });
+    readInTurns(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { port } = server.address() as AddressInfo;
+    for (const localAddress of [...new Array<string>(30).fill("127.0.0.2"), "127.0.0.1"]) {
+      const socket = connect({ port, host: "127.0.0.1", localAddress });
+      await Promise.all([once(socket, "connect"), once(accepted, "one")]);
+      sockets.push(socket.resume());
+    }
+    for (const socket of sockets) socket.write(socket.localAddress ?? "");
+    await Promise.all(
+      sockets.map((socket) => new Promise((resolve) => socket.on("error", resolve).on("close", resolve))),
+    );
+    assert.ok(order.indexOf("127.0.0.1") < 10 && order.length === 31, order.join());
   });
 
   it("ends a connection whose handshake is over 64 KiB", async () => {

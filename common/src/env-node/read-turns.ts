@@ -23,8 +23,8 @@ const UNREAD_REPLY_BYTES = 64 << 10;
 class Account {
   #spentMs = 0;
   #isScheduled = false;
-  /** Connections with unread bytes, in order. */
-  readonly line = new Set<MeteredSocket>();
+  /** Connections with unread bytes, in order, by address. Addresses take turns: all strangers share one account, and none may keep the others waiting. */
+  readonly #lines = new Map<string, Set<MeteredSocket>>();
   readonly buffers: KeptBuffers;
 
   constructor(onEnded: (why: string) => void) {
@@ -43,18 +43,32 @@ class Account {
     setImmediate(() => {
       this.#isScheduled = false;
       this.spend(-Math.min(this.#spentMs, TURN_MS));
-      for (const socket of this.line) {
-        if (!this.hasTime) return;
-        this.line.delete(socket);
+      // An address that is put back comes up again, after the others.
+      for (const [address, line] of this.#lines) {
+        const [socket] = line;
+        if (!this.hasTime || socket === undefined) return;
+        line.delete(socket);
+        this.#lines.delete(address);
+        if (line.size > 0) this.#lines.set(address, line);
         socket.readOn();
       }
     });
+  }
+
+  lineUp(socket: MeteredSocket): void {
+    this.#lines.set(socket.from, (this.#lines.get(socket.from) ?? new Set()).add(socket));
+  }
+
+  leave(socket: MeteredSocket): void {
+    const line = this.#lines.get(socket.from);
+    if (line?.delete(socket) === true && line.size === 0) this.#lines.delete(socket.from);
   }
 }
 
 /** What TLS gets in the place of a socket. */
 class MeteredSocket extends Duplex {
   readonly socket: Socket;
+  readonly from: string;
   /** Until the client's certificates have passed. */
   screen: CertificateScreen | undefined;
   /** Undefined: it never waits. */
@@ -67,6 +81,7 @@ class MeteredSocket extends Duplex {
     super();
     this.screen = screen;
     this.socket = socket.setNoDelay();
+    this.from = socket.remoteAddress ?? "";
     this.#account = strangers;
     socket.on("data", (chunk: Buffer) => this.#handOn(chunk));
     socket.on("end", () => this.push(null));
@@ -89,7 +104,7 @@ class MeteredSocket extends Duplex {
   #handOn(chunk: Buffer): void {
     for (let at = 0; at < chunk.length && !this.destroyed; at += SLICE_BYTES) {
       const account = this.#account;
-      if (account?.hasTime === false) account.line.add(this);
+      if (account?.hasTime === false) account.lineUp(this);
       if (account?.hasTime === false || this.isPaused()) {
         this.socket.pause().unshift(chunk.subarray(at));
         return;
@@ -141,7 +156,7 @@ class MeteredSocket extends Duplex {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.socket.destroy();
-    this.#account?.line.delete(this);
+    this.#account?.leave(this);
     this.#account?.buffers.forget(this);
     done(error);
   }

@@ -61,7 +61,9 @@ describe("a copied data directory", function () {
     for (let i = 0; i < KEYS; i++) await client.put(`key/${i}`, "x");
     await client.put("owner", "original");
     const pids = pidsOf(original);
-    copyAtOneMoment(at("original"), at("copy"), pids);
+    copyAtOneMoment(at("original"), at("copy"), (signal) => {
+      for (const pid of pids) process.kill(pid, signal);
+    });
 
     const refused = await local("copy", "--once");
     assert.notEqual(refused.code, 0);

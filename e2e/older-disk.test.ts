@@ -165,7 +165,7 @@ describe("a site whose stores all restart", function () {
 
   /** Copies a store's files, of one moment. The result puts them back. */
   function copyFiles(store: Part): () => void {
-    copyAtOneMoment(directoryOf(store), join(folder, "copy"), [store.process.pid]);
+    copyAtOneMoment(directoryOf(store), join(folder, "copy"), (signal) => store.process.kill(signal));
     return () => {
       rmSync(directoryOf(store), { recursive: true });
       renameSync(join(folder, "copy"), directoryOf(store));

@@ -151,8 +151,8 @@ export function isAlive(pid: number): boolean {
  * Copies a folder as a snapshot would: the processes that write to it stand still meanwhile. A file operation that is under way may still end, so the
  * copy starts again if a file vanishes.
  */
-export function copyAtOneMoment(from: string, to: string, writers: readonly number[]): void {
-  for (const pid of writers) process.kill(pid, "SIGSTOP");
+export function copyAtOneMoment(from: string, to: string, signalWriters: (signal: NodeJS.Signals) => void): void {
+  signalWriters("SIGSTOP");
   try {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -164,6 +164,6 @@ export function copyAtOneMoment(from: string, to: string, writers: readonly numb
       }
     }
   } finally {
-    for (const pid of writers) process.kill(pid, "SIGCONT");
+    signalWriters("SIGCONT");
   }
 }

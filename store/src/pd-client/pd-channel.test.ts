@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
-import { RheaError, silentLogger, type Net, type RpcChannel } from "@rhea/common";
+import { RheaError, silentLogger, type Net } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { PdChannel } from "./pd-channel.js";
+
+/** A channel to the members `a:1` and `b:1`, which answer as told. */
+function channelTo(answer: (address: string) => unknown) {
+  const { clock, scheduler, time } = createVirtualEnv();
+  const connect = (address: string) => ({ address, unary: async () => answer(address), close: () => undefined });
+  const net = { connect } as unknown as Net;
+  return { time, pd: new PdChannel({ net, clock, scheduler, logger: silentLogger, addresses: ["a:1", "b:1"] }) };
+}
 
 describe("the store's channel to PD", () => {
   for (const [what, error] of [
@@ -10,28 +18,30 @@ describe("the store's channel to PD", () => {
     ["no PD at all", new RheaError("VERSION_UNSUPPORTED", "x: the other side does not know this call")],
   ] as const) {
     it(`looks at the other addresses, again and again, when ${what} answers at one`, async () => {
-      const env = createVirtualEnv();
       const asked: string[] = [];
       let isBack = false;
-      const connect = (address: string): Partial<RpcChannel> => ({
-        address,
-        unary: async <Res>(): Promise<Res> => {
-          asked.push(address);
-          if (address === "b:1" && isBack) return { clusterId: 5 } as Res;
-          throw address === "a:1" ? error : new RheaError("UNAVAILABLE", "nobody there");
-        },
-        close: () => undefined,
+      const { pd, time } = channelTo((address) => {
+        asked.push(address);
+        if (address === "b:1" && isBack) return { clusterId: 5 };
+        throw address === "a:1" ? error : new RheaError("UNAVAILABLE", "nobody there");
       });
-      const net = { connect } as unknown as Net;
-      const { clock, scheduler } = env;
-      const pd = new PdChannel({ net, clock, scheduler, logger: silentLogger, addresses: ["a:1", "b:1"] });
       let info: { readonly clusterId: number } | undefined;
       const calling = pd.call(PdMethods.ClusterInfo, {}, 60_000).then((answer) => (info = answer));
-      while (asked.length < 4) await env.time.advance(200);
+      while (asked.length < 4) await time.advance(200);
       isBack = true;
-      while (info === undefined) await env.time.advance(200);
+      while (info === undefined) await time.advance(200);
       await calling;
       assert.deepEqual(asked.slice(0, 4), ["a:1", "b:1", "a:1", "b:1"]);
     });
   }
+
+  it("says where and how long it has waited when no member leads", async () => {
+    const { pd, time } = channelTo(() => {
+      throw new RheaError("PD_NOT_LEADER", "no leader is known");
+    });
+    const message = /^no PD leader answered at a:1, b:1 within 1000 ms \(no leader is known\): check/;
+    const refused = assert.rejects(pd.call(PdMethods.ClusterInfo, {}, 1_000), { code: "UNAVAILABLE", message });
+    await time.advance(2_000);
+    await refused;
+  });
 });

@@ -41,7 +41,7 @@ export class PdChannel {
     this.#options = options;
   }
 
-  /** Calls until PD's leader answers or `timeoutMs` have passed. Throws PD's own errors at once, UNAVAILABLE at the end. */
+  /** Calls until PD's leader answers or `timeoutMs` have passed. Throws PD's own errors at once; at the end UNAVAILABLE, or what a stranger said. */
   async call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
@@ -53,7 +53,9 @@ export class PdChannel {
         return await this.#open().unary(method, request, { timeoutMs: CALL_TIMEOUT_MS });
       } catch (thrown) {
         const error = RheaError.from(thrown);
-        if (!this.moveOn(error) || this.#isClosed || this.#options.clock.monotonicMs() >= until) throw error;
+        if (!this.moveOn(error) || this.#isClosed) throw error;
+        if (this.#options.clock.monotonicMs() >= until)
+          throw isOfStranger(error) ? error : this.#gaveUp(timeoutMs, error);
       }
       await this.pause(RETRY_MS);
     }
@@ -75,7 +77,7 @@ export class PdChannel {
       error.code === "DEADLINE_EXCEEDED" ||
       error.code === "SHUTTING_DOWN" ||
       error.code === "CANCELLED";
-    const isStranger = error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
+    const isStranger = isOfStranger(error);
     if (!isElsewhere && !isBroken && !isStranger) return false;
     if (isStranger) this.#tellStranger(error);
     this.#channel?.close();
@@ -101,6 +103,13 @@ export class PdChannel {
     this.#channel?.close();
   }
 
+  #gaveUp(timeoutMs: number, cause: RheaError): RheaError {
+    const what = `no PD leader answered at ${this.#options.addresses.join(", ")} within ${timeoutMs} ms (${cause.message})`;
+    return new RheaError("UNAVAILABLE", `${what}: check the addresses, and that most PD members are running`, {
+      cause,
+    });
+  }
+
   #tellStranger({ message }: RheaError): void {
     const address = this.#channel?.address ?? "";
     const found = `${address}: ${message}`;
@@ -121,4 +130,8 @@ export class PdChannel {
     this.#channel = net.connect(address);
     return this.#channel;
   }
+}
+
+function isOfStranger(error: RheaError): boolean {
+  return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
 }

@@ -59,6 +59,8 @@ export const PLACE_ANNOTATION = "rheakv.io/cluster-place";
 const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
 /** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */
 export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
+/** Annotation of PD's pods: `initialState`, what an empty volume means. The container reads it at each start, so it can change while the pod lives. */
+export const INITIAL_STATE_ANNOTATION = "rheakv.io/initial-state";
 /** Annotation of pods: what the user had asked for when the pod was made (JSON of text to text). */
 export const INTENT_ANNOTATION = "rheakv.io/intent";
 

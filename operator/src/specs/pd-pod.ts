@@ -22,10 +22,7 @@ export function joinsOthers(pod: Pod): boolean {
 export function buildPdPod(input: PdPodInput): Pod {
   const { cluster, desired, isFirst, isInitialised, hasServed, others } = input;
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];
-  const settings = {
-    initialState: isInitialised ? "existing" : isFirst && hasServed ? "lost" : undefined,
-    join: isFirst ? undefined : join,
-    ...pdSettings(desired),
-  };
-  return buildPod({ ...input, component: "pd", hasLogVolume: false, settings });
+  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired) };
+  const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";
+  return buildPod({ ...input, component: "pd", hasLogVolume: false, settings, initialState });
 }

@@ -16,9 +16,22 @@ function inputOf(object: RheaCluster) {
   return { cluster, desired, image: "rhea:1", intent: intentOf(object, "store", desired.image) };
 }
 
-function pdArgs(options: { isFirst: boolean; isInitialised: boolean; hasServed?: boolean; others: readonly string[] }) {
-  const pod = buildPdPod({ ...inputOf(rheaCluster()), name: "demo-pd-1", hasServed: false, ...options });
-  return pod.spec?.containers[0]?.args ?? [];
+/** Whom a member is told to join, and what an empty volume means to it. */
+function pdStart(options: {
+  isFirst: boolean;
+  isInitialised: boolean;
+  hasServed?: boolean;
+  others?: readonly string[];
+}) {
+  const pod = buildPdPod({ ...inputOf(rheaCluster()), name: "demo-pd-1", hasServed: false, others: [], ...options });
+  const { args = [], env = [] } = pod.spec?.containers[0] ?? {};
+  const source = env.find(({ name }) => name === "RHEA_INITIAL_STATE")?.valueFrom?.fieldRef?.fieldPath;
+  assert.equal(source, "metadata.annotations['rheakv.io/initial-state']");
+  assert.ok(!args.some((arg) => arg.startsWith("--initial-state")), "a flag would win over the annotation");
+  return {
+    join: args.find((arg) => arg.startsWith("--join")),
+    state: pod.metadata?.annotations?.["rheakv.io/initial-state"],
+  };
 }
 
 const probe = (path: string, periodSeconds: number, failureThreshold: number) => ({
@@ -182,22 +195,19 @@ describe("pod of a store", () => {
 
 describe("pod of a PD member", () => {
   it("begins the cluster only as the first of all", () => {
-    const args = pdArgs({ isFirst: true, isInitialised: false, others: [] });
-    assert.ok(!args.some((arg) => arg.startsWith("--join") || arg.startsWith("--initial-state")));
+    assert.deepEqual(pdStart({ isFirst: true, isInitialised: false }), { join: undefined, state: "new" });
+    assert.equal(pdStart({ isFirst: true, isInitialised: false, hasServed: true }).state, "lost");
   });
 
   it("joins the others by their own names, and by the service for when they are all replaced", () => {
-    const args = pdArgs({ isFirst: false, isInitialised: false, others: ["demo-pd-0", "demo-pd-2"] });
-    assert.ok(
-      args.includes("--join=demo-pd-0.demo-pd.ns.svc:7400,demo-pd-2.demo-pd.ns.svc:7400,demo-pd.ns.svc:7400"),
-      args.join(" "),
-    );
-    assert.ok(!args.some((arg) => arg.startsWith("--initial-state")));
+    assert.deepEqual(pdStart({ isFirst: false, isInitialised: false, others: ["demo-pd-0", "demo-pd-2"] }), {
+      join: "--join=demo-pd-0.demo-pd.ns.svc:7400,demo-pd-2.demo-pd.ns.svc:7400,demo-pd.ns.svc:7400",
+      state: "new",
+    });
   });
 
   it("stops on an empty volume once it has served", () => {
-    const args = pdArgs({ isFirst: false, isInitialised: true, others: [] });
-    assert.ok(args.includes("--initial-state=existing"));
+    assert.equal(pdStart({ isFirst: false, isInitialised: true }).state, "existing");
   });
 });
 

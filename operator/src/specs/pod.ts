@@ -3,6 +3,7 @@ import { MEMBER_ENVIRONMENT } from "@rhea/common";
 import { asFlags, type DesiredCluster, type PodDemand, type ProcessSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import {
+  INITIAL_STATE_ANNOTATION,
   INTENT_ANNOTATION,
   PORTS,
   claimName,
@@ -55,6 +56,8 @@ interface PodRecipe extends PodInput {
   /** Those that only this component has. */
   readonly settings: ProcessSettings;
   readonly hasLogVolume: boolean;
+  /** Of a PD member: the one setting that is no flag. */
+  readonly initialState?: "new" | "existing" | "lost";
 }
 
 type PodSpec = NonNullable<Pod["spec"]>;
@@ -63,13 +66,17 @@ type Probe = NonNullable<Container["livenessProbe"]>;
 
 /** Builds a pod. The claims and the secret that it names are made by others. */
 export function buildPod(recipe: PodRecipe): Pod {
-  const { cluster, desired, component, name, image, intent } = recipe;
+  const { cluster, desired, component, name, image, intent, initialState } = recipe;
   const demand = component === "pd" ? desired.pdPod : desired.storePod;
   const metadata = metadataOf(cluster, name, component, name);
+  const annotations = {
+    [INTENT_ANNOTATION]: JSON.stringify({ ...intent, image }),
+    ...(initialState === undefined ? {} : { [INITIAL_STATE_ANNOTATION]: initialState }),
+  };
   return {
     apiVersion: "v1",
     kind: "Pod",
-    metadata: { ...metadata, annotations: { [INTENT_ANNOTATION]: JSON.stringify({ ...intent, image }) } },
+    metadata: { ...metadata, annotations },
     spec: {
       hostname: name,
       subdomain: serviceName(cluster, component),
@@ -95,7 +102,7 @@ export function buildPod(recipe: PodRecipe): Pod {
   };
 }
 
-/** All settings are flags: they are part of the pod and cannot drift away from it. */
+/** Settings are flags: they are part of the pod and cannot drift away from it. */
 function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): readonly string[] {
   return asFlags({
     clusterId: cluster.clusterId,
@@ -111,7 +118,7 @@ function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): re
 }
 
 function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
-  const { desired, component, image, hasLogVolume } = recipe;
+  const { desired, component, image, hasLogVolume, initialState } = recipe;
   const hasLimits = Object.keys(resources.limits).length > 0;
   return {
     name: component,
@@ -120,7 +127,10 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
     command: [`rhea-${component}`],
     args: [...flagsOf(recipe)],
     env: [
-      { name: "NODE_NAME", valueFrom: { fieldRef: { apiVersion: "v1", fieldPath: "spec.nodeName" } } },
+      fromField("NODE_NAME", "spec.nodeName"),
+      ...(initialState === undefined
+        ? []
+        : [fromField("RHEA_INITIAL_STATE", `metadata.annotations['${INITIAL_STATE_ANNOTATION}']`)]),
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
       // Not as a flag: an earlier version would refuse that.
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),
@@ -149,6 +159,10 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       { name: "tmp", mountPath: "/tmp" },
     ],
   };
+}
+
+function fromField(name: string, fieldPath: string): NonNullable<Container["env"]>[number] {
+  return { name, valueFrom: { fieldRef: { apiVersion: "v1", fieldPath } } };
 }
 
 function volumesOf({ desired, name, hasLogVolume }: PodRecipe): NonNullable<PodSpec["volumes"]> {

@@ -132,7 +132,8 @@ export class Invariants {
   #judgeStart(name: string, pod: Pod): string | undefined {
     const { everMembers } = this.#world.census;
     const args = pod.spec?.containers[0]?.args ?? [];
-    const begins = name.includes("-pd-") && !args.some((arg) => /^--(join=|initial-state=existing)/.test(arg));
+    const mayBegin = ["new", "lost"].includes(pod.metadata?.annotations?.["rheakv.io/initial-state"] ?? "");
+    const begins = mayBegin && !args.some((arg) => arg.startsWith("--join="));
     return begins && everMembers.size > 0 && !everMembers.has(name) ? `lets ${name} begin a second PD` : undefined;
   }
 

@@ -18,6 +18,7 @@ export interface ProgramSetting {
   readonly census: Census;
   readonly safety: ConsensusChecker;
   hasData(name: string): boolean;
+  violation(what: string): void;
   /** PD has accepted this store or member. */
   onRegistered(name: string): void;
   loggerOf(name: string): Logger;
@@ -57,8 +58,8 @@ export function launchProgram(world: ProgramSetting, launch: Launch): Program {
     if (state !== "runs") return;
     serving = { ...started, name, node: pod.spec?.nodeName ?? "" };
     if (started.store !== undefined || launch.argv.some((arg) => arg.startsWith("--join="))) world.onRegistered(name);
-    // The first member of PD begins anew on a wiped volume, until the others tell it to stop: what it believes is not the truth.
     if (world.hasData(name)) world.census.serving.add(serving);
+    else if (started.pd !== undefined) world.violation(`${name} begins a second PD on its wiped volume`);
   };
   machine.scheduler.setTimer(world.random.between(100, 800), () => {
     if (launch.image === IMAGES.broken) exit(1);

@@ -65,8 +65,7 @@ export function picture(world: World): string[] {
         (key, value: unknown): unknown => {
           if (["nodeName", "volumeName", "ordinal", "rheakv.io/next-ordinal", "clusterIP", "clusterIPs"].includes(key))
             return undefined;
-          if (key === "args" && Array.isArray(value))
-            return value.filter((arg) => !/^--(join|initial-state)/.test(String(arg)));
+          if (key === "args" && Array.isArray(value)) return value.filter((arg) => !String(arg).startsWith("--join"));
           return value;
         },
       );

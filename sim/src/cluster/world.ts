@@ -137,7 +137,8 @@ export class World {
     const { names, members } = this.census.look();
     const isLetGo = this.census.hasLeft(name) || members.some((member) => member.name === name && member.isLeaving);
     const isFinal = FINAL.has(error.code) && (this.doomed.has(name) || isLetGo);
-    const missesPd = !names.includes(name) && (error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED");
+    const isFirstStart = !names.includes(name) || !this.hasData(name);
+    const missesPd = isFirstStart && error.code === "UNAVAILABLE";
     if (isFinal || missesPd || isPlannedFault(error)) this.tell(what);
     else this.violation(what);
   }

@@ -64,6 +64,15 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     caughtWithin: 20,
   },
   {
+    name: "firstMemberBeginsAgain",
+    file: `${KUBERNETES}/sync-members.ts`,
+    find: 'component === "pd" && initialised',
+    replace: "false",
+    breaks: "the first PD member begins a second PD when its volume is wiped",
+    flavour: "losses",
+    caughtWithin: 20,
+  },
+  {
     name: "noReplacementCap",
     file: "operator/src/api/resolve.ts",
     find: "failover.maxReplacements ?? 3",

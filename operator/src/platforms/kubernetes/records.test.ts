@@ -216,7 +216,7 @@ describe("records of PD members", () => {
     const fixture = makeFixture();
     const put = (name: string, args: readonly string[]) =>
       fixture.put(RESOURCES.pods, { metadata: metadataOf(name), spec: { containers: [{ name: "pd", args }] } });
-    put("demo-pd-0", ["--initial-state=lost"]);
+    put("demo-pd-0", ["--name=demo-pd-0"]);
     put("demo-pd-1", ["--join=demo-pd-0:7400"]);
     assert.deepEqual(
       pdRecords(sources(fixture)).map(({ joins }) => joins === true),

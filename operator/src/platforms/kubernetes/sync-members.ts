@@ -1,9 +1,10 @@
 /** Keeps what belongs to single members: records, labels, owners and sizes of volumes. Writes only what differs. */
 import { quantityBytes } from "../../api/quantity.js";
 import { RESOURCES, type PersistentVolumeClaim, type StorageClass } from "../../kube/index.js";
-import type { Blocked, Observed } from "../../plan/index.js";
+import type { Blocked, MemberRecord, Observed } from "../../plan/index.js";
 import {
   INITIALISED_ANNOTATION,
+  INITIAL_STATE_ANNOTATION,
   LOG_VOLUME_ANNOTATION,
   buildRheaStore,
   claimAnnotations,
@@ -43,7 +44,7 @@ export async function syncMembers(
       const record = buildRheaStore(objects.identity, name, ordinal);
       if (component === "store" && isRemoved !== true)
         others.push(...(await attempt(name, () => keep(caches.rheastores.store, STORES, record, writer))));
-      others.push(...(await attempt(name, () => syncPod(objects, component, name, writer))));
+      others.push(...(await attempt(name, () => syncPod(objects, component, { name, initialised }, writer))));
       for (const { volume, demand } of volumesOf(objects, component, name)) {
         const claim = objects.claims[component].get(claimName(name, volume));
         if (claim === undefined || claim.metadata?.deletionTimestamp !== undefined) continue;
@@ -62,16 +63,25 @@ export async function syncMembers(
   return { unremembered, others };
 }
 
-async function syncPod(objects: ClusterObjects, component: Component, name: string, writer: Writer): Promise<void> {
+async function syncPod(
+  objects: ClusterObjects,
+  component: Component,
+  { name, initialised }: Pick<MemberRecord, "name" | "initialised">,
+  writer: Writer,
+): Promise<void> {
   const pod = objects.pods[component].get(name);
   if (pod === undefined || isOfAnother(pod, objects.identity.uid)) return;
   const { metadata = {} } = pod;
   if (metadata.deletionTimestamp !== undefined) return;
-  const labels = labelsOf(objects.identity, component, name);
+  const wanted = {
+    labels: labelsOf(objects.identity, component, name),
+    // Else the first member's container, restarted on a wiped volume, would begin a second PD.
+    ...(component === "pd" && initialised ? { annotations: { [INITIAL_STATE_ANNOTATION]: "existing" } } : {}),
+  };
   const hasOwner = metadata.ownerReferences?.some(({ uid }) => uid === objects.identity.uid) === true;
-  if (hasOwner && isSubset(labels, metadata.labels)) return;
+  if (hasOwner && isSubset(wanted, metadata)) return;
   const ownerReferences = ownedBy(objects.identity);
-  await writer.patch(RESOURCES.pods, pod, { metadata: { labels, ...(hasOwner ? {} : { ownerReferences }) } });
+  await writer.patch(RESOURCES.pods, pod, { metadata: { ...wanted, ...(hasOwner ? {} : { ownerReferences }) } });
 }
 
 /** Returns what has to change in a claim's metadata; undefined if nothing has. */

@@ -228,6 +228,14 @@ describe("objects that follow from the spec", () => {
 });
 
 describe("objects of members", () => {
+  it("tell the pod of the first PD member that it has served: its next container must not begin a second PD", async () => {
+    const fixture = await makeServing();
+    const state = () => fixture.get(RESOURCES.pods, "demo-pd-0")?.metadata?.annotations?.["rheakv.io/initial-state"];
+    assert.equal(state(), "new");
+    await pass(fixture, fixture.kube, () => 0, answersOfPd());
+    assert.equal(state(), "existing");
+  });
+
   it("are made in the order record, volume, pod; a second time nothing is", async () => {
     const fixture = makeFixture();
     await run(fixture, addStore);

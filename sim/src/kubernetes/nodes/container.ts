@@ -65,7 +65,7 @@ export function startContainer(
   });
   const variables: Record<string, string> = {};
   for (const { name, value = "", valueFrom } of spec?.env ?? [])
-    variables[name] = valueFrom?.fieldRef?.fieldPath === "spec.nodeName" ? nodeName : value;
+    variables[name] = valueFrom?.fieldRef === undefined ? value : fieldOf(pod, valueFrom.fieldRef.fieldPath);
   const program = launch({
     pod,
     image: spec?.image ?? "",
@@ -91,6 +91,12 @@ export function startContainer(
       program.onEnd();
     },
   };
+}
+
+/** The downward API: the node's name or an annotation, as it is when the container starts. */
+function fieldOf({ metadata, spec }: Pod, path: string): string {
+  const annotation = /^metadata\.annotations\['(.+)'\]$/.exec(path)?.[1];
+  return (annotation === undefined ? spec?.nodeName : metadata?.annotations?.[annotation]) ?? "";
 }
 
 /** One file system of several disks. Everything outside them is read-only. */

@@ -111,7 +111,8 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   if (plot === "claimsMarked" || plot === "claimsRemoved") await loseClaims(stage, plot === "claimsRemoved");
   else await disturb(stage, COMMON[plot] ?? []);
   await settle(stage, "after healing", SETTLE_MS, 12_000);
-  if (before !== undefined && isSame(world.spec, first)) comparePictures(before, picture(world));
+  if (before !== undefined && isSame(world.spec, first))
+    await until(SETTLE_MS, "back at the first spec, objects differ", () => comparePictures(before, picture(world)));
   clients.stop();
   await until(SETTLE_MS, "the last reads did not end", () => (clients.running > 0 ? "clients run" : clients.readAll()));
   await rest(stage, 45_000);
@@ -199,19 +200,21 @@ async function settle({ world, until }: Stage, when: string, limitMs: number, st
 /** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
 async function rest(stage: Stage, durationMs: number): Promise<void> {
   const { fleet } = stage;
-  // Healing does not end a silent watch: the operator notices it minutes later, and lists that kind once.
-  const silentWatches = fleet.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);
+  const countSilent = (): number => fleet.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);
+  const silentWatches = countSilent();
   await wait(stage, 15_000); // late counts may still be written
   const { length: operators } = fleet.running;
   const limits = {
     write: 0,
     "change of PD": 0,
-    list: silentWatches,
+    list: 0,
     get: operators > 1 ? Math.ceil(durationMs / 2_000) : 0,
     watch: 11 * operators * Math.ceil(durationMs / 300_000),
   };
   const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: fleet.calls(kind) }));
   await wait(stage, durationMs);
+  // Healing does not end a silent watch: the operator notices it minutes later, lists, and may have something to catch up with.
+  if (countSilent() < silentWatches) return rest(stage, durationMs);
   for (const { kind, limit, before } of bounds) {
     const made = fleet.calls(kind) - before;
     if (made > limit)
@@ -219,10 +222,10 @@ async function rest(stage: Stage, durationMs: number): Promise<void> {
   }
 }
 
-function comparePictures(before: readonly string[], after: readonly string[]): void {
+/** Returns what has gone and come; empty if nothing has. */
+function comparePictures(before: readonly string[], after: readonly string[]): string {
   const gone = before.filter((line) => !after.includes(line));
   const come = after.filter((line) => !before.includes(line));
-  if (gone.length + come.length > 0 || before.length !== after.length) {
-    throw new Error(`back at the first spec, objects differ:\n- ${gone.join("\n- ")}\n+ ${come.join("\n+ ")}`);
-  }
+  const isEqual = gone.length + come.length === 0 && before.length === after.length;
+  return isEqual ? "" : `\n- ${gone.join("\n- ")}\n+ ${come.join("\n+ ")}`;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { InvariantError, RheaError, silentLogger } from "@rhea/common";
+import { InvariantError, RheaError, silentLogger, sleep } from "@rhea/common";
 import { settle, VirtualTime } from "@rhea/testkit";
 import { createController } from "./controller.js";
 import { createRuntimeMetrics } from "./metrics.js";
@@ -149,7 +149,7 @@ describe("controller", () => {
         now.set(key, (now.get(key) ?? 0) + 1);
         assert.equal(now.get(key), 1, key);
         most = Math.max(most, [...now.values()].filter((count) => count > 0).length);
-        await new Promise<void>((resolve) => time.scheduler.setTimer(50, resolve));
+        await sleep(time.scheduler, 50);
         now.set(key, 0);
         ended += 1;
         return {};

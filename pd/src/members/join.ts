@@ -1,5 +1,5 @@
 /** A new member's way in: it asks the members that are there for its id. Called once per data directory, before the engine opens. */
-import { RheaError, isUnknownCall, type Logger, type Net, type Scheduler } from "@rhea/common";
+import { RheaError, isUnknownCall, sleep, type Logger, type Net, type Scheduler } from "@rhea/common";
 import { PdMethods, type AddMemberRequestInit } from "@rhea/proto";
 import { memberFromProto, type MemberView } from "./member.js";
 
@@ -53,7 +53,7 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
           error: error.message,
         });
     }
-    if (hint === undefined) await new Promise<void>((resolve) => scheduler.setTimer(PAUSE_MS, resolve));
+    if (hint === undefined) await sleep(scheduler, PAUSE_MS);
   }
 }
 

@@ -2,7 +2,7 @@
  * The leader's care for PD's membership: gives ids to new members, and brings the group's configuration step by step to what the records
  * want. Level-triggered: a new leader goes on where the last one stopped.
  */
-import { RheaError, type Clock, type Logger, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Clock, type Logger, type Scheduler } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
 import type { MemberGroup } from "./member-group.js";
 import { memberToProto, type MemberIdentity, type MemberRecord } from "./member.js";
@@ -154,7 +154,7 @@ export class MemberKeeper {
       if (clock.monotonicMs() >= untilMs) {
         throw new RheaError("CONF_CHANGE_BUSY", `PD member ${name} is not removed yet: retry`);
       }
-      await new Promise<void>((resolve) => scheduler.setTimer(REMOVAL_LOOK_MS, resolve));
+      await sleep(scheduler, REMOVAL_LOOK_MS);
     }
   }
 

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { RheaError, silentLogger, type RpcMethod } from "@rhea/common";
+import { RheaError, silentLogger, sleep, type RpcMethod } from "@rhea/common";
 import { PdMethods, StoreState, type PdMember, type PdToStore, type StoreInit } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
 import {
@@ -115,7 +115,7 @@ class Group {
       } catch (error) {
         last = error;
       }
-      await new Promise<void>((resolve) => this.time.scheduler.setTimer(20, resolve));
+      await sleep(this.time.scheduler, 20);
     }
     throw new Error(`${what}: did not happen`, { cause: last });
   }

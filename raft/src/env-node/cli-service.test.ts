@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { silentLogger } from "@rhea/common";
+import { silentLogger, sleep } from "@rhea/common";
 import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import {
   createCliService,
@@ -131,7 +131,7 @@ describe("CliService over gRPC", function () {
         break;
       } catch (error) {
         if (i === 100) throw error;
-        await new Promise<void>((resolve) => nodeScheduler.setTimer(50, resolve));
+        await sleep(nodeScheduler, 50);
       }
     }
     equal((await cli.getLeader(GROUP, d)).address, d);

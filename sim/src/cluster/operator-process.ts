@@ -1,6 +1,6 @@
 /** One operator: the real leader election, informers, plan and executor, over connections that can fail. It can be killed between any two writes. */
 import { createAdmin, type Admin } from "@rhea/client";
-import { RheaError } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import { startOperator, type PdTarget } from "@rhea/operator/kubernetes";
 import { createProcessTime, type ProcessTime } from "@rhea/testkit";
 import { healthyConnection } from "../kubernetes/api-server/client-faults.js";
@@ -112,7 +112,7 @@ export class OperatorProcess {
     const isChange = PD_CHANGES.some((change) => change === method);
     const what = isChange ? `PD ${method} ${JSON.stringify(subject)}` : "";
     // The timers of a killed process never fire.
-    const wait = (ms: number) => new Promise<void>((resolve) => this.scheduler.setTimer(ms, resolve));
+    const wait = (ms: number) => sleep(this.scheduler, ms);
     const step = async (stage: "before" | "after"): Promise<void> => {
       if (isChange && this.isAlive) this.#onWrite("change of PD", what, stage);
       if (!this.isAlive) await wait(0);

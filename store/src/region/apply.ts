@@ -131,7 +131,7 @@ function withView(
   const [first] = applications;
   const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
   const view = new EntryView(overlay, first?.featureLevel ?? 1);
-  const reading = view.readAhead(env, commands, entry.data.length, (ms) => first?.pending?.sink.onSlowRead?.(ms));
+  const reading = view.readAhead(env, commands, entry.data.length, (ms) => first?.pending?.sink.onSlowWork?.(ms));
   if (reading === undefined) return then(view);
   return reading.then(() => (region.state === "destroyed" ? abandon([entry], 0, gone(region)) : then(view)));
 }
@@ -316,7 +316,7 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
       const beganMs = env.clock.monotonicMs();
       await overlay.clearRange(region.regionId, range);
       const tookMs = env.clock.monotonicMs() - beganMs;
-      if (tookMs >= SLOW_DELETION_MS) application.pending?.sink.onSlowRead?.(tookMs);
+      if (tookMs >= SLOW_DELETION_MS) application.pending?.sink.onSlowWork?.(tookMs);
     };
     await region.runExclusive(() => rangeDeletions.inLine(application.user, clear));
     region.revision++;

@@ -189,7 +189,7 @@ function multiGet(region: RegionView, read: Read, sink: ReplySink): ReadResultIn
   };
   const rest = eachInSlices(env, keys, readOne, (workedMs) => {
     pinned ??= overlay.pin();
-    sink.onSlowRead?.(workedMs);
+    sink.onSlowWork?.(workedMs);
   });
   return rest === undefined ? finish() : rest.finally(() => pinned?.close()).then(finish);
 }
@@ -209,7 +209,7 @@ async function scan(region: RegionView, read: Read, sink: ReplySink): Promise<Re
   });
   sink.onValuesRead?.(page.workBytes);
   const tookMs = env.clock.monotonicMs() - beganMs;
-  if (tookMs >= SLOW_PAGE_MS) sink.onSlowRead?.(tookMs);
+  if (tookMs >= SLOW_PAGE_MS) sink.onSlowWork?.(tookMs);
   return { entries: page.rows, more: page.more };
 }
 

@@ -11,8 +11,8 @@ export interface ReplySink {
   error(id: number, error: RheaError): void;
   /** Before the outcome: the operation has read so many bytes of values, however short its answer is. */
   onValuesRead?(bytes: number): void;
-  /** Before the outcome: its reads have just taken so long, which their sizes do not show. */
-  onSlowRead?(ms: number): void;
+  /** Before the outcome: its reads or deletions have just taken so long, which their sizes do not show. */
+  onSlowWork?(ms: number): void;
   /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
   whenReady?(read: ReadyRead): void;
 }

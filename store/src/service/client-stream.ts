@@ -72,7 +72,7 @@ export class ClientStream implements Worker {
   readonly #onValuesRead = (bytes: number): void => {
     if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
   };
-  readonly #onSlowRead = (ms: number): void => this.#charge(ms);
+  readonly #onSlowWork = (ms: number): void => this.#charge(ms);
 
   constructor(stream: RpcStream<Uint8Array, KvResponsesInit>, store: Store) {
     this.#stream = stream;
@@ -279,7 +279,7 @@ export class ClientStream implements Worker {
       }),
       count,
       onValuesRead: this.#onValuesRead,
-      onSlowRead: this.#onSlowRead,
+      onSlowWork: this.#onSlowWork,
       whenReady: (read) => {
         if (this.#state === "closed") count(-1);
         else this.#reads.push({ read, sink });

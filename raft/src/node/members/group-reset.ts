@@ -1,5 +1,5 @@
 /** Carries out a reset by force at one peer: waits until the group is surely without a leader and still, writes, and starts the core anew. */
-import { RheaError } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
 import type { ConfState, PeerId } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
@@ -87,7 +87,7 @@ export class GroupReset {
           details: { regionId: groupId, retryAfterMs: tickMs * electionTicks },
         });
       }
-      await new Promise<void>((resolve) => host.options.scheduler.setTimer(tickMs, resolve));
+      await sleep(host.options.scheduler, tickMs);
     }
   }
 

@@ -1,5 +1,5 @@
 /** JRaft's CliService: administration of groups from any process, by the addresses of some of their members. */
-import { RheaError, type Clock, type Net, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Clock, type Net, type Scheduler } from "@rhea/common";
 import { CliMethods, type CliRequestInit, type CliResponse } from "@rhea/proto";
 import type { ChangeOptions, PeerInfo } from "../../node/index.js";
 import { peerFromWire, peerToWire } from "../../node/members/membership.js";
@@ -216,7 +216,7 @@ class Client {
           throw error;
         const { peers: alive } = await this.callLeader(CliMethods.GetAlivePeers, groupId, configuration, {}, left());
         if (!alive.some(({ storeId }) => storeId === peer.storeId)) throw error;
-        await new Promise<void>((resolve) => scheduler.setTimer(restMs, resolve));
+        await sleep(scheduler, restMs);
       }
     }
     this.#calls.forget(groupId);

@@ -49,7 +49,7 @@ export async function runChecks() {
   await runAtMost(AT_ONCE, CHECKS, async ({ name, commands }) => {
     let seconds = 0;
     for (const command of commands) {
-      const result = await runCommand(command);
+      const result = await runCommand(command, { isBackground: true });
       seconds += result.seconds;
       if (result.ok) continue;
       failures.push(name);

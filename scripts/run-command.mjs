@@ -2,17 +2,19 @@ import { spawn } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { ROOT } from "./setup.mjs";
 
+/** Only ends a command that hangs. The longest, the tests of e2e, take 10 minutes on two quiet cores and twice that on busy ones. */
+const LIMIT_MS = 35 * 60_000;
 const LEFT_BEHIND_MS = 5_000;
 
 /**
  * Runs one command and gathers what it prints.
  *
  * @param {readonly string[]} command the program (those of node_modules/.bin are found; `node` is this Node) and its arguments
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, limitMs?: number }} [options] `cwd`: default the root of the repository; `env`:
- *   added to this process's environment; `limitMs`: how long it may take, default 15 minutes
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, isBackground?: boolean }} [options] `cwd`: default the root of the repository; `env`:
+ *   added to this process's environment; `isBackground`: it gets only the CPU time that others leave over
  * @returns {Promise<{ ok: boolean, output: string, seconds: number }>} `output` has both streams, in order of arrival
  */
-export function runCommand([program = "", ...args], { cwd = ROOT, env = {}, limitMs = 15 * 60_000 } = {}) {
+export function runCommand([program = "", ...args], { cwd = ROOT, env = {}, isBackground = false } = {}) {
   const started = performance.now();
   return new Promise((resolve) => {
     /** @type {Buffer[]} */
@@ -23,7 +25,8 @@ export function runCommand([program = "", ...args], { cwd = ROOT, env = {}, limi
       child.stderr.destroy();
       resolve({ ok, output: Buffer.concat(chunks).toString() + note, seconds: (performance.now() - started) / 1000 });
     };
-    const child = spawn(program === "node" ? process.execPath : program, args, {
+    const words = [program === "node" ? process.execPath : program, ...args];
+    const child = spawn("nice", ["-n", isBackground ? "19" : "0", ...words], {
       cwd,
       stdio: ["ignore", "pipe", "pipe"],
       env: {
@@ -33,9 +36,9 @@ export function runCommand([program = "", ...args], { cwd = ROOT, env = {}, limi
       },
     });
     const limit = setTimeout(() => {
-      chunks.push(Buffer.from(`\nstopped: not done after ${limitMs / 1000} s\n`));
+      chunks.push(Buffer.from(`\nstopped: not done after ${LIMIT_MS / 1000} s\n`));
       child.kill("SIGINT"); // mocha passes on no other signal to its child
-    }, limitMs);
+    }, LIMIT_MS);
     child.stdout.on("data", (/** @type {Buffer} */ chunk) => chunks.push(chunk));
     child.stderr.on("data", (/** @type {Buffer} */ chunk) => chunks.push(chunk));
     child.on("error", (error) => finish(false, `${program}: ${error.message}\n`));

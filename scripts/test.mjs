@@ -1,4 +1,4 @@
-// `npm test`: makes the clone ready, runs the checks, then every package's tests, and ends with `N passed, N failed` over all of them.
+// `npm test`: makes the clone ready, runs the checks and every package's tests, and ends with `N passed, N failed` over all of them.
 // `npm test -- raft store` runs the tests of these packages alone.
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,10 +10,10 @@ import { workspaces } from "./setup/workspaces.mjs";
 import { SetupError } from "./setup/setup-error.mjs";
 
 const AT_ONCE = 2;
-/** The simulator spreads its seeds over all cores itself, and whole clusters want their time: these run alone. */
-const ALONE = ["sim", "e2e"];
-/** For the tests of one folder. Those of e2e take 10 minutes on two quiet cores, and twice that on busy ones. */
-const LIMIT_MS = 30 * 60_000;
+/** Whole clusters want their time: these run alone. */
+const ALONE = "e2e";
+/** These run on virtual time and so do not mind waiting: like the checks, they fill the time in which other tests wait for real processes. */
+const CAMPAIGNS = "sim/src/*campaign.test.ts";
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
 /**
@@ -40,19 +40,20 @@ const hasTests = (folder) =>
   );
 
 /**
- * Runs one package's tests in a process of their own and adds to the totals.
+ * Runs one package's tests, or only its campaigns, in a process of their own and adds to the totals.
  *
  * @param {string} folder
  */
-async function runTests(folder) {
+async function runTests(folder, areCampaigns = false) {
+  const files = areCampaigns ? [CAMPAIGNS] : [specOf(folder), "--ignore", CAMPAIGNS];
   const scratch = mkdtempSync(join(tmpdir(), "rhea-test-"));
   const totalsFile = join(scratch, "totals.json");
   try {
-    const { ok, output, seconds } = await runCommand(["mocha", "--forbid-only", specOf(folder)], {
+    const { ok, output, seconds } = await runCommand(["mocha", "--forbid-only", ...files], {
       env: { RHEA_TEST_TOTALS: totalsFile },
-      limitMs: LIMIT_MS,
+      isBackground: areCampaigns,
     });
-    console.log(`\n${folder} (${seconds.toFixed(1)} s)\n${output.trimEnd()}`);
+    console.log(`\n${folder}${areCampaigns ? ", campaigns" : ""} (${seconds.toFixed(1)} s)\n${output.trimEnd()}`);
     const counted = readTotals(totalsFile);
     totals.passed += counted.passed;
     totals.skipped += counted.skipped;
@@ -98,26 +99,25 @@ async function makeReady(build) {
   }
 }
 
+async function check() {
+  const checks = await runChecks();
+  totals.passed += checks.passed;
+  totals.failed += checks.failures.length;
+  failures.push(...checks.failures.map((name) => `check: ${name} (npm run check)`));
+}
+
 const chosen = process.argv.slice(2);
 if (await makeReady(false)) {
   await makeReady(true); // most tests run from the sources: they are worth running even when the build fails
-  if (chosen.length === 0) {
-    const checks = await runChecks();
-    totals.passed += checks.passed;
-    totals.failed += checks.failures.length;
-    failures.push(...checks.failures.map((name) => `check: ${name} (npm run check)`));
-  }
   const folders = (chosen.length > 0 ? chosen : [...workspaces(ROOT), ...OTHERS.keys()]).filter(hasTests);
+  const background = [chosen.length === 0 && check(), folders.includes("sim") && runTests("sim", true)];
   await runAtMost(
     AT_ONCE,
-    folders.filter((folder) => !ALONE.includes(folder)),
+    folders.filter((folder) => folder !== ALONE),
     runTests,
   );
-  await runAtMost(
-    1,
-    folders.filter((folder) => ALONE.includes(folder)),
-    runTests,
-  );
+  if (folders.includes(ALONE)) await runTests(ALONE);
+  await Promise.all(background);
 }
 console.log(failures.map((line) => `\nFAILED  ${line}`).join(""));
 console.log(

@@ -1,6 +1,6 @@
 /** The whole store in every test run: worlds that must hold. `WORLD=n` runs that world alone, `FOCUS=splits` with it one that is about splits. Consensus alone: raft-campaign.test.ts. */
 import assert from "node:assert/strict";
-import { runPart, secondsOf, type CampaignPart } from "./env-node/campaign-process.js";
+import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf, type CampaignPart } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
 import { FOCUSES, type Focus } from "./world/focus.js";
 import { runFocus } from "./world/run-focus.js";
@@ -9,8 +9,6 @@ import type { WorldReport } from "./world/sim-world.js";
 const SEEDS = 40;
 const CLUSTER_SEEDS = 6;
 const PROCESSES = 2;
-/** 40 s on two idle cores; machines are shared. */
-const TIMEOUT_MS = 8 * 60_000;
 
 /** Every world has at least one of each. */
 const IN_EVERY_WORLD = ["crash", "partition", "move", "transfer"];
@@ -68,7 +66,7 @@ const given = process.env["WORLD"];
 if (given !== undefined) {
   describe(`world ${given}`, () => {
     it("holds every invariant and replays exactly", async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       const focus = oneOf(FOCUSES, process.env["FOCUS"]);
       const report = await assertReplays(Number(given), focus);
       print(JSON.stringify(report, undefined, 2));
@@ -92,7 +90,7 @@ if (given !== undefined) {
     };
 
     it(`${SEEDS} worlds hold every invariant, converge after healing, and are hard enough`, async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       const reports: WorldReport[] = [];
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({
         from: i + 1,
@@ -122,7 +120,7 @@ if (given !== undefined) {
     });
 
     it(`${CLUSTER_SEEDS} pairs of clusters on the same machines keep what is theirs`, async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       const findings: string[] = [];
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({
         from: i + 1,
@@ -141,7 +139,7 @@ if (given !== undefined) {
     });
 
     it("the same seed gives the same world", async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       for (const seed of [3, 6]) await assertReplays(seed);
     });
   });

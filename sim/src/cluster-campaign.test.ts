@@ -1,12 +1,11 @@
 /** Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that world alone and tells its story, `PLOT=losses` with it one of that plot. */
 import assert from "node:assert/strict";
 import { PLOTS, runClusterWorld, type Plot } from "./cluster/run-cluster-world.js";
-import { runPart } from "./env-node/campaign-process.js";
+import { CAMPAIGN_TIMEOUT_MS, runPart } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
 import type { WorldReport } from "./world/sim-world.js";
 
 const SEEDS = 12;
-const TIMEOUT_MS = 8 * 60_000;
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
   ...["killedAtWrite", "evictionRefused", "volumeLost", "claimDeleted", "nodeRemoved", "watchSilent"],
@@ -17,7 +16,7 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const given = process.env["WORLD"];
 
 describe("cluster worlds", function () {
-  this.timeout(TIMEOUT_MS);
+  this.timeout(CAMPAIGN_TIMEOUT_MS);
 
   it(`world ${given ?? 1} holds every invariant and replays exactly`, async () => {
     const [seed, plot] = [Number(given ?? 1), oneOf(PLOTS, process.env["PLOT"])];

@@ -1,7 +1,7 @@
-/** Consensus alone, in every test run: fixed and fresh seeds that must hold, and the planted bugs. `WORLD=n` runs that world, twice. */
+/** Consensus alone, in every test run: fixed and fresh seeds that must hold. `WORLD=n` runs that world, twice. */
 import assert from "node:assert/strict";
 import { deadlineIn, freshSeed } from "./env-node/deadline.js";
-import { runPart, secondsOf } from "./env-node/campaign-process.js";
+import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
 import { FLAVOURS, type Flavour } from "./raft/flavours.js";
 import { runRaftWorld, type RaftWorldOptions, type RaftWorldReport } from "./raft/raft-world.js";
@@ -12,7 +12,6 @@ const DISK_SEEDS = 24;
 /** Seconds for seeds that nobody has run before. */
 const FRESH_SECONDS = 12;
 const PROCESSES = 2;
-const TIMEOUT_MS = 8 * 60_000;
 
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
@@ -44,7 +43,7 @@ const given = process.env["WORLD"];
 if (given !== undefined) {
   describe(`raft world ${given}`, () => {
     it("holds every invariant and replays exactly", async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       const flavour = oneOf(FLAVOURS, process.env["FLAVOUR"]);
       const report = await assertReplays(Number(given), { flavour });
       print(JSON.stringify(report, undefined, 2));
@@ -98,7 +97,7 @@ if (given !== undefined) {
     };
 
     it("worlds of fixed and of fresh seeds hold every invariant, converge after healing, and are hard enough", async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       await run(1, FIXED_SEEDS, () => false);
       await run(1, DISK_SEEDS, () => false, { flavour: "disks" });
       assert.equal(reports.length, FIXED_SEEDS + DISK_SEEDS);
@@ -115,7 +114,7 @@ if (given !== undefined) {
     });
 
     it("the same seed gives the same world", async function () {
-      this.timeout(TIMEOUT_MS);
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
       for (const seed of [3, 6, 7, 11]) await assertReplays(seed);
     });
   });

@@ -2,9 +2,20 @@
 import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { OPERATOR_MUTANTS, STORE_MUTANTS, type Mutant, type TestedMutant } from "../mutants/index.js";
+import {
+  MUTANTS,
+  OPERATOR_MUTANTS,
+  STORE_MUTANTS,
+  TESTED_MUTANTS,
+  type Mutant,
+  type TestedMutant,
+} from "../mutants/index.js";
 import type { RaftWorldReport } from "../raft/raft-world.js";
 import type { WorldReport } from "../world/sim-world.js";
+import { oneOf } from "./campaign-program.js";
+
+/** Only ends a campaign that hangs: under `npm test` campaigns get the time that other tests leave over. */
+export const CAMPAIGN_TIMEOUT_MS = 30 * 60_000;
 
 /** Which worlds one process runs: seeds `from`, `from + step`, ... */
 export interface CampaignPart {
@@ -75,6 +86,15 @@ export async function runPart<World extends keyof Reports>(
   const code = await ended;
   signal.removeEventListener("abort", kill);
   if (!isStopped && code !== 0) throw new Error(`${words.join(" ")} ended with ${String(code)}\n${complaints}`);
+}
+
+/** Picks planted bugs by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list whose turn it is by the day. */
+export function chosenMutants<T extends { readonly name: string }>(all: readonly T[]): readonly T[] {
+  const wanted = process.env["RHEA_MUTANTS"];
+  if (wanted === undefined) return all.filter((_, i) => i % 3 === new Date().getUTCDate() % 3);
+  const known = [...MUTANTS, ...TESTED_MUTANTS].map(({ name }) => name);
+  const names = wanted === "all" ? known : wanted.split(",").map((name) => oneOf(known, name));
+  return all.filter(({ name }) => names.includes(name));
 }
 
 /** Looks for a planted bug in its own kind of worlds; undefined if none of the promised seeds catches it. */

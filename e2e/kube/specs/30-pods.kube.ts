@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import {
   checksum,
+  conditionOf,
   needsNodes,
   killContainer,
   note,
@@ -99,6 +100,30 @@ describe("pods", () => {
     assert.deepEqual(await checksum(await demo().connect(), { start: "data/", end: "data0" }), before);
   });
 
+  async function untilReplaced(lost: string): Promise<void> {
+    await until(
+      `three healthy members without ${lost}`,
+      async () => {
+        const members = await (await demo().admin()).members({ timeoutMs: 3_000 });
+        return (
+          members.length === 3 && members.every(({ name, isVoter, isHealthy }) => name !== lost && isVoter && isHealthy)
+        );
+      },
+      120_000,
+    );
+    await demo().untilReady(60_000);
+  }
+
+  // Before any pod of PD is deleted: a later pod is told from its start that it has served.
+  it("the first member of PD does not begin a second PD when its volume is wiped under its pod", async () => {
+    await demo().apply({ ...spec, mode: "Paused" });
+    await demo().until("it is paused", (c) => /Paused/.test(conditionOf(c, "Blocked")?.message ?? ""), 30_000);
+    await lane.exec("demo-pd-0", ["node", "-e", "fs.renameSync('/var/lib/rhea/data', '/var/lib/rhea/gone')"]);
+    await lane.says("demo-pd-0", /has no identity, though initialState is/, 90_000);
+    await demo().apply(spec);
+    await untilReplaced("demo-pd-0");
+  });
+
   it("PD without its leader goes on", async () => {
     const admin = await demo().admin();
     const leader = (await admin.members()).find(({ isLeader }) => isLeader)?.name ?? assert.fail("nobody leads");
@@ -124,18 +149,7 @@ describe("pods", () => {
     const { seconds } = await timed(async () => {
       await lane.remove("PersistentVolumeClaim", "data-demo-pd-1");
       await lane.remove("Pod", "demo-pd-1", { gracePeriodSeconds: 0 });
-      await until(
-        "three healthy members without it",
-        async () => {
-          const members = await (await demo().admin()).members({ timeoutMs: 3_000 });
-          return (
-            members.length === 3 &&
-            members.every(({ name, isVoter, isHealthy }) => name !== "demo-pd-1" && isVoter && isHealthy)
-          );
-        },
-        120_000,
-      );
-      await demo().untilReady(60_000);
+      await untilReplaced("demo-pd-1");
     });
     note("PD member lost to three healthy ones", `${seconds} s`);
   });

@@ -1,5 +1,7 @@
 /** The settings of a cluster that PD starts with and that SetClusterConfig changes later. */
-import type { ClusterConfig } from "../gen/rhea.js";
+import type { ClusterConfig, ClusterConfigInit } from "../gen/rhea.js";
+
+const MAX_UINT32 = 2 ** 32 - 1;
 
 /**
  * One row per field of `ClusterConfig`; a field without a row does not compile. PD's flags, defaults and range checks and the keys of
@@ -47,6 +49,7 @@ export const CLUSTER_SETTINGS = {
     type: "integer",
     default: 8,
     min: 1,
+    max: MAX_UINT32,
     doc: "maximum concurrent operations of each kind that PD starts itself",
   },
   schedulingPaused: {
@@ -59,14 +62,33 @@ export const CLUSTER_SETTINGS = {
     key: "schedule.leaderBalanceLimit",
     type: "integer",
     default: 4,
+    max: MAX_UINT32,
     doc: "concurrent balance-leader operations; 0 = off",
   },
   regionBalanceLimit: {
     key: "schedule.regionBalanceLimit",
     type: "integer",
     default: 4,
+    max: MAX_UINT32,
     doc: "concurrent balance-region operations; 0 = off",
   },
 } as const satisfies Record<Exclude<keyof ClusterConfig, "logLevel" | "users">, object>;
 
 export type ClusterSettingName = keyof typeof CLUSTER_SETTINGS;
+
+interface Range {
+  readonly type: string;
+  readonly min?: number;
+  readonly max?: number;
+}
+
+/** Returns the numbers that their rows do not allow. A sender must ask too: encoding wraps a number that is too large or negative. */
+export function numbersOutOfRange(config: ClusterConfigInit) {
+  const rows = Object.entries(CLUSTER_SETTINGS) as [ClusterSettingName, Range][];
+  return rows.flatMap(([name, { type, min = 0, max = Number.MAX_SAFE_INTEGER }]) => {
+    const value = config[name] ?? min;
+    const isAllowed = type !== "integer" || (Number.isInteger(value) && Number(value) >= min && Number(value) <= max);
+    const message = `cluster config: ${name} is ${value}, allowed: a whole number from ${min} to ${max}`;
+    return isAllowed ? [] : [{ name, message }];
+  });
+}

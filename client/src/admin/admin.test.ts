@@ -42,6 +42,20 @@ async function makeMembers(): Promise<Members> {
 }
 
 describe("administration", () => {
+  it("sends no setting that encoding would wrap into another number", async () => {
+    const { admin } = await makeMembers();
+    for (const config of [
+      { replicas: 2 ** 32 + 1 },
+      { leaderBalanceLimit: 2 ** 32 },
+      { maxDownTimeMs: -1 },
+      { replicas: 1.5 },
+    ])
+      await assert.rejects(admin.setClusterConfig(config), {
+        code: "INVALID_ARGUMENT",
+        message: /allowed: a whole number/,
+      });
+  });
+
   it("names cluster and origin and returns what PD says", async () => {
     const { admin, asked, time } = await makeMembers();
     const store = await time.finish(admin.drainStore(3, { origin: "operator" }));

@@ -1,6 +1,7 @@
 /** Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the leading member. */
 import { RheaError, type Net, type Scheduler } from "@rhea/common";
 import {
+  numbersOutOfRange,
   PdMethods,
   RaftMethods,
   type AddOperationResponse,
@@ -214,6 +215,8 @@ export function createAdminCalls(
       return info;
     },
     async setClusterConfig(config, options) {
+      const [wrong] = numbersOutOfRange(config);
+      if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       const answer = await pd.call(PdMethods.SetClusterConfig, { header, config }, within(options));
       return present(answer.config, PdMethods.SetClusterConfig.path);
     },

@@ -21,6 +21,7 @@ export {
   DEFAULT_SETTINGS,
   MIN_DISCONNECTED_MS,
   SETTING_KEYS,
+  fitWritten,
   mergeSettings,
   mergeUpdates,
   raiseTimes,

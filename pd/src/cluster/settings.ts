@@ -1,6 +1,13 @@
 /** The cluster's settings: what the process was started with, under what SetClusterConfig wrote later. */
 import { RheaError, type ConfigKey, type ConfigOf } from "@rhea/common";
-import { CLUSTER_SETTINGS, STORE_REPORT_MS, type ClusterConfig, type ClusterConfigInit, type User } from "@rhea/proto";
+import {
+  CLUSTER_SETTINGS,
+  STORE_REPORT_MS,
+  numbersOutOfRange,
+  type ClusterConfig,
+  type ClusterConfigInit,
+  type User,
+} from "@rhea/proto";
 import { checkUsers } from "./users.js";
 
 /** Least {@link ClusterSettings.disconnectedAfterMs}: a store at rest is silent for almost as long, and is well. */
@@ -62,12 +69,10 @@ export function mergeSettings(base: ClusterSettings, update: Partial<ClusterConf
   if (merged.maxDownTimeMs < merged.disconnectedAfterMs) {
     refuse("maxDownTimeMs", merged.maxDownTimeMs, `at least disconnectedAfterMs (${merged.disconnectedAfterMs})`);
   }
-  for (const [name, { min, max, values }] of ROWS) {
-    const value = merged[name];
-    if (min !== undefined && Number(value) < min) refuse(name, value, `at least ${min}`);
-    if (max !== undefined && Number(value) > max) refuse(name, value, `at most ${max}`);
-    if (values?.includes(String(value)) === false) refuse(name, value, `"${values.join('" or "')}"`);
-  }
+  const [wrong] = numbersOutOfRange(settingsToProto(merged));
+  if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
+  for (const [name, { values }] of ROWS)
+    if (values?.includes(String(merged[name])) === false) refuse(name, merged[name], `"${values.join('" or "')}"`);
   return merged;
 }
 
@@ -75,11 +80,22 @@ function refuse(field: string, value: string | number | boolean, allowed: string
   throw new RheaError("INVALID_ARGUMENT", `cluster config: ${field} is ${value}, allowed: ${allowed}`);
 }
 
-/** What PD wrote down earlier, with times that it would refuse today raised to what it takes: an earlier version allowed less. */
+/** Raises times that are too short to the least that is allowed: an earlier version allowed less. */
 export function raiseTimes<T extends Pick<ClusterConfig, "disconnectedAfterMs" | "maxDownTimeMs">>(written: T): T {
   const raised = (ms: number | null) => (ms === null ? null : Math.max(ms, MIN_DISCONNECTED_MS));
   const { disconnectedAfterMs, maxDownTimeMs } = written;
   return { ...written, disconnectedAfterMs: raised(disconnectedAfterMs), maxDownTimeMs: raised(maxDownTimeMs) };
+}
+
+/**
+ * Makes what PD wrote down earlier fit over `base`, which may have changed since. It must never be refused: without a leader nobody
+ * could correct it. A number out of range is forgotten, and stores count as down no sooner than as disconnected.
+ */
+export function fitWritten(base: ClusterSettings, written: ClusterConfig): ClusterConfig {
+  const forgotten = Object.fromEntries(numbersOutOfRange(written).map(({ name }) => [name, null]));
+  const kept = { ...raiseTimes(written), ...forgotten };
+  const { disconnectedAfterMs, maxDownTimeMs } = { ...base, ...presentIn(kept) };
+  return maxDownTimeMs < disconnectedAfterMs ? { ...kept, maxDownTimeMs: disconnectedAfterMs } : kept;
 }
 
 /** Adds an update to an earlier one: fields that are absent in `update` keep what `earlier` says. */

@@ -3,10 +3,10 @@ import { RheaError, seldomLogger, type Clock, type Logger, type Scheduler, type 
 import type { ClusterConfig, ErrorInit, RegionStats, StoreInit, StoreToPd } from "@rhea/proto";
 import {
   createCluster,
+  fitWritten,
   mergeSettings,
   mergeUpdates,
   peerById,
-  raiseTimes,
   regionFromProto,
   regionToProto,
   settingsToProto,
@@ -98,7 +98,7 @@ export class Coordinator {
     this.records = records;
     this.logger = logger;
     const heard = seldomLogger(logger, options.clock); // for what a store's reports can cause
-    this.#configUpdate = raiseTimes(persisted.config);
+    this.#configUpdate = fitWritten(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
     const nowMs = this.nowMs();
     this.#leadingSinceMs = nowMs;

@@ -261,6 +261,21 @@ describe("virtual cluster", () => {
     assert.deepEqual([disconnectedAfterMs, maxDownTimeMs], [6_000, 6_000]);
   });
 
+  it("takes no number that it could not read back, and leads whatever is written down", async () => {
+    const { world } = await VirtualCluster.settled(1, 1, {}, 0);
+    const wrapped = overWire(ClusterConfig, { maxDownTimeMs: -1 });
+    await assert.rejects(
+      world.leading.setConfig(wrapped),
+      /maxDownTimeMs is \d+, allowed: a whole number from 1000 to/,
+    );
+    const { regionMaxBytes } = world.leading.cluster.settings;
+    const written = { regionMaxBytes: 0, maxDownTimeMs: 0, disconnectedAfterMs: 9_000_000 };
+    world.metadata.set("config", ClusterConfig.encode(written).finish());
+    await world.restartPd();
+    const { settings } = world.leading.cluster;
+    assert.deepEqual([settings.regionMaxBytes, settings.maxDownTimeMs], [regionMaxBytes, 9_000_000]);
+  });
+
   it("has cancelled an operation for good when it says so, also for its next leader", async () => {
     const { world } = await VirtualCluster.settled(4, 1);
     const [region] = world.regions.values();

@@ -149,11 +149,15 @@ describe("commands", () => {
     assert.throws(() => run({}, { kind: CommandKind.CMD_MERGE_COMMIT }), { code: "VERSION_UNSUPPORTED" });
   });
 
-  it("one with fields of another kind is refused before the log", () => {
+  it("one with fields of another kind, or of a later version, is refused before the log", () => {
     const check = (init: CommandInit) => checkCommand(Command.decode(Command.encode(init).finish()), 0);
     check({ kind: CommandKind.CMD_DELETE, key });
     for (const foreign of [{ entries: [{ key }] }, { split: {} }, { verify: {} }, { quarantine: {} }])
       assert.throws(() => check({ kind: CommandKind.CMD_DELETE, key, ...foreign }), { code: "INVALID_ARGUMENT" });
+    for (const later of [{ ttlMs: 1 }, { extension: key }])
+      assert.throws(() => check({ kind: CommandKind.CMD_PUT, key, value: key, ...later }), {
+        code: "VERSION_UNSUPPORTED",
+      });
   });
 
   it("each row says truly which keys it reads, and whether it grows", () => {

@@ -208,6 +208,8 @@ export function checkCommand(command: Command, bytes: number): void {
   // They would be kept in memory and in every log, and count against no limit.
   if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields))
     throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
+  if (command.ttlMs !== 0 || command.extension.length > 0)
+    throw new RheaError("VERSION_UNSUPPORTED", "this store knows neither TTLs nor extensions of commands; upgrade it");
 }
 
 /** Throws VERSION_UNSUPPORTED where {@link decide} would. */

@@ -45,6 +45,8 @@ describe("loadConfig", () => {
     const error = refusal(() => load("name: a\nraft:\n  tickMs: 5\n"));
     assert.match(error.message, /^store\.yaml:3:11: "raft\.tickMs" must be a whole number in 10\.\.1000/);
     assert.deepEqual([error.details.line, error.details.column], [3, 11]);
+    assert.match(refusal(() => load("constructor: 1")).message, /^store\.yaml:1:1: unknown key "constructor"/);
+    assert.match(refusal(() => load("name: [*x]")).message, /^store\.yaml:1:7: .*alias/);
     assert.match(
       refusal(() => load("name: a\nengin: memory\n")).message,
       /^store\.yaml:2:1: unknown key "engin"; known: .*engine/,

@@ -174,6 +174,13 @@ function readFile(schema: ConfigSchema, file: { name: string; text: string }): M
   };
   const broken = document.errors[0];
   if (broken !== undefined) fail(broken.pos[0], broken.message.split("\n")[0] ?? "not YAML");
+  const valueOf = (node: Yaml.Node | null): unknown => {
+    try {
+      return isScalar(node) || isSeq(node) || isMap(node) ? node.toJS(document) : null;
+    } catch (cause) {
+      return fail(node?.range?.[0] ?? 0, RheaError.from(cause).message); // an alias without its anchor
+    }
+  };
   const found = new Map<string, ConfigValue>();
   const visit = (node: Yaml.Node | null, prefix: string): void => {
     if (!isMap(node)) {
@@ -185,12 +192,10 @@ function readFile(schema: ConfigSchema, file: { name: string; text: string }): M
       const keyNode = pair.key as Yaml.Node;
       const name = `${prefix}${prefix === "" ? "" : "."}${String(isScalar(keyNode) ? keyNode.value : "?")}`;
       const offset = keyNode.range?.[0] ?? 0;
-      const key = schema[name];
+      const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
       const valueNode = pair.value as Yaml.Node | null;
       if (key !== undefined) {
-        const raw: unknown =
-          isScalar(valueNode) || isSeq(valueNode) || isMap(valueNode) ? valueNode.toJS(document) : null;
-        const value = conform(key, raw);
+        const value = conform(key, valueOf(valueNode));
         if (value === undefined)
           fail(valueNode?.range?.[0] ?? offset, `"${name}" must be ${describe(key)}: ${key.doc}`);
         else found.set(name, value);

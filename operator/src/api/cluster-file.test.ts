@@ -46,6 +46,27 @@ describe("cluster file", () => {
       /^c\.yaml:5:23: spec\.stores\.replicas is "three": wanted a whole number from 1 to 99$/,
     ],
     [
+      "two users of one name",
+      `${HEAD}spec:\n  stores: { replicas: 3 }\n  users: [&a { name: a, grants: [{ prefix: a, access: read }] }, *a]\n`,
+      /^c\.yaml:6:10: spec\.users is .*: it has two items with the same name$/,
+    ],
+    [
+      "text that is not Unicode",
+      `${HEAD}spec: { image: "\\ud800" }\n`,
+      /^c\.yaml:4:16: this text is not valid Unicode/,
+    ],
+    [
+      "an alias inside its anchor",
+      `${HEAD}spec: &s { config: *s }\n`,
+      /^c\.yaml:4:20: \*s refers to a value that contains it$/,
+    ],
+    ["a tag that hides a value", `${HEAD}spec: { stores: !!omap [replicas: 3] }\n`, /spec\.stores is .*: wanted a map/],
+    [
+      "a negative quantity",
+      `${HEAD}spec:\n  stores: { replicas: 3, resources: { requests: { cpu: -1 } } }\n`,
+      /cpu is -1: wanted a quantity such as/,
+    ],
+    [
       "a number out of range",
       `${HEAD}spec:\n  stores: { replicas: 100 }\n`,
       /^c\.yaml:5:23: spec\.stores\.replicas is 100: wanted a whole number from 1 to 99$/,

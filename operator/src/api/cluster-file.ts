@@ -14,7 +14,12 @@ import { schemaIssues, type SpecIssue } from "./schema-check.js";
  */
 export function parseClusterFile(file: string, text: string, previous?: RheaCluster): RheaCluster {
   const lines = new LineCounter();
-  const documents = parseAllDocuments(text, { lineCounter: lines, uniqueKeys: true, prettyErrors: false });
+  const documents = parseAllDocuments(text, {
+    lineCounter: lines,
+    uniqueKeys: true,
+    prettyErrors: false,
+    resolveKnownTags: false,
+  });
   const [document, second] = [...documents];
   if (document === undefined) throw invalid(file, [{ line: 1, column: 1, message: "the file has no YAML document" }]);
   const place = (offset: number) => {
@@ -47,9 +52,15 @@ export function parseClusterFile(file: string, text: string, previous?: RheaClus
 
 function valueOf(document: Document.Parsed, refuse: (offset: number, message: string) => RheaError): unknown {
   visit(document, {
-    Alias: (_key, alias) => {
-      if (alias.resolve(document) !== undefined) return;
-      throw refuse(alias.range?.[0] ?? 0, `*${alias.source} refers to no earlier anchor: &${alias.source} is missing`);
+    Alias: (_key, alias, around) => {
+      const [target, offset] = [alias.resolve(document), alias.range?.[0] ?? 0];
+      if (target === undefined)
+        throw refuse(offset, `*${alias.source} refers to no earlier anchor: &${alias.source} is missing`);
+      if (around.includes(target)) throw refuse(offset, `*${alias.source} refers to a value that contains it`);
+    },
+    Scalar: (_key, { value, range }) => {
+      if (typeof value === "string" && !value.isWellFormed())
+        throw refuse(range?.[0] ?? 0, "this text is not valid Unicode: it has half of a surrogate pair");
     },
   });
   try {

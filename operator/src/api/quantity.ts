@@ -1,6 +1,5 @@
 const FACTORS: Readonly<Record<string, number>> = {
   "": 1,
-  m: 1e-3,
   k: 1e3,
   M: 1e6,
   G: 1e9,
@@ -23,6 +22,7 @@ export function quantityBytes(quantity: string): number {
  * checked its form, so anything else is NaN.
  */
 export function quantityValue(quantity: string | number): number {
-  const match = /^([0-9]+(?:\.[0-9]+)?)(m|k|M|G|T|Ki|Mi|Gi|Ti)?$/.exec(String(quantity));
-  return match === null ? Number.NaN : Number(match[1]) * (FACTORS[match[2] ?? ""] ?? Number.NaN);
+  const [, digits, suffix = ""] = /^([0-9]+(?:\.[0-9]+)?)(m|k|M|G|T|Ki|Mi|Gi|Ti)?$/.exec(String(quantity)) ?? [];
+  // 700 * 0.001 is more than 0.7.
+  return suffix === "m" ? Number(digits) / 1000 : Number(digits) * (FACTORS[suffix] ?? Number.NaN);
 }

@@ -192,6 +192,12 @@ const SPECS: Rows = [
     { stores: { resources: { requests: { memory: "1Gi" }, limits: { memory: "1G" } } } },
     "resources.requests.memory must not be above resources.limits.memory",
   ],
+  [
+    "a request that equals its limit",
+    undefined,
+    { pd: { resources: { requests: { cpu: "700m" }, limits: { cpu: "0.7" } } } },
+    ACCEPTED,
+  ],
   ["resources of PD", undefined, { pd: { resources: { requests: { cpu: "50m" }, limits: { cpu: 1 } } } }, ACCEPTED],
   [
     "a request of cpu above its limit for PD",

@@ -1,4 +1,4 @@
-import { Ajv, type ErrorObject, type ValidateFunction } from "ajv";
+import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
 import { API_VERSION, KIND, RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
 import { RHEA_STORE_SCHEMA, STORE_KIND } from "./gen/rhea-store.js";
 
@@ -18,6 +18,16 @@ const SHOWN_CHARS = 60;
 const DATE_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
 const isDateTime = (text: string) => DATE_TIME.test(text) && !Number.isNaN(Date.parse(text));
 const FORMATS = { "date-time": isDateTime, int32: true, int64: true } as const;
+
+/** The API server refuses two items of such a list that have the same key. */
+const UNIQUE_KEYS: KeywordDefinition = {
+  keyword: "x-kubernetes-list-map-keys",
+  type: "array",
+  error: { message: "has two items with the same name" },
+  errors: false,
+  validate: (keys: readonly string[], items: readonly (Schema | null)[]) =>
+    new Set(items.map((item) => JSON.stringify(keys.map((key) => item?.[key])))).size === items.length,
+};
 
 const metadata = (maxLength: number): Schema => ({
   type: "object",
@@ -60,7 +70,7 @@ function close(node: Schema): Schema {
   if (node["items"] !== undefined) result["items"] = close(node["items"] as Schema);
   if (node["x-kubernetes-int-or-string"] === true) {
     delete result["anyOf"];
-    result["type"] = ["integer", "string"];
+    Object.assign(result, { type: ["integer", "string"], minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
   }
   return result;
 }
@@ -69,7 +79,8 @@ function close(node: Schema): Schema {
 function checkOf(schema: Schema): (object: unknown) => readonly SpecIssue[] {
   let check: ValidateFunction | undefined;
   return (object) => {
-    check ??= new Ajv({ strict: false, allErrors: true, verbose: true, formats: FORMATS }).compile(schema);
+    const options = { strict: false, allErrors: true, verbose: true, formats: FORMATS };
+    check ??= new Ajv(options).addKeyword(UNIQUE_KEYS).compile(schema);
     return check(object) ? [] : (check.errors ?? []).map(toIssue);
   };
 }
@@ -128,10 +139,10 @@ function wanted(type: string, schema: Schema | undefined): string {
     boolean: "true or false",
     string: "text",
     array: "a list",
-    "integer,string": "a whole number or text",
   };
   const low = schema?.["minimum"];
   const high = schema?.["maximum"];
+  if (schema?.["x-kubernetes-int-or-string"] === true) return "a quantity such as 2, 500m or 1Gi";
   const word = schema?.["type"] === "integer" ? "a whole number" : (words[type] ?? `a ${type}`);
   if (typeof low === "number" && typeof high === "number") return `${word} from ${low} to ${high}`;
   const allowed = schema?.["enum"];

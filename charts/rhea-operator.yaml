@@ -378,12 +378,12 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .requests.cpu
-                      message: resources.requests.cpu must not be above resources.limits.cpu
+                      message: resources.requests.cpu must not exceed resources.limits.cpu
                       rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.cpu)
                         || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu)))
                         <= 0'
                     - fieldPath: .requests.memory
-                      message: resources.requests.memory must not be above resources.limits.memory
+                      message: resources.requests.memory must not exceed resources.limits.memory
                       rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.memory)
                         || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
@@ -667,12 +667,12 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .requests.cpu
-                      message: resources.requests.cpu must not be above resources.limits.cpu
+                      message: resources.requests.cpu must not exceed resources.limits.cpu
                       rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.cpu)
                         || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu)))
                         <= 0'
                     - fieldPath: .requests.memory
-                      message: resources.requests.memory must not be above resources.limits.memory
+                      message: resources.requests.memory must not exceed resources.limits.memory
                       rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.memory)
                         || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
@@ -759,38 +759,37 @@ spec:
                   rule: '(has(self.engine) ? self.engine : ''leveldb'') == (has(oldSelf.engine)
                     ? oldSelf.engine : ''leveldb'')'
                 - fieldPath: .replicas
-                  message: 'stores.replicas is only the start while stores.autoscale
-                    decides the number of stores: change autoscale.minReplicas or
-                    autoscale.maxReplicas, or remove autoscale first'
+                  message: 'stores.replicas cannot be changed while stores.autoscale
+                    is set: change autoscale.minReplicas or autoscale.maxReplicas,
+                    or remove autoscale first'
                   rule: '!has(self.autoscale) || !has(oldSelf.autoscale) || self.replicas
                     == oldSelf.replicas'
                 - fieldPath: .storage.size
-                  message: 'stores.storage.size only grows (default 10Gi): a volume
-                    cannot shrink'
+                  message: 'stores.storage.size can only be increased (default 10Gi):
+                    a volume cannot shrink'
                   rule: 'quantity(has(self.storage) && has(self.storage.size) ? self.storage.size
                     : ''10Gi'').compareTo(quantity(has(oldSelf.storage) && has(oldSelf.storage.size)
                     ? oldSelf.storage.size : ''10Gi'')) >= 0'
                 - fieldPath: .storage.className
-                  message: 'stores.storage.className is immutable: a volume stays
-                    in its StorageClass'
+                  message: 'stores.storage.className is immutable: a volume cannot
+                    change its StorageClass'
                   rule: '(has(self.storage) && has(self.storage.className) ? self.storage.className
                     : '''') == (has(oldSelf.storage) && has(oldSelf.storage.className)
                     ? oldSelf.storage.className : '''')'
                 - fieldPath: .logStorage
-                  message: 'stores.logStorage can neither be added nor removed: a
-                    store finds its log where it began; create another cluster and
-                    copy the data'
+                  message: 'stores.logStorage cannot be added or removed: a store''s
+                    log cannot be moved; create another cluster and copy the data'
                   rule: has(self.logStorage) == has(oldSelf.logStorage)
                 - fieldPath: .logStorage.size
-                  message: 'stores.logStorage.size only grows (default 10Gi): a volume
-                    cannot shrink'
+                  message: 'stores.logStorage.size can only be increased (default
+                    10Gi): a volume cannot shrink'
                   rule: 'quantity(has(self.logStorage) && has(self.logStorage.size)
                     ? self.logStorage.size : ''10Gi'').compareTo(quantity(has(oldSelf.logStorage)
                     && has(oldSelf.logStorage.size) ? oldSelf.logStorage.size : ''10Gi''))
                     >= 0'
                 - fieldPath: .logStorage.className
-                  message: 'stores.logStorage.className is immutable: a volume stays
-                    in its StorageClass'
+                  message: 'stores.logStorage.className is immutable: a volume cannot
+                    change its StorageClass'
                   rule: '(has(self.logStorage) && has(self.logStorage.className) ?
                     self.logStorage.className : '''') == (has(oldSelf.logStorage)
                     && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className
@@ -825,8 +824,7 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .issuerSecret
-                  message: 'tls.issuerSecret has no meaning without TLS: remove it
-                    or tls.enabled: false'
+                  message: 'tls.issuerSecret requires TLS: remove it, or enable TLS'
                   rule: '!has(self.issuerSecret) || !has(self.enabled) || self.enabled'
               users:
                 description: Applications with access to only some keys. Each gets
@@ -888,13 +886,12 @@ spec:
             x-kubernetes-validations:
             - fieldPath: .stores.replicas
               message: 'stores.replicas must be at least regions.replicas (default
-                3): every region has that many peers, each on a store of its own'
+                3): each peer of a region needs its own store'
               rule: 'self.stores.replicas >= (has(self.regions) && has(self.regions.replicas)
                 ? self.regions.replicas : 3)'
             - fieldPath: .stores.autoscale.minReplicas
               message: 'stores.autoscale.minReplicas must be at least regions.replicas
-                (default 3): every region has that many peers, each on a store of
-                its own'
+                (default 3): each peer of a region needs its own store'
               rule: '!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas)
                 || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas)
                 ? self.regions.replicas : 3)'
@@ -906,15 +903,14 @@ spec:
                 : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas
                 : 3))'
             - fieldPath: .image
-              message: 'version and image exclude each other: image is a full reference
-                with a tag or digest of its own'
+              message: 'version and image are mutually exclusive: image already includes
+                a tag or digest'
               rule: '!(has(self.version) && has(self.image))'
             - fieldPath: .pause
-              message: 'pause says until when and why for mode: Paused: set the mode,
-                or remove pause'
+              message: 'pause requires mode Paused: set the mode, or remove pause'
               rule: '!has(self.pause) || (has(self.mode) && self.mode == ''Paused'')'
             - fieldPath: .users
-              message: 'users need TLS: a user is known by its certificate'
+              message: 'users require TLS: users are identified by their certificates'
               rule: '!has(self.users) || self.users.size() == 0 || !has(self.tls)
                 || !has(self.tls.enabled) || self.tls.enabled'
             - fieldPath: .tls.enabled
@@ -924,14 +920,15 @@ spec:
                 true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled
                 : true)'
             - fieldPath: .pd.storage.size
-              message: 'pd.storage.size only grows (default 1Gi): a volume cannot
-                shrink'
+              message: 'pd.storage.size can only be increased (default 1Gi): a volume
+                cannot shrink'
               rule: 'quantity(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.size)
                 ? self.pd.storage.size : ''1Gi'').compareTo(quantity(has(oldSelf.pd)
                 && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.size) ? oldSelf.pd.storage.size
                 : ''1Gi'')) >= 0'
             - fieldPath: .pd.storage.className
-              message: 'pd.storage.className is immutable: a volume stays in its StorageClass'
+              message: 'pd.storage.className is immutable: a volume cannot change
+                its StorageClass'
               rule: '(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className)
                 ? self.pd.storage.className : '''') == (has(oldSelf.pd) && has(oldSelf.pd.storage)
                 && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className
@@ -1075,8 +1072,8 @@ spec:
                 description: Image assigned to pods. Empty until known.
                 type: string
               observedGeneration:
-                description: The metadata.generation that this status reflects. Defaults
-                  to -1.
+                description: The metadata.generation that this status reflects; -1
+                  until the operator has seen the cluster.
                 format: int64
                 type: integer
               pd:
@@ -1365,8 +1362,8 @@ spec:
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: 'clusterName is immutable: a store belongs to one cluster
-                    for ever'
+                - message: 'clusterName is immutable: a store cannot move to another
+                    cluster'
                   rule: self == oldSelf
               drain:
                 description: Drains this store and replaces it with a new one. Set
@@ -1725,4 +1722,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 6ed0663b9ab6715f8c0438762a18d1c141918ef554423c4f56e140a6aae55b28
+# checksum: c9dfb5033a6bbbd3c4ed5583f2ed5b03e8aa92b1caa8139cfbe53a98ba510c2f

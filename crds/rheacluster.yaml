@@ -83,31 +83,31 @@ spec:
               required: [stores]
               x-kubernetes-validations:
                 - rule: "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)"
-                  message: "stores.replicas must be at least regions.replicas (default 3): every region has that many peers, each on a store of its own"
+                  message: "stores.replicas must be at least regions.replicas (default 3): each peer of a region needs its own store"
                   fieldPath: .stores.replicas
                 - rule: "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)"
-                  message: "stores.autoscale.minReplicas must be at least regions.replicas (default 3): every region has that many peers, each on a store of its own"
+                  message: "stores.autoscale.minReplicas must be at least regions.replicas (default 3): each peer of a region needs its own store"
                   fieldPath: .stores.autoscale.minReplicas
                 - rule: "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3))"
                   message: "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas)"
                   fieldPath: .stores.autoscale.maxReplicas
                 - rule: "!(has(self.version) && has(self.image))"
-                  message: "version and image exclude each other: image is a full reference with a tag or digest of its own"
+                  message: "version and image are mutually exclusive: image already includes a tag or digest"
                   fieldPath: .image
                 - rule: "!has(self.pause) || (has(self.mode) && self.mode == 'Paused')"
-                  message: "pause says until when and why for mode: Paused: set the mode, or remove pause"
+                  message: "pause requires mode Paused: set the mode, or remove pause"
                   fieldPath: .pause
                 - rule: "!has(self.users) || self.users.size() == 0 || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled"
-                  message: "users need TLS: a user is known by its certificate"
+                  message: "users require TLS: users are identified by their certificates"
                   fieldPath: .users
                 - rule: "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)"
                   message: "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data"
                   fieldPath: .tls.enabled
                 - rule: "quantity(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.size) ? self.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.size) ? oldSelf.pd.storage.size : '1Gi')) >= 0"
-                  message: "pd.storage.size only grows (default 1Gi): a volume cannot shrink"
+                  message: "pd.storage.size can only be increased (default 1Gi): a volume cannot shrink"
                   fieldPath: .pd.storage.size
                 - rule: "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')"
-                  message: "pd.storage.className is immutable: a volume stays in its StorageClass"
+                  message: "pd.storage.className is immutable: a volume cannot change its StorageClass"
                   fieldPath: .pd.storage.className
               properties:
                 version:
@@ -168,10 +168,10 @@ spec:
                       type: object
                       x-kubernetes-validations: &resource-rules
                         - rule: "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0"
-                          message: "resources.requests.cpu must not be above resources.limits.cpu"
+                          message: "resources.requests.cpu must not exceed resources.limits.cpu"
                           fieldPath: .requests.cpu
                         - rule: "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0"
-                          message: "resources.requests.memory must not be above resources.limits.memory"
+                          message: "resources.requests.memory must not exceed resources.limits.memory"
                           fieldPath: .requests.memory
                       properties: &resources
                         requests:
@@ -275,22 +275,22 @@ spec:
                       message: "stores.engine is immutable: create another cluster and copy the data"
                       fieldPath: .engine
                     - rule: "!has(self.autoscale) || !has(oldSelf.autoscale) || self.replicas == oldSelf.replicas"
-                      message: "stores.replicas is only the start while stores.autoscale decides the number of stores: change autoscale.minReplicas or autoscale.maxReplicas, or remove autoscale first"
+                      message: "stores.replicas cannot be changed while stores.autoscale is set: change autoscale.minReplicas or autoscale.maxReplicas, or remove autoscale first"
                       fieldPath: .replicas
                     - rule: "quantity(has(self.storage) && has(self.storage.size) ? self.storage.size : '10Gi').compareTo(quantity(has(oldSelf.storage) && has(oldSelf.storage.size) ? oldSelf.storage.size : '10Gi')) >= 0"
-                      message: "stores.storage.size only grows (default 10Gi): a volume cannot shrink"
+                      message: "stores.storage.size can only be increased (default 10Gi): a volume cannot shrink"
                       fieldPath: .storage.size
                     - rule: "(has(self.storage) && has(self.storage.className) ? self.storage.className : '') == (has(oldSelf.storage) && has(oldSelf.storage.className) ? oldSelf.storage.className : '')"
-                      message: "stores.storage.className is immutable: a volume stays in its StorageClass"
+                      message: "stores.storage.className is immutable: a volume cannot change its StorageClass"
                       fieldPath: .storage.className
                     - rule: "has(self.logStorage) == has(oldSelf.logStorage)"
-                      message: "stores.logStorage can neither be added nor removed: a store finds its log where it began; create another cluster and copy the data"
+                      message: "stores.logStorage cannot be added or removed: a store's log cannot be moved; create another cluster and copy the data"
                       fieldPath: .logStorage
                     - rule: "quantity(has(self.logStorage) && has(self.logStorage.size) ? self.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.logStorage) && has(oldSelf.logStorage.size) ? oldSelf.logStorage.size : '10Gi')) >= 0"
-                      message: "stores.logStorage.size only grows (default 10Gi): a volume cannot shrink"
+                      message: "stores.logStorage.size can only be increased (default 10Gi): a volume cannot shrink"
                       fieldPath: .logStorage.size
                     - rule: "(has(self.logStorage) && has(self.logStorage.className) ? self.logStorage.className : '') == (has(oldSelf.logStorage) && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className : '')"
-                      message: "stores.logStorage.className is immutable: a volume stays in its StorageClass"
+                      message: "stores.logStorage.className is immutable: a volume cannot change its StorageClass"
                       fieldPath: .logStorage.className
                   properties:
                     replicas:
@@ -517,7 +517,7 @@ spec:
                   type: object
                   x-kubernetes-validations:
                     - rule: "!has(self.issuerSecret) || !has(self.enabled) || self.enabled"
-                      message: "tls.issuerSecret has no meaning without TLS: remove it or tls.enabled: false"
+                      message: "tls.issuerSecret requires TLS: remove it, or enable TLS"
                       fieldPath: .issuerSecret
                   properties:
                     enabled:
@@ -594,7 +594,7 @@ spec:
               default: { observedGeneration: -1 }
               properties:
                 observedGeneration:
-                  description: The metadata.generation that this status reflects. Defaults to -1.
+                  description: The metadata.generation that this status reflects; -1 until the operator has seen the cluster.
                   type: integer
                   format: int64
                 conditions:

@@ -79,7 +79,7 @@ spec:
                   maxLength: 40
                   x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: "clusterName is immutable: a store belongs to one cluster for ever"
+                      message: "clusterName is immutable: a store cannot move to another cluster"
                 ordinal:
                   description: Ordinal of the store within its cluster. Ordinals are never reused. Immutable.
                   type: integer

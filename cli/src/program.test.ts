@@ -123,7 +123,7 @@ describe("rheactl", () => {
 
   it("ends with 1 and one line on stderr when a key is absent", async () => {
     const { code, out, err } = await rheactl(["get", "nobody"]);
-    assert.deepEqual([code, out, err], [1, "", 'error NOT_FOUND: key "nobody": it is absent\n']);
+    assert.deepEqual([code, out, err], [1, "", 'error NOT_FOUND: key "nobody" does not exist\n']);
   });
 
   it("takes exit codes from the error table", async () => {
@@ -161,7 +161,7 @@ describe("rheactl", () => {
     const { code, err } = await rheactl(["drain", "three"]);
     assert.deepEqual(
       [code, err],
-      [1, "error NOT_FOUND: store three: PD knows none of this name or id: see rheactl stores\n"],
+      [1, "error NOT_FOUND: store three: no store has this name or id: see rheactl stores\n"],
     );
   });
 

@@ -58,7 +58,7 @@ export async function get(
 ): Promise<void> {
   const client = await context.client();
   const value = await client.get(key, { readOnlySafe: options.stale !== true });
-  if (value === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)}: it is absent`);
+  if (value === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
   const isBase64 = options.base64 === true;
   const text = isBase64 ? `${value.toString("base64")}\n` : Buffer.concat([value, Buffer.from("\n")]);
   await printText(context, { key, ...jsonBytes("value", value, isBase64) }, text);

@@ -33,5 +33,5 @@ async function knownStore(context: CommandContext, text: string, advice: string)
   const lostLast = (await admin.stores()).toSorted((a, b) => Number(a.diskLost) - Number(b.diskLost));
   for (const { store } of lostLast)
     if (store !== null && (store.name === text || String(store.storeId) === text)) return store;
-  throw new RheaError("NOT_FOUND", `store ${text}: PD knows none of this name or id: ${advice}`);
+  throw new RheaError("NOT_FOUND", `store ${text}: no store has this name or id: ${advice}`);
 }

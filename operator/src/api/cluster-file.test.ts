@@ -156,9 +156,14 @@ describe("cluster file", () => {
       "a smaller size",
       ", storage: { size: 2Gi }",
       ", storage: { size: 1500Mi }",
-      /^c\.yaml:5:43: stores\.storage\.size only grows/,
+      /^c\.yaml:5:43: stores\.storage\.size can only be increased/,
     ],
-    ["a large size taken away", ", storage: { size: 20Gi }", "", /^c\.yaml:5:3: stores\.storage\.size only grows/],
+    [
+      "a large size taken away",
+      ", storage: { size: 20Gi }",
+      "",
+      /^c\.yaml:5:3: stores\.storage\.size can only be increased/,
+    ],
     ["nothing when the size grows", ", storage: { size: 2Gi }", ", storage: { size: 3G }", /^accepted$/],
     ["nothing when the default engine is spelled out", "", ", engine: leveldb", /^accepted$/],
   ];

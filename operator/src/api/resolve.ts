@@ -103,7 +103,7 @@ export interface ResolveOptions {
   readonly defaultImage?: string;
 }
 
-/** Fills in the defaults of the CRD's descriptions (README.md of the design, "Defaults"). */
+/** Fills in the defaults of the CRD's descriptions. */
 export function resolveCluster(
   cluster: RheaCluster,
   generation: number,

@@ -6,7 +6,7 @@ import type { RawNode } from "./raw-node.js";
 import { Group, type GroupOptions, type Member } from "./testing/group.js";
 import type { ConfChangeSingle, Entry, Message, PeerId } from "./types.js";
 
-/** Is one thing that happens to a group. */
+/** One thing that happens to a group. */
 type Step =
   | { readonly kind: "tick" | "propose" | "campaign" | "restart" | "forget" | "cut" | "read"; readonly id: PeerId }
   | { readonly kind: "work" | "handOut" | "store" | "apply"; readonly id: PeerId }
@@ -37,7 +37,7 @@ class Watch {
   readonly #leaders = new Map<number, RawNode>();
   readonly #committed = new Map<number, string>();
   readonly #terms = new Map<PeerId, { term: number; vote: PeerId }>();
-  /** Is the highest index that any peer has reported as committed so far. */
+  /** The highest index that any peer has reported as committed so far. */
   highestCommitted = 0;
 
   check(group: Group): void {

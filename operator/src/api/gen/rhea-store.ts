@@ -59,7 +59,7 @@ export const STORE_CEL_RULES: readonly CelRule[] = [
   {
     "path": "spec.clusterName",
     "rule": "self == oldSelf",
-    "message": "clusterName is immutable: a store belongs to one cluster for ever"
+    "message": "clusterName is immutable: a store cannot move to another cluster"
   },
   {
     "path": "spec.ordinal",
@@ -109,7 +109,7 @@ export const RHEA_STORE_SCHEMA: Readonly<Record<string, unknown>> = {
           "x-kubernetes-validations": [
             {
               "rule": "self == oldSelf",
-              "message": "clusterName is immutable: a store belongs to one cluster for ever"
+              "message": "clusterName is immutable: a store cannot move to another cluster"
             }
           ]
         },

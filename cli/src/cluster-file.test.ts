@@ -24,7 +24,7 @@ describe("cluster file", () => {
   it("is found upwards from the working directory", () => {
     place(at("work"), '{"clusterId": 7, "pd": ["127.0.0.1:7400"], "stores": ["127.0.0.1:7410"]}');
     place(at("project"), '{"clusterId": 8, "pd": ["127.0.0.1:1"]}');
-    const { pd, stores, clusterId } = search({ env: { RHEA_PD: "other:1" } });
+    const { pd, stores, clusterId } = search({ env: { RHEA_PD: "" } });
     assert.deepEqual([pd, stores, clusterId], [["127.0.0.1:7400"], ["127.0.0.1:7410"], 7]);
   });
 
@@ -79,9 +79,11 @@ describe("cluster file", () => {
     assert.throws(() => search({ env: { RHEA_CLUSTER_FILE: missing } }), { message: /RHEA_CLUSTER_FILE.*nowhere/ });
   });
 
-  it("is replaced by RHEA_PD where there is none", () => {
-    assert.deepEqual(search({ env: { RHEA_PD: "a:1,b:2" } }).pd, ["a:1", "b:2"]);
+  it("is not looked for where RHEA_PD names a cluster", () => {
     assert.throws(() => search(), { code: "INVALID_ARGUMENT", message: /npm start.*RHEA_PD.*--pd/ });
+    place(at("work"), '{"clusterId": 7, "pd": ["127.0.0.1:7400"]}');
+    const { pd, clusterId } = search({ env: { RHEA_PD: "a:1,b:2" } });
+    assert.deepEqual([pd, clusterId], [["a:1", "b:2"], undefined]);
   });
 
   it("is refused with its path when it is broken", () => {

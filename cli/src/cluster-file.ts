@@ -1,4 +1,4 @@
-/** Finds the cluster: by flag, by a cluster.json (that of a mounted Secret, or what `npm start` leaves in its data directory), else by RHEA_PD. */
+/** Finds the cluster: by flag, by variable, or by a cluster.json (that of a mounted Secret, or what `npm start` leaves in its data directory). */
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { RheaError, tlsFiles, type TlsFiles } from "@rhea/common";
@@ -148,8 +148,8 @@ function upwards(from: string): string[] {
 }
 
 /**
- * Order: `--pd`; `--cluster-file`; `--data-dir`; RHEA_CLUSTER_FILE; `.rhea/cluster.json` in the working directory, its parents and the project;
- * RHEA_PD (with RHEA_CLUSTER_ID). A given `--cluster-id` wins over any source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when nothing is found, INVALID_CONFIG for a broken file.
+ * Order: `--pd`; `--cluster-file`; `--data-dir`; RHEA_CLUSTER_FILE; RHEA_PD (with RHEA_CLUSTER_ID); `.rhea/cluster.json` in the working directory, its
+ * parents and the project. A given `--cluster-id` wins over any source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when nothing is found, INVALID_CONFIG for a broken file.
  */
 export function findCluster(search: ClusterSearch): FoundCluster {
   const tls = givenTls(search);
@@ -172,14 +172,14 @@ export function findCluster(search: ClusterSearch): FoundCluster {
   }
   const { RHEA_CLUSTER_FILE: namedFile = "" } = search.env;
   if (namedFile !== "") return withId(readNamedFile(resolve(search.cwd, namedFile), "RHEA_CLUSTER_FILE"));
+  const { RHEA_PD: pd = "", RHEA_CLUSTER_ID: id = "" } = search.env;
+  if (pd !== "") {
+    const clusterId = id === "" ? undefined : Number(id);
+    return withId({ pd: splitAddresses(pd, "RHEA_PD"), stores: [], clusterId, source: "RHEA_PD" });
+  }
   for (const directory of [...upwards(search.cwd), search.projectRoot]) {
     const found = readClusterFile(join(directory, DATA_DIR, FILE));
     if (found !== undefined) return withId(found);
-  }
-  const { RHEA_PD: pd, RHEA_CLUSTER_ID: id } = search.env;
-  if (pd !== undefined) {
-    const clusterId = id === undefined || id === "" ? undefined : Number(id);
-    return withId({ pd: splitAddresses(pd, "RHEA_PD"), stores: [], clusterId, source: "RHEA_PD" });
   }
   throw new RheaError(
     "INVALID_ARGUMENT",

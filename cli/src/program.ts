@@ -63,7 +63,7 @@ async function runCommand(
 
 function buildProgram(cli: CliEnvironment): Command {
   const program = createProgram("rheactl", "Reads, writes and administers a Rhea cluster.")
-    .option("--pd <addresses>", "PD members, host:port[,host:port]; default: the cluster of npm start, else RHEA_PD")
+    .option("--pd <addresses>", "PD members, host:port[,host:port]; default: RHEA_PD, else the cluster of npm start")
     .option("--cluster-file <path>", "a cluster.json, as in the Secret NAME-client; default: RHEA_CLUSTER_FILE")
     .option("--data-dir <dir>", "data directory of npm start, if it is not found automatically")
     .option("--cluster-id <id>", "expected cluster id; default: any")

@@ -91,7 +91,7 @@ module.exports = {
       name: "core-is-pure",
       comment: "raft/src/core is inputs in, effects out: it sees itself and the errors of common.",
       severity: "error",
-      from: { path: "^raft/src/core/", pathNot: "\\.test\\.ts$" },
+      from: { path: "^raft/src/core/", pathNot: ["\\.test\\.ts$", "/testing/"] },
       to: { pathNot: ["^raft/src/core/", "^common/src/index\\.ts$"] },
     },
     {

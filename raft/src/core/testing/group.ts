@@ -2,6 +2,7 @@
  * testing: a group of peers over a network that delivers, loses and reorders only as a test says. Tests of raft/core use it; it is
  * no part of the library. Peers run in either mode over `MemoryStorage`, which survives `restart`.
  */
+import { createRandom } from "@rhea/testkit";
 import {
   confChangeOfEntry,
   EMPTY_CONF_STATE,
@@ -227,8 +228,7 @@ export class Group {
     const options = { ...this.#options, ...this.#each(id) };
     // A fixed sequence per peer, so that a run can be repeated; equal timeouts for ever would let a peer that cannot win elections
     // keep those that could from trying.
-    let state = id;
-    const random = (n: number): number => (state = (state * 48271) % 2147483647) % n;
+    const { int: random } = createRandom(id);
     return new RawNode({ electionTick: 10, heartbeatTick: 1, random, ...options, id, storage, applied });
   }
 }

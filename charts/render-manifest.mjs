@@ -31,7 +31,10 @@ function render() {
     ["template", "rhea", join(here, "rhea"), "--namespace", NAMESPACE, "--no-hooks", "--kube-version", "1.34.0"],
     { encoding: "utf8", maxBuffer: 2 ** 26 },
   );
-  if (helm.status !== 0) throw new Error(`helm is needed, and failed: ${helm.error?.message ?? helm.stderr}`);
+  if (helm.status !== 0) {
+    console.error(`cannot render the chart: install helm 3 and run this again (${helm.error?.message ?? helm.stderr})`);
+    process.exit(1);
+  }
   return HEAD + helm.stdout.replace(OF_HELM, "").replace(KEEP, "");
 }
 

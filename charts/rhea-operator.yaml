@@ -1722,4 +1722,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: c9dfb5033a6bbbd3c4ed5583f2ed5b03e8aa92b1caa8139cfbe53a98ba510c2f
+# checksum: a05b9b31c1f097d88cb9eb0c5cc9ad7608096f43de1c53b6f81e82e20dbb3c1e

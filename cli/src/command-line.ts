@@ -43,6 +43,7 @@ export async function runProgram(program: Command, args: readonly string[], cli:
       return ERROR_CODES.INVALID_ARGUMENT.exit;
     }
     const advice = `see ${program.name().replace("-", " ")} --help`;
-    return fail(cli, new RheaError("INVALID_ARGUMENT", `${thrown.message.replace(/^error: /, "")}: ${advice}`));
+    const what = thrown.message.replace(/^error: |\.$/g, "").replace("\n(Did", " (did");
+    return fail(cli, new RheaError("INVALID_ARGUMENT", `${what}: ${advice}`));
   }
 }

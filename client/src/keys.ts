@@ -35,7 +35,7 @@ function toBytes(input: Key | Value, what: string): Buffer {
 /** Encodes a key. Throws KEY_TOO_LARGE where it is empty or too long. */
 export function encodeKey(key: Key): Buffer {
   const bytes = toBytes(key, "key");
-  if (bytes.length === 0) throw new RheaError("KEY_TOO_LARGE", "key: it is empty, 1 to 4,096 bytes are allowed");
+  if (bytes.length === 0) throw new RheaError("KEY_TOO_LARGE", "the key is empty: keys must have 1 to 4,096 bytes");
   if (bytes.length > LIMITS.keyBytes) {
     throw new RheaError(
       "KEY_TOO_LARGE",

@@ -244,7 +244,7 @@ describe("kubectl rhea", () => {
   });
 
   it("says that nothing needs recovery while every region has a quorum", async () => {
-    assert.match((await plugin(["recover", "demo"])).out, /every one of its 1 regions has a quorum/);
+    assert.match((await plugin(["recover", "demo"])).out, /every region has a quorum \(1 in total\)/);
   });
 
   it("collects a report with the logs of runs before, and without secrets", async () => {

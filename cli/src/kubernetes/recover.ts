@@ -18,7 +18,7 @@ export async function previewRecovery({ kube, cli }: PluginContext, name: string
   if (regions.noQuorum === 0) {
     await write(
       cli.stdout,
-      `${name}: every one of its ${regions.total} regions has a quorum: there is nothing to recover\n`,
+      `${name}: every region has a quorum (${regions.total} in total): there is nothing to recover\n`,
     );
     return;
   }

@@ -163,7 +163,11 @@ export class PdClient {
     const errors = [...strangers.values()];
     const mismatch = errors.find(({ code }) => code === "CLUSTER_MISMATCH");
     const said = [...strangers].map(([address, { message }]) => `${address}: ${message}`).join("; ");
-    return new RheaError(mismatch?.code ?? "VERSION_UNSUPPORTED", `${path}: ${said}`, { cause: mismatch ?? errors[0] });
+    const advice =
+      mismatch === undefined ? ": check that this is PD's address, and that PD is not an older version" : "";
+    return new RheaError(mismatch?.code ?? "VERSION_UNSUPPORTED", `${path}: ${said}${advice}`, {
+      cause: mismatch ?? errors[0],
+    });
   }
 
   #outOfTime(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {

@@ -91,7 +91,7 @@ describe("autoscaling", () => {
   it("only says what it would do in mode Plan", () => {
     const decided = plan(cluster(3, 11), scaled({ mode: "Plan" }), NOW);
     assert.deepEqual(decided.actions, []);
-    assert.match(messageOf(decided), /4 stores are wanted; .*no action taken/);
+    assert.match(messageOf(decided), /4 stores desired; .*no action taken/);
   });
 
   it("forgets nothing and changes nothing while the cluster is paused", () => {

@@ -45,7 +45,7 @@ export function decideScaling(context: Context): Scaling {
   const load = `${peers} peers on ${before} stores, target ${autoscale.targetRegionsPerStore} per store`;
   const stay = (message: string): Scaling => ({ wanted: before, memory, regionsPerStore, message });
   const change = (wanted: number, why: string): Scaling => {
-    const message = `${load}: ${wanted} stores are wanted; ${why}`;
+    const message = `${load}: ${wanted} stores desired; ${why}`;
     if (autoscale.mode === "Plan") return stay(`${message}; autoscale.mode is Plan: no action taken`);
     if (desired.mode !== "Reconcile") return { ...stay(message), wanted };
     return { wanted, memory: { wanted, lastScaleMs: now }, regionsPerStore, message };

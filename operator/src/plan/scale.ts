@@ -15,7 +15,7 @@ export function planScale(context: Context, wanted: number): PlanPart {
   const { view, observed } = context;
   const members = context.stores.filter(isMember);
   const missing = wanted - members.length;
-  const goal = `${wanted} stores are wanted and ${members.length} are members`;
+  const goal = `${wanted} stores desired, ${members.length} present`;
   if (view === undefined) {
     // Without PD's view stores are only made where there cannot be a view: before the cluster's first start.
     const isNew = [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);

@@ -111,7 +111,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
       ...(regions === undefined
         ? []
         : [
-            `${regions.total} regions, ${regions.underReplicated} under-replicated, ${regions.noQuorum} without a quorum`,
+            `${regions.total} ${regions.total === 1 ? "region" : "regions"}, ${regions.underReplicated} under-replicated, ${regions.noQuorum} without a quorum`,
           ]),
     ].join("; "),
   };

@@ -39,7 +39,7 @@ export function renderHints(
   const where = dataDir === undefined ? "" : ` --data-dir ${dataDir}`;
   const rheactl = `./rheactl${where}`;
   const first = `  ${rheactl} put a 1 && ${rheactl} get a`;
-  const found = `clients reach it at PD ${status.pd.join(", ")}; data, logs and settings are in ${status.dataDir}`;
+  const found = `PD address: ${status.pd.join(", ")}; data, logs and settings are in ${status.dataDir}`;
   const start = where === "" ? "npm start" : `npm start --${where}`;
   const alone = `it keeps running without an operator: ${start} attaches one, npm start --${where} --stop stops it`;
   if (file === undefined) return [found, alone, "", "to try:", first];

@@ -2,6 +2,18 @@
  * What a Rhea process takes from outside: clock, timers, randomness and a file-level disk.
  * Real implementations live in `env-node/`, virtual ones in the simulator; nothing else may touch the platform.
  */
+import type { Logger } from "./logger.js";
+import type { Net } from "./net.js";
+
+/** All that a process takes from outside. A part of it that needs less picks what it needs. */
+export interface Environment {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly rng: Rng;
+  readonly disk: Disk;
+  readonly net: Net;
+  readonly logger: Logger;
+}
 
 export interface Clock {
   /** Returns milliseconds (fractional) since an arbitrary start; never goes back, keeps counting through wall-clock jumps. */

@@ -29,7 +29,7 @@ export { withClosers } from "./closers.js";
 export type { Closers } from "./closers.js";
 export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
-export type { Clock, Disk, DiskFile, DiskStat, Rng, Scheduler, TimerHandle } from "./env.js";
+export type { Clock, Disk, DiskFile, DiskStat, Environment, Rng, Scheduler, TimerHandle } from "./env.js";
 export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream, StreamListener, TlsFiles } from "./net.js";
 export { MEMBER_ENVIRONMENT } from "./member-environment.js";
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";

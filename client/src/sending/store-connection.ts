@@ -5,11 +5,9 @@
 import {
   RheaError,
   isUnknownCall,
-  type Clock,
-  type Net,
+  type Environment,
   type RpcChannel,
   type RpcStream,
-  type Scheduler,
   errorFromWire,
 } from "@rhea/common";
 import {
@@ -51,12 +49,9 @@ const STREAM_CODES: ReadonlySet<string> = new Set([
 ]);
 
 /** What a connection needs and whom it tells. */
-export interface ConnectionOptions {
+export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "scheduler"> {
   readonly storeId: number;
   readonly address: string;
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
   readonly cluster: KnownCluster;
   readonly clientId: Uint8Array;
   readonly maxMessageBytes: number;

@@ -1,6 +1,6 @@
 /** One call of the API: attempts, credentials, time budget. */
 import type { IncomingMessage } from "node:http";
-import { RheaError, type Clock, type Rng, type Scheduler } from "@rhea/common";
+import { RheaError, type Environment } from "@rhea/common";
 import type { KubeEndpoint } from "./endpoint.js";
 import {
   delay,
@@ -45,10 +45,7 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface KubeClientOptions {
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
+export interface KubeClientOptions extends Pick<Environment, "clock" | "scheduler" | "rng"> {
   /** Owner of the fields that this client writes, and its user agent: `rhea-operator`. */
   readonly fieldManager: string;
   /** Called after each attempt. */

@@ -1,5 +1,5 @@
 /** Kubernetes Events: what `kubectl describe` shows at the end. */
-import { RheaError, type Clock, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, type Environment, type TimerHandle } from "@rhea/common";
 import { defined } from "../defined.js";
 import { isKubeNotFound, RESOURCES, type KubeClient, type KubeEvent, type KubeObject } from "../kube/index.js";
 import { microTime } from "./kube-time.js";
@@ -25,11 +25,8 @@ export interface EventInput {
   readonly note: string;
 }
 
-export interface EventRecorderOptions {
+export interface EventRecorderOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly client: Pick<KubeClient, "create" | "mergePatch">;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   /** Name of the controller: `rheakv.io/operator`. */
   readonly controller: string;
   /** Name of this process: the pod. */

@@ -1,5 +1,5 @@
 /** Leader election over a Lease, with client-go's rules and constants. */
-import { RheaError, type Clock, type Logger, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, type Environment, type TimerHandle } from "@rhea/common";
 import { RESOURCES, delay, type KubeClient, type Lease, type ObjectKey } from "../kube/index.js";
 import { microTime } from "./kube-time.js";
 
@@ -11,12 +11,8 @@ const RETRY_PERIOD_MS = 2_000;
 /** Waits between tries are spread over 1..2.2 periods, as in client-go. */
 const JITTER_RATIO = 1.2;
 
-export interface LeaderElectionOptions {
+export interface LeaderElectionOptions extends Pick<Environment, "clock" | "scheduler" | "rng" | "logger"> {
   readonly client: Pick<KubeClient, "find" | "create" | "replace">;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  readonly logger: Logger;
   /** Where the Lease is. */
   readonly namespace: string;
   readonly name: string;

@@ -1,5 +1,5 @@
 /** A new member's way in: it asks the members that are there for its id. Called once per data directory, before the engine opens. */
-import { RheaError, isUnknownCall, sleep, type Logger, type Net, type Scheduler } from "@rhea/common";
+import { RheaError, isUnknownCall, sleep, type Environment } from "@rhea/common";
 import { PdMethods, type AddMemberRequestInit } from "@rhea/proto";
 import { memberFromProto, type MemberView } from "./member.js";
 
@@ -9,10 +9,7 @@ const PAUSE_MS = 250;
 const LOG_EVERY = 40;
 
 /** What a joining member knows. */
-export interface JoinOptions {
-  readonly net: Net;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
+export interface JoinOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
   /** Where to ask; at least one. */
   readonly addresses: readonly string[];
   /** The cluster to join; 0: whichever answers. */

@@ -2,7 +2,7 @@
  * The leader's care for PD's membership: gives ids to new members, and brings the group's configuration step by step to what the records
  * want. Level-triggered: a new leader goes on where the last one stopped.
  */
-import { RheaError, sleep, type Clock, type Logger, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
 import type { MemberGroup } from "./member-group.js";
 import { memberToProto, type MemberIdentity, type MemberRecord } from "./member.js";
@@ -20,14 +20,11 @@ export interface ProvenMember extends MemberIdentity {
   readonly uuid: string;
 }
 
-export interface MemberKeeperOptions {
+export interface MemberKeeperOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly group: MemberGroup;
   /** This member as it is now. */
   readonly self: () => ProvenMember;
   readonly records: readonly MemberRecord[];
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   /** Makes a record durable. */
   readonly save: (record: MemberRecord) => Promise<void>;
   readonly allocateId: () => Promise<number>;

@@ -9,11 +9,8 @@ import {
   writeError,
   type Closers,
   type Disk,
-  type Logger,
   type MemberPorts,
-  type Net,
   type PortsConfig,
-  type Scheduler,
 } from "@rhea/common";
 import { watchIdentity } from "@rhea/raft";
 import type { KvEngine, StoreEnvironment } from "@rhea/store";
@@ -252,7 +249,7 @@ async function idOf(
   identity: MemberIdentity,
   config: MemberConfig,
   book: MemberBook,
-  env: { readonly net: Net; readonly scheduler: Scheduler; readonly disk: Disk; readonly logger: Logger },
+  env: StoreEnvironment,
 ): Promise<MemberIdentity> {
   if (identity.memberId !== 0) return identity;
   const { name, dataDir } = config;

@@ -1,5 +1,5 @@
 /** The working PD leader: model, operations, sessions and planner tied together. All methods run on the event loop and do not wait, unless they return a promise. */
-import { RheaError, seldomLogger, type Clock, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, seldomLogger, type Environment, type Logger, type TimerHandle } from "@rhea/common";
 import type { ClusterConfig, ErrorInit, RegionStats, StoreInit, StoreToPd } from "@rhea/proto";
 import {
   createCluster,
@@ -40,7 +40,7 @@ const KEEP_FRAME_MS = 3_000;
 
 const TICK_MS = 500;
 
-export interface CoordinatorOptions {
+export interface CoordinatorOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly clusterId: number;
   /** Settings of the process; what SetClusterConfig persisted lies over them. */
   readonly settings: ClusterSettings;
@@ -49,9 +49,6 @@ export interface CoordinatorOptions {
   /** PD's group, and this member in it. */
   readonly group: MemberGroup;
   readonly self: () => ProvenMember;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   /** Handlers added from outside, in front of the one named. */
   readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
   /** The records say something else now: another coordinator must take over from them. */

@@ -1,5 +1,5 @@
 /** One PD member: follows the leadership of its metadata region, and serves the API while it leads. */
-import { RheaError, type Clock, type Logger, type RpcServer, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import { PdMethods, type ClusterInfoResponseInit, type PdLoss } from "@rhea/proto";
 import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
 import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
@@ -25,7 +25,7 @@ import {
 } from "./stores-api.js";
 
 /** How a PD member is set up. */
-export interface PdOptions {
+export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly clusterId: number;
   /** Clusters of which the metadata may be a copy: they go over to this one. Default none. */
   readonly copyOf?: readonly number[];
@@ -35,9 +35,6 @@ export interface PdOptions {
   /** The process's settings; what SetClusterConfig persisted lies over them. */
   readonly settings: ClusterSettings;
   readonly metadata: MetadataStore;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   /** Told the level that SetClusterConfig wrote, "" for the process's own, when it changes. */
   readonly onLogLevel?: (level: string) => void;
   /** Without any records they count as lost. Default false: then this is a first start. */

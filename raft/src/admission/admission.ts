@@ -2,15 +2,7 @@
  * Holds the peers of a restarted process back until somebody who would know has said that its disk is no older image: the placement driver, or,
  * group by group, the stores of all other voters. docs/design/0009-lives.md says why that is enough. Called by the host only.
  */
-import {
-  RheaError,
-  type Caller,
-  type Logger,
-  type Net,
-  type RpcServer,
-  type Scheduler,
-  type TimerHandle,
-} from "@rhea/common";
+import { RheaError, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {
   RaftMethods,
   type AdmissionRequest,
@@ -34,7 +26,7 @@ const PATIENCE_MS = 3_000;
 const QUIET_MS = 2_000;
 
 /** What admission needs of its host. */
-export interface AdmissionOptions {
+export interface AdmissionOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
   /** Undefined: nothing is held back. `noteTakingPart`: makes durable that this process takes part in something. */
   readonly settings:
     | {
@@ -44,9 +36,6 @@ export interface AdmissionOptions {
       }
     | undefined;
   readonly identities: IdentityBook;
-  readonly net: Net;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   readonly resolve: (storeId: number) => string | undefined;
   /** A group's members as known here, with whether `storeId` has one; undefined: never heard of it. */
   readonly membersOf: (groupId: number, storeId: number) => KnownMembers | undefined;

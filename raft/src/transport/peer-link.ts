@@ -6,13 +6,9 @@ import {
   LONG_STEP_BYTES,
   RheaError,
   inOwnTurn,
-  type Clock,
-  type Logger,
-  type Net,
-  type Rng,
+  type Environment,
   type RpcChannel,
   type RpcStream,
-  type Scheduler,
   type TimerHandle,
   errorFromWire,
 } from "@rhea/common";
@@ -35,16 +31,11 @@ const LOG_MS = { again: 60_000, news: 2_000 } as const;
 const REFUSALS: readonly string[] = ["CLUSTER_MISMATCH", "STALE_IDENTITY", "VERSION_UNSUPPORTED", "NOT_FOUND"];
 
 /** What a link needs and whom it tells. */
-export interface LinkOptions {
+export interface LinkOptions extends Pick<Environment, "net" | "clock" | "scheduler" | "rng" | "logger"> {
   readonly storeId: number;
   /** Bytes of entries that may wait; more are dropped. */
   readonly maxQueuedBytes: number;
   readonly identities: IdentityBook;
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  readonly logger: Logger;
   resolve(storeId: number): string | undefined;
   /** A message could not be sent. */
   onDropped(message: RaftMessageInit): void;

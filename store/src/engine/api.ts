@@ -1,5 +1,5 @@
 /** The store engine's border: what the store process, PD (for its metadata region) and the simulator use. */
-import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
+import type { Environment, RheaError, RpcServer } from "@rhea/common";
 import type { CommandInit, CommandResult, ReadInit, ReadResult, StoreInit } from "@rhea/proto";
 import type { AdmissionSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
@@ -7,14 +7,7 @@ import type { KvEngine } from "../kv/engine.js";
 import type { Reach } from "../service/grants.js";
 
 /** What the engine takes from outside. */
-export interface StoreEnvironment {
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-  readonly disk: Disk;
-  readonly net: Net;
-  readonly logger: Logger;
-}
+export type StoreEnvironment = Environment;
 
 /** Limits of an engine; all optional in {@link StoreEngineOptions}. */
 export interface StoreLimits {

@@ -3,24 +3,17 @@ import {
   RheaError,
   isUnknownCall,
   sleep,
-  type Clock,
-  type Logger,
-  type Net,
+  type Environment,
   type RpcChannel,
   type RpcMethod,
   type RpcStream,
-  type Scheduler,
 } from "@rhea/common";
 import { PdMethods, type PdToStore, type StoreToPdInit } from "@rhea/proto";
 
 const CALL_TIMEOUT_MS = 3_000;
 const RETRY_MS = 200;
 
-export interface PdChannelOptions {
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
+export interface PdChannelOptions extends Pick<Environment, "net" | "clock" | "scheduler" | "logger"> {
   /** `host:port` of PD members; at least one. */
   readonly addresses: readonly string[];
 }

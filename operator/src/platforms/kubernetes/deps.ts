@@ -1,6 +1,6 @@
 /** What the Kubernetes platform takes from outside. Nothing in this folder reads a clock, a file or a socket by itself. */
 import type { Admin } from "@rhea/client";
-import type { Clock, Logger, Rng } from "@rhea/common";
+import type { Environment } from "@rhea/common";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
 import { RESOURCES, type InformerView, type KubeClient, type KubeObject, type Resource } from "../../kube/index.js";
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
@@ -57,14 +57,11 @@ export interface OperatorSettings {
 }
 
 /** Everything that the passes over clusters use. */
-export interface PlatformDeps {
+export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logger"> {
   readonly kube: KubeClient;
   readonly caches: Caches;
   /** Makes the calls to a PD. Nothing is sent before the first of them. */
   readonly connectPd: (target: PdTarget) => Admin;
-  readonly clock: Clock;
-  readonly rng: Rng;
-  readonly logger: Logger;
   /** Asked right before each write. */
   readonly isLeader: () => boolean;
   readonly events: Pick<EventRecorder, "record">;

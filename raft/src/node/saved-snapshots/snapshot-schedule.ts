@@ -1,5 +1,5 @@
 /** Decides when groups save snapshots by themselves: after a time, or after so much log; spread, so that not all save at once. */
-import type { Clock, Rng, Scheduler, TimerHandle } from "@rhea/common";
+import type { Environment, TimerHandle } from "@rhea/common";
 
 /** How often groups are looked at. Ms. */
 const LOOK_MS = 1_000;
@@ -37,11 +37,7 @@ interface Plan {
   isSaving: boolean;
 }
 
-export interface SnapshotScheduleOptions {
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
-  readonly rng: Rng;
-}
+export type SnapshotScheduleOptions = Pick<Environment, "clock" | "scheduler" | "rng">;
 
 /** All groups of a process that save snapshots. Without one it costs nothing. */
 export class SnapshotSchedule {

@@ -3,10 +3,8 @@ import { createHash } from "node:crypto";
 import {
   crc32,
   RheaError,
-  type Clock,
   type DiskFile,
-  type Logger,
-  type Net,
+  type Environment,
   type RpcStream,
   type Scheduler,
   errorFromWire,
@@ -42,15 +40,11 @@ interface SentFile {
   readonly size: number;
 }
 
-export interface SnapshotSendOptions {
+export interface SnapshotSendOptions extends Pick<Environment, "clock" | "net" | "scheduler" | "logger"> {
   readonly maxSnapshots: number;
   /** Over all transfers. */
   readonly maxBytesPerSecond: number;
-  readonly clock: Clock;
   readonly identities: IdentityBook;
-  readonly net: Net;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   resolve(storeId: number): string | undefined;
   onDone(job: SnapshotJob, status: "finish" | "failure"): void;
 }

@@ -2,17 +2,14 @@
  * Calls to the leader of a group, by whoever knows some of its members' addresses: asks them who leads, goes there, follows hints, and tries
  * again until the time given is over. Everything that is called this way may be repeated.
  */
-import { RheaError, type Clock, type Net, type RpcChannel, type RpcMethod, type Scheduler } from "@rhea/common";
+import { RheaError, type Environment, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { CliMethods, type CliRequest, type CliRequestInit, type CliResponse, type CliResponseInit } from "@rhea/proto";
 import type { Configuration } from "./configuration.js";
 
 /** A method of the CliService. */
 export type CliMethod = RpcMethod<CliRequestInit, CliRequest, CliResponseInit, CliResponse>;
 
-export interface LeaderCallsOptions {
-  readonly net: Net;
-  readonly clock: Clock;
-  readonly scheduler: Scheduler;
+export interface LeaderCallsOptions extends Pick<Environment, "net" | "clock" | "scheduler"> {
   /** Ms that one process is given to say who leads. */
   readonly attemptTimeoutMs: number;
   /** Ms between rounds over all known processes. */

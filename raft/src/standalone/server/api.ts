@@ -1,5 +1,5 @@
 /** The border of an embedded server: one process of a few raft groups, as an application starts it. */
-import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
+import type { Environment, RheaError, RpcServer } from "@rhea/common";
 import type { LogStats } from "../../log/index.js";
 import type {
   HostLimits,
@@ -12,19 +12,7 @@ import type {
 } from "../../node/api.js";
 
 /** What an embedded server takes from its platform; `startRaftServer` of `@rhea/raft/env-node` gives Node's. */
-export interface RaftServerEnvironment {
-  readonly clock: Clock;
-  /** Timers and the turn. */
-  readonly scheduler: Scheduler;
-  /** Randomness: election timeouts, the process's uuid. */
-  readonly rng: Rng;
-  /** Where the log and the snapshots are. */
-  readonly disk: Disk;
-  /** The way to other processes. */
-  readonly net: Net;
-  /** Hears of elections, refusals and failures. */
-  readonly logger: Logger;
-}
+export type RaftServerEnvironment = Environment;
 
 /** One group that the process serves. */
 export interface RaftServerGroup {

@@ -2,7 +2,7 @@
  * The groups of an embedded server in this process: each begins anew, goes on from storage, or waits until its leader calls. The log decides,
  * never the options: a peer that lived here once never begins again from the first members.
  */
-import { RheaError, type Disk, type Logger, type Scheduler } from "@rhea/common";
+import { RheaError, type Environment } from "@rhea/common";
 import { EMPTY_CONF_STATE } from "../../core/index.js";
 import type { GroupLifecycle, RaftLog } from "../../log/index.js";
 import type { GroupOptions, PeerInfo, RaftHost, RaftNode, UnknownPeerMessage } from "../../node/api.js";
@@ -10,11 +10,8 @@ import { fileSnapshotStorage } from "../../snapshot/index.js";
 import { readFirstMembers, removeFirstMembers, writeFirstMembers } from "./first-members.js";
 import type { GroupSettings, Settings } from "./settings.js";
 
-export interface ServedGroupsOptions {
+export interface ServedGroupsOptions extends Pick<Environment, "disk" | "scheduler" | "logger"> {
   readonly settings: Settings;
-  readonly disk: Disk;
-  readonly scheduler: Scheduler;
-  readonly logger: Logger;
   readonly log: RaftLog;
   /** How long a removed peer lives on, so that those who wait for its last words get them; ms. */
   readonly farewellMs: number;

@@ -28,6 +28,7 @@ export type { Caller } from "./caller.js";
 export { withClosers } from "./closers.js";
 export type { Closers } from "./closers.js";
 export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
+export { deferred, type Deferred } from "./deferred.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Environment, Rng, Scheduler, TimerHandle } from "./env.js";
 export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream, StreamListener, TlsFiles } from "./net.js";

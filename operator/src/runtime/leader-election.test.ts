@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "@rhea/common";
+import { deferred, silentLogger } from "@rhea/common";
 import { createRandom, VirtualTime } from "@rhea/testkit";
 import { FakeLeases } from "../kube/testing/fake-leases.js";
 import { LeaderElection, type LeaderElectionOptions } from "./leader-election.js";
@@ -127,9 +127,8 @@ describe("leader election", () => {
   });
 
   it("gives the lease back on close, after its work ended; the next need not wait", async () => {
-    let endWork = (): void => undefined;
-    const working = new Promise<void>((resolve) => (endWork = resolve));
-    const a = candidate("a", { onStoppedLeading: () => working });
+    const work = deferred();
+    const a = candidate("a", { onStoppedLeading: () => work.promise });
     const b = candidate("b");
     a.election.start();
     await time.advance(1_000);
@@ -137,7 +136,7 @@ describe("leader election", () => {
     const closing = a.election.close();
     await time.advance(10_000);
     assert.deepEqual(b.log, [], "the work of the old leader is not done");
-    endWork();
+    work.resolve();
     await time.advance(5_000);
     await closing;
     assert.equal(b.log.length, 1);

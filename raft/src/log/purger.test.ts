@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { deferred } from "@rhea/common";
 import { settle, TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { markPath } from "./durable-mark.js";
@@ -63,13 +64,12 @@ describe("Purger", () => {
     await log.append([created(1)]);
     await churn(log, 1, 1, 60, 1000);
     const before = segmentsOf(disk);
-    let release: (() => void) | undefined;
-    const held = new Promise<void>((resolve) => (release = resolve));
-    disk.intercept = (call) => (call === "datasync" ? held : undefined);
+    const held = deferred();
+    disk.intercept = (call) => (call === "datasync" ? held.promise : undefined);
     const done = log.append([truncate(1, 60)]);
     await settle();
     for (const path of before) assert.ok(disk.files.has(path));
-    release?.();
+    held.resolve();
     await done;
     await settle();
     assert.ok(segmentsOf(disk).length <= 2);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
+import { deferred } from "@rhea/common";
 import { TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { viewOf } from "./byte-io.js";
@@ -86,14 +87,13 @@ describe("recovery after a crash", () => {
     const acknowledged = dumpLog(log);
     const atAcknowledgement = disk.clone();
     // Both are written before either is durable.
-    let release: (() => void) | undefined;
-    const held = new Promise<void>((resolve) => (release = resolve));
-    disk.intercept = (call) => (call === "datasync" ? held : undefined);
+    const held = deferred();
+    disk.intercept = (call) => (call === "datasync" ? held.promise : undefined);
     const first = log.append([entries(1, 4, 5)]);
     for (let i = 0; i < 20; i++) await Promise.resolve();
     const second = log.append([entries(1, 6, 7)]);
     for (let i = 0; i < 20; i++) await Promise.resolve();
-    release?.();
+    held.resolve();
     await Promise.all([first, second]);
     const torn = frameAt(disk, 1, -2);
     assert.equal(frameAt(disk, 1, -1).durable, torn.sequence - 1);

@@ -1,5 +1,5 @@
 /** One group's peer: the core, its log, its state machine, and what users wait for. The host visits it in its turn when it is dirty. */
-import { RheaError, type Logger } from "@rhea/common";
+import { deferred, RheaError, type Logger } from "@rhea/common";
 import { isVoter, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, RawNode } from "../core/index.js";
 import type { ConfState, Message, PeerId } from "../core/types.js";
 import type { GroupLog } from "../log/api.js";
@@ -10,7 +10,6 @@ import { Candidacy } from "./elections/candidacy.js";
 import { ClientRequests } from "./clients/client-requests.js";
 import { Contacts } from "./messages/contacts.js";
 import { coreConfig } from "./core-config.js";
-import { deferred } from "./deferred.js";
 import { GroupAdmin } from "./members/group-admin.js";
 import type { AwaitedAppend, GroupHost, PeerPlace, TurnOutput } from "./group-host.js";
 import { LogCutter } from "./snapshots/log-cutter.js";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
+import { deferred } from "@rhea/common";
 import { RaftMethods } from "@rhea/proto";
 import type { ReplicatorChange } from "./api.js";
-import { deferred } from "./deferred.js";
 import { follow, TestWorld, type TestStore } from "./testing/test-store.js";
 
 const SHORT_LOG = { maxLogEntries: 20 };

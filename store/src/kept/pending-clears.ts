@@ -2,7 +2,7 @@
  * Ranges that belong to no region any more and must be cleared: recorded durably with the batch that ended the region, worked off one at a
  * time in the background, and finished before a snapshot may land on them (keys carry no region id).
  */
-import { RheaError, type Logger } from "@rhea/common";
+import { deferred, RheaError, type Deferred, type Logger } from "@rhea/common";
 import { overlaps, type KeyRange } from "../format/descriptor.js";
 import {
   PENDING_CLEAR_RANGE,
@@ -17,9 +17,7 @@ import type { Overlay } from "../overlay/overlay.js";
 
 interface Clear extends KeyRange {
   readonly sequence: number;
-  readonly done: Promise<void>;
-  readonly finish: () => void;
-  readonly abandon: (error: RheaError) => void;
+  readonly done: Deferred;
 }
 
 export interface PendingClearsOptions {
@@ -57,7 +55,7 @@ export class PendingClears {
       for (const { key, value } of rows) {
         const range = unsealedJson(value, "pending clear") as KeyRange;
         this.#sequence = Math.max(this.#sequence, sequenceOfKey(key));
-        this.#clears.push(makeClear(sequenceOfKey(key), range));
+        this.#clears.push({ sequence: sequenceOfKey(key), start: range.start, end: range.end, done: deferred() });
       }
     }
   }
@@ -73,7 +71,7 @@ export class PendingClears {
     const { start, end } = range;
     const sequence = ++this.#sequence;
     this.#options.overlay.put(pendingClearKey(sequence), sealedJson({ start, end }));
-    this.#clears.push(makeClear(sequence, range));
+    this.#clears.push({ sequence, start, end, done: deferred() });
     this.#run();
   }
 
@@ -88,7 +86,7 @@ export class PendingClears {
     this.#run();
     const awaited = this.#clears.filter((clear) => overlaps(clear, range));
     if (awaited.length > 0 && this.#isClosed) throw stopping();
-    await Promise.all(awaited.map(({ done }) => done));
+    await Promise.all(awaited.map(({ done }) => done.promise));
   }
 
   /** Has the engine give the space of all that was cleared back to the disk; called when space is short. */
@@ -104,7 +102,7 @@ export class PendingClears {
   /** Starts no further clear; the list is durable. Resolves when the one under way has ended. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const { abandon } of this.#clears) abandon(stopping());
+    for (const { done } of this.#clears) done.reject(stopping());
     await this.#running;
   }
 
@@ -118,7 +116,7 @@ export class PendingClears {
       await overlay.flush();
       this.#clears.shift();
       this.#unclaimed.push({ start: clear.start, end: clear.end });
-      clear.finish();
+      clear.done.resolve();
     }
     this.#running = undefined;
   }
@@ -160,14 +158,3 @@ export function subtractRanges(range: KeyRange, others: readonly KeyRange[]): Ke
 }
 
 const stopping = (): RheaError => new RheaError("SHUTTING_DOWN", "the store shut down before the range was cleared");
-
-function makeClear(sequence: number, range: KeyRange): Clear {
-  let finish = (): void => undefined;
-  let abandon: (error: RheaError) => void = () => undefined;
-  const done = new Promise<void>((resolve, reject) => {
-    finish = resolve;
-    abandon = reject;
-  });
-  done.catch(() => undefined); // nobody may be waiting
-  return { sequence, start: range.start, end: range.end, done, finish, abandon };
-}

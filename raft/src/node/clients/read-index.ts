@@ -2,9 +2,8 @@
  * Linearizable reads of one group: all calls of a turn share one round; a round is asked of the core (which asks the leader and
  * proves leadership by a heartbeat round), gets an index, and is done when that index is applied here.
  */
-import type { RheaError } from "@rhea/common";
+import { deferred, type Deferred, type RheaError } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
-import { deferred, type Deferred } from "../deferred.js";
 
 interface Round {
   readonly number: number;

@@ -2,14 +2,13 @@
  * Membership changes of one group at its leader: one request at a time, carried through its steps (learners first, their catching up, the
  * change itself, out of the joint configuration) as entries are applied and time passes. What fails half-way is undone.
  */
-import { RheaError } from "@rhea/common";
+import { deferred, RheaError, type Deferred } from "@rhea/common";
 import { isJoint, type RawNode } from "../../core/index.js";
 import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
 import { CatchUp } from "./catch-up.js";
 import type { Present, Wanted } from "./conf-goals.js";
 import { LEAVE_JOINT, planStep, type Goal, type Position } from "./conf-plan.js";
-import { deferred, type Deferred } from "../deferred.js";
 import type { MemberList } from "./membership.js";
 import { changeBusy } from "../node-errors.js";
 

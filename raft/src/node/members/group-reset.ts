@@ -1,10 +1,9 @@
 /** Carries out a reset by force at one peer: waits until the group is surely without a leader and still, writes, and starts the core anew. */
-import { RheaError, sleep } from "@rhea/common";
+import { deferred, RheaError, sleep, type Deferred } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
 import type { ConfState, PeerId } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { HostLimits, PeerInfo, RaftHostOptions } from "../api.js";
-import { deferred, type Deferred } from "../deferred.js";
 import type { PeerPlace } from "../group-host.js";
 import { changeBusy, hasLeader } from "../node-errors.js";
 import type { MemberList } from "./membership.js";

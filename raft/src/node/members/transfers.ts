@@ -1,7 +1,6 @@
 /** Who waits for a group's leadership to reach another peer. */
-import { RheaError } from "@rhea/common";
+import { deferred, RheaError, type Deferred } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
-import { deferred, type Deferred } from "../deferred.js";
 
 /** The leadership transfers of one group: one at a time. */
 export class Transfers {

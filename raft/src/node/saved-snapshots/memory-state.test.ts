@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
+import { deferred } from "@rhea/common";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import type { SnapshotOptions } from "../api.js";
-import { deferred } from "../deferred.js";
 import { rolesOf, TestWorld, type TestStore } from "../testing/test-store.js";
 
 type Options = Omit<SnapshotOptions, "storage">;

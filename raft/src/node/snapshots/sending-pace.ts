@@ -1,4 +1,4 @@
-import type { Clock, Scheduler } from "@rhea/common";
+import { sleep, type Clock, type Scheduler } from "@rhea/common";
 
 /** What may be sent at once after a rest. Ms of the rate. */
 const BURST_MS = 100;
@@ -26,9 +26,6 @@ export class SendingPace {
     const startMs = Math.max(this.#paidUntilMs, nowMs - BURST_MS);
     this.#paidUntilMs = startMs + (bytes / maxBytesPerSecond) * 1_000;
     const delayMs = this.#paidUntilMs - nowMs;
-    if (delayMs <= 0) return;
-    await new Promise<void>((resolve) => {
-      scheduler.setTimer(delayMs, resolve);
-    });
+    if (delayMs > 0) await sleep(scheduler, delayMs);
   }
 }

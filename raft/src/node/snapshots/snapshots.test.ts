@@ -1,7 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import type { DiskFile } from "@rhea/common";
+import { deferred, type DiskFile } from "@rhea/common";
 import { RaftMethods } from "@rhea/proto";
-import { deferred } from "../deferred.js";
 import type { Group } from "../group.js";
 import { learner, TestWorld, voter, type TestStore } from "../testing/test-store.js";
 

@@ -1,6 +1,6 @@
 /** Stores of the test world: a host over an in-memory disk, with a state machine that keeps what it applied. */
 import { deepEqual, equal } from "node:assert/strict";
-import { silentLogger, type Logger, type RheaError } from "@rhea/common";
+import { deferred, silentLogger, type Logger, type RheaError } from "@rhea/common";
 import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
 import type { ConfState } from "../../core/types.js";
 import { bootNonceAfter } from "../../identity/boots.js";
@@ -26,7 +26,6 @@ import type {
   StateMachine,
   UnknownPeerMessage,
 } from "../api.js";
-import { deferred } from "../deferred.js";
 import { createRaftHost } from "../host.js";
 import { confStateOf } from "../members/reset-peers.js";
 

@@ -2,7 +2,7 @@
  * Calls to the leader of a group, by whoever knows some of its members' addresses: asks them who leads, goes there, follows hints, and tries
  * again until the time given is over. Everything that is called this way may be repeated.
  */
-import { RheaError, type Environment, type RpcChannel, type RpcMethod } from "@rhea/common";
+import { RheaError, sleep, type Environment, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { CliMethods, type CliRequest, type CliRequestInit, type CliResponse, type CliResponseInit } from "@rhea/proto";
 import type { Configuration } from "./configuration.js";
 
@@ -126,10 +126,7 @@ export class LeaderCalls {
   }
 
   async #rest(leftMs: number): Promise<void> {
-    const delayMs = Math.min(this.#options.retryMs, Math.max(0, leftMs));
-    await new Promise<void>((resolve) => {
-      this.#options.scheduler.setTimer(delayMs, resolve);
-    });
+    await sleep(this.#options.scheduler, Math.min(this.#options.retryMs, Math.max(0, leftMs)));
   }
 
   #noLeader(groupId: number, timeoutMs: number, errors: Errors): RheaError {

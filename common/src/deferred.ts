@@ -1,4 +1,4 @@
-import type { RheaError } from "@rhea/common";
+import type { RheaError } from "./errors.js";
 
 /** A promise with its ends in hand. */
 export interface Deferred {

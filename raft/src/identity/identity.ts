@@ -2,9 +2,10 @@
  * Who a process is, on disk: the same small file in the log's and the data's directory. A process that lost one of them has lost its votes
  * or its data and must never go on under its id.
  */
-import { RheaError, crc32, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { addBoot, addUnproven, marksOf, namedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
+import { sealJson, unsealJson } from "./sealed-json.js";
 
 const FILE = "identity.json";
 const VERSION = 1;
@@ -198,32 +199,15 @@ async function writeBoth(places: IdentityDirectories, identity: Identity): Promi
 
 /** Makes no directory: one that is taken away from a running process must stay away. */
 async function writeFile(disk: Disk, directory: string, identity: Identity): Promise<void> {
-  const body = JSON.stringify({ version: VERSION, ...identity });
-  const content = `${JSON.stringify({ crc: crc32(Buffer.from(body)), body })}\n`;
-  await replaceFile(disk, directory, FILE, Buffer.from(content));
+  await replaceFile(disk, directory, FILE, sealJson({ version: VERSION, ...identity }));
 }
 
 async function readFile(disk: Disk, directory: string): Promise<Identity | undefined> {
   const path = `${directory}/${FILE}`;
   if ((await disk.stat(path)) === undefined) return undefined;
-  const { crc, body } = parse(path, (await readWholeFile(disk, path)).toString()) as { crc?: unknown; body?: unknown };
-  if (typeof body !== "string" || crc !== crc32(Buffer.from(body))) throw damaged(path);
-  const { version, ...identity } = parse(path, body) as Identity & { version: number };
-  if (version !== VERSION)
-    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is not supported`);
-  return identity;
-}
-
-function parse(path: string, text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw damaged(path);
-  }
-}
-
-function damaged(path: string): RheaError {
-  return new RheaError("CORRUPTION", `${path}: the identity file is damaged; replace this store under a new name`, {
+  const identity = unsealJson(path, await readWholeFile(disk, path), VERSION);
+  if (identity !== undefined) return identity as Identity;
+  throw new RheaError("CORRUPTION", `${path}: the identity file is damaged; replace this store under a new name`, {
     details: { file: path },
   });
 }

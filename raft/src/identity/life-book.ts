@@ -2,8 +2,9 @@
  * The newest life of every other process that this one has met, on disk: an older image of a disk is known by it even where everybody has
  * restarted. docs/design/0009-lives.md says what rests on it.
  */
-import { RheaError, compareBytes, crc32, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+import { RheaError, compareBytes, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
+import { sealJson, unsealJson } from "./sealed-json.js";
 
 const FILE = "lives.json";
 const VERSION = 1;
@@ -187,7 +188,7 @@ export class LifeBook {
     this.#hasNewsOfLogs = false;
     const content = { version: VERSION, lives: rowsOf(written, this.#logs), doubt: this.#doubtAtNextStart };
     try {
-      await replaceFile(place.disk, place.directory, FILE, (file) => seal({ ...content, bornMs: file?.bornMs }));
+      await replaceFile(place.disk, place.directory, FILE, (file) => sealJson({ ...content, bornMs: file?.bornMs }));
     } catch (cause) {
       const { message } = RheaError.from(cause);
       const file = `${place.directory}/${FILE}`;
@@ -234,25 +235,9 @@ function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, Hea
   });
 }
 
-function seal(content: Content): Buffer {
-  const body = JSON.stringify(content);
-  return Buffer.from(`${JSON.stringify({ crc: crc32(Buffer.from(body)), body })}\n`);
-}
-
 function decode(path: string, bytes: Buffer): Content {
-  const content = openSealed(path, bytes);
-  if (content.version !== VERSION)
-    throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${content.version} is not supported`);
-  return content;
-}
-
-function openSealed(path: string, content: Buffer): Content {
-  try {
-    const { crc, body } = JSON.parse(content.toString()) as { crc: number; body: string };
-    if (crc === crc32(Buffer.from(body))) return JSON.parse(body) as Content;
-  } catch {
-    // Said below.
-  }
+  const content = unsealJson(path, bytes, VERSION);
+  if (content !== undefined) return content as Content;
   const advice = "this disk cannot be trusted, replace the store under a new name";
   throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { details: { file: path } });
 }

@@ -2,7 +2,8 @@
  * The members that a group had when it began in this directory: what its log is replayed from while there is no snapshot. Written once, before
  * the group's first record; what the application says later is not looked at.
  */
-import { crc32, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
+import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
+import { sealJson, unsealJson } from "../../identity/sealed-json.js";
 import type { PeerInfo } from "../../node/api.js";
 
 const VERSION = 1;
@@ -20,12 +21,8 @@ export async function readFirstMembers(
   const path = `${directory}/${nameOf(groupId)}`;
   if ((await disk.stat(path)) === undefined) return undefined;
   try {
-    const { crc, body } = JSON.parse((await readWholeFile(disk, path)).toString()) as { crc?: unknown; body?: unknown };
-    if (typeof body === "string" && crc === crc32(Buffer.from(body))) {
-      const { version, peers } = JSON.parse(body) as { version: number; peers: readonly PeerInfo[] };
-      if (version === VERSION) return peers;
-      throw new RheaError("VERSION_UNSUPPORTED", `${path}: format version ${version} is not supported`);
-    }
+    const content = unsealJson(path, await readWholeFile(disk, path), VERSION);
+    if (content !== undefined) return (content as { peers: readonly PeerInfo[] }).peers;
   } catch (error) {
     if (error instanceof RheaError) throw error;
   }
@@ -42,9 +39,7 @@ export async function writeFirstMembers(
   groupId: number,
   peers: readonly PeerInfo[],
 ): Promise<void> {
-  const body = JSON.stringify({ version: VERSION, peers });
-  const content = `${JSON.stringify({ crc: crc32(Buffer.from(body)), body })}\n`;
-  await replaceFile(disk, directory, nameOf(groupId), Buffer.from(content));
+  await replaceFile(disk, directory, nameOf(groupId), sealJson({ version: VERSION, peers }));
 }
 
 /** Forgets a group whose peer was removed. */

@@ -16,7 +16,7 @@ import {
   type TlsFiles,
 } from "@rhea/common";
 import { grpcNet, nodeRng } from "@rhea/common/env-node";
-import { useFolder } from "../testing/folder.js";
+import { folderPerTest } from "@rhea/testkit";
 import { createCa, describeCertificate, issue, type KeyPair } from "./index.js";
 
 const HOUR_MS = 3_600_000;
@@ -152,7 +152,7 @@ describe("mutual TLS", function () {
     for (const channel of channels.splice(0)) channel.close();
     await Promise.all(servers.splice(0).map((server) => server.close(0)));
   });
-  const at = useFolder();
+  const at = folderPerTest();
 
   it("lets in who holds a certificate of the CA, by TLS 1.3", async () => {
     const mine = await contents(ca);

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import nock from "nock";
-import { createRandom, VirtualTime } from "@rhea/testkit";
-import { useFolder } from "../testing/folder.js";
+import { createRandom, folderPerTest, VirtualTime } from "@rhea/testkit";
 import { createKubeClient } from "./client.js";
 import { loadKubeConfig } from "./endpoint.js";
 import { RESOURCES } from "./resources.js";
@@ -22,7 +21,7 @@ function kubeconfig(user: object, name = "one"): string {
 }
 
 describe("kube endpoint", () => {
-  const at = useFolder();
+  const at = folderPerTest();
   let savedKubeconfig: string | undefined;
   const file = (name: string, text: string): string => {
     const path = at(name);

@@ -1,10 +1,9 @@
 import { strict as assert } from "node:assert";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { loadConfig, silentLogger, type Logger, type RheaError, type RpcChannel } from "@rhea/common";
 import { grpcNet, nodeDisk, nodeRng } from "@rhea/common/env-node";
 import { PdMethods, type PdToStore } from "@rhea/proto";
+import { folderPerTest } from "@rhea/testkit";
 import { PD_CONFIG } from "./config-schema.js";
 import { FIRST_MEMBER, openMemberIdentity } from "../metadata/index.js";
 import type { RunningPd } from "../process/index.js";
@@ -22,7 +21,6 @@ function founder(storeId: number) {
 }
 
 describe("startPd", () => {
-  let directory: string;
   let pd: RunningPd | undefined;
   let channel: RpcChannel | undefined;
   let warnings: string[];
@@ -38,16 +36,15 @@ describe("startPd", () => {
   beforeEach(() => {
     warnings = [];
     orders = [];
-    directory = mkdtempSync(join(tmpdir(), "rhea-pd-"));
   });
 
   afterEach(async () => {
     await stop();
-    rmSync(directory, { recursive: true, force: true });
   });
+  const at = folderPerTest();
 
   function configOf(argv: readonly string[]): PdConfig {
-    const identity = ["--name", "pd-1", "--cluster-id", "3", "--data-dir", join(directory, "pd")];
+    const identity = ["--name", "pd-1", "--cluster-id", "3", "--data-dir", at("pd")];
     const ports = ["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"];
     return loadConfig(PD_CONFIG, { argv: [...identity, ...ports, ...argv], env: { RHEA_INSECURE: "true" } });
   }
@@ -128,7 +125,7 @@ describe("startPd", () => {
   });
 
   it("begins PD in a directory that was to join members which are all lost", async () => {
-    const place = { disk: nodeDisk, rng: nodeRng, directory: join(directory, "pd"), name: "pd-1" };
+    const place = { disk: nodeDisk, rng: nodeRng, directory: at("pd"), name: "pd-1" };
     await openMemberIdentity({ ...place, clusterId: 3, copyOf: [], isExpected: false, joins: true });
     await assert.rejects(start(), { code: "INVALID_CONFIG" });
     const rpc = await start("--initial-state", "lost");
@@ -141,7 +138,7 @@ describe("startPd", () => {
 
   it("leaves the identity of a member that runs alone when it is started a second time", async () => {
     await start();
-    const identity = () => readFileSync(join(directory, "pd", "identity.json"), "utf8");
+    const identity = () => readFileSync(at("pd", "identity.json"), "utf8");
     const before = identity();
     await assert.rejects(
       startPd(configOf([]), silentLogger, (error) => assert.fail(error)),
@@ -156,7 +153,7 @@ describe("startPd", () => {
         .then(async (started) => {
           pd = started;
           await started.ready;
-          rmSync(join(directory, "pd"), { recursive: true });
+          rmSync(at("pd"), { recursive: true });
         })
         .catch(reject);
     });
@@ -176,9 +173,9 @@ describe("startPd", () => {
     await start();
     await stop();
     await assert.rejects(start("--cluster-id", "4"), { code: "CLUSTER_MISMATCH" });
-    rmSync(join(directory, "pd", "data"), { recursive: true });
-    rmSync(join(directory, "pd", "log"), { recursive: true });
-    assert.ok(existsSync(join(directory, "pd", "identity.json")));
+    rmSync(at("pd", "data"), { recursive: true });
+    rmSync(at("pd", "log"), { recursive: true });
+    assert.ok(existsSync(at("pd", "identity.json")));
     await assert.rejects(start(), { code: "CORRUPTION" });
   });
 });

@@ -1,29 +1,21 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
 import { runConformance } from "./index.js";
 
 describe("a conformance run", () => {
-  let directory = "";
-
-  beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "rhea-conformance-"));
-  });
-
-  afterEach(() => {
-    rmSync(directory, { recursive: true });
-  });
+  const at = folderPerTest();
 
   function write(path: string, content: string | Uint8Array): void {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), content);
+    mkdirSync(dirname(at(path)), { recursive: true });
+    writeFileSync(at(path), content);
   }
 
   /** Runs one file and returns its first difference as "line: expected | actual". */
   function differenceOf(content: string): string | undefined {
     write("story.txt", content);
-    const [file] = runConformance([directory]).files;
+    const [file] = runConformance([at()]).files;
     assert.ok(file !== undefined && "kind" in file);
     const { failure } = file;
     return failure && `${failure.line}: ${failure.expected.trim()} | ${failure.actual.trim()}`;
@@ -34,7 +26,7 @@ describe("a conformance run", () => {
     write("b.txt", "simple\nv1\n----\nvoters=(1)\n1: StateProbe match=0 next=1\n");
     write("c.txt", "log-level none\n----\nok\n");
     write("notes.md", "not a transcript, and not asked for");
-    const { files, missing } = runConformance([directory]);
+    const { files, missing } = runConformance([at()]);
     assert.deepEqual(missing, []);
     assert.deepEqual(
       files.map((file) => ("kind" in file ? [file.kind, file.passed, file.total, file.failure] : file)),
@@ -49,7 +41,7 @@ describe("a conformance run", () => {
   it("counts on in a table of cases, and stops a story at its first difference", () => {
     write("table.txt", "vote cfg=(1) votes=(y)\n----\nVoteLost\n\nvote cfg=(1) votes=(n)\n----\nVoteLost\n");
     write("tale.txt", "log-level none\n----\nno\n\nlog-level info\n----\nok\n");
-    const { files } = runConformance([directory]);
+    const { files } = runConformance([at()]);
     assert.deepEqual(
       files.map((file) => ("kind" in file ? [file.passed, file.total, file.failure?.line] : file)),
       [
@@ -63,13 +55,13 @@ describe("a conformance run", () => {
     write("binary.txt", Buffer.from([0xff, 0xfe, 0x00]));
     write("empty.txt", "# only a comment\n");
     write("prose.txt", "Once upon a time\n");
-    mkdirSync(join(directory, "hollow"));
-    const { files } = runConformance([directory]);
+    mkdirSync(at("hollow"));
+    const { files } = runConformance([at()]);
     assert.deepEqual(
       files.map((file) => ("refused" in file ? file.refused : "run")),
       ["not a text in UTF-8", "no directive in it", "line 1: no ---- after the directive Once"],
     );
-    const nowhere = [join(directory, "hollow"), join(directory, "absent")];
+    const nowhere = [at("hollow"), at("absent")];
     assert.deepEqual(runConformance(nowhere), { files: [], missing: nowhere });
   });
 

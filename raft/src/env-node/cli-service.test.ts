@@ -1,10 +1,9 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger, sleep } from "@rhea/common";
 import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
 import {
   createCliService,
   createRouteTable,
@@ -47,14 +46,13 @@ const addressesOf = (peers: Configuration): string[] => peers.map(({ address = "
 describe("CliService over gRPC", function () {
   this.timeout(60_000);
   const servers = new Map<string, RaftServer>();
-  let root: string;
   let addresses: string[];
   let cli: CliService;
 
   async function start(address: string, join_: boolean): Promise<void> {
     const peers = addresses.slice(0, 3).join(",");
     const server = await startRaftServer({
-      dataDirectory: join(root, address.replace(":", "-")),
+      dataDirectory: pathOf(address.replace(":", "-")),
       address,
       ...(join_ ? { join: true } : { peers }),
       groups: [{ groupId: GROUP, stateMachine: counter() }],
@@ -65,7 +63,6 @@ describe("CliService over gRPC", function () {
   }
 
   beforeEach(async () => {
-    root = mkdtempSync(join(tmpdir(), "rhea-cli-"));
     addresses = [];
     for (let i = 0; i < 5; i++) addresses.push(await freeAddress());
     await Promise.all(addresses.slice(0, 3).map((address) => start(address, false)));
@@ -77,8 +74,8 @@ describe("CliService over gRPC", function () {
     cli.close();
     for (const server of servers.values()) await server.close();
     servers.clear();
-    rmSync(root, { recursive: true, force: true });
   });
+  const pathOf = folderPerTest();
 
   /** Alive is who was heard of within an election timeout: on a busy machine that is not so at every moment. */
   const untilAlive = async (ask: () => Promise<readonly PeerInfo[]>, expected: readonly string[]): Promise<void> => {

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { mkdirSync, readdirSync } from "node:fs";
+import { folderPerTest } from "@rhea/testkit";
 import { lockDirectory } from "./directory-lock.js";
 
 /** A process that locks a directory, says `locked`, and lives until it is killed. */
@@ -23,38 +22,36 @@ async function holder(directory: string): Promise<ChildProcess> {
 }
 
 describe("directory lock", () => {
-  let root: string;
-  beforeEach(() => (root = mkdtempSync(join(tmpdir(), "rhea-lock-"))));
-  afterEach(() => rmSync(root, { recursive: true }));
+  const at = folderPerTest();
 
   it("is held by one at a time, and free again after release", async () => {
-    const lock = await lockDirectory(root);
-    await assert.rejects(lockDirectory(root), { code: "LOCKED" });
+    const lock = await lockDirectory(at());
+    await assert.rejects(lockDirectory(at()), { code: "LOCKED" });
     await lock.release();
     await lock.release();
-    await (await lockDirectory(root)).release();
-    assert.deepEqual(readdirSync(root), []);
+    await (await lockDirectory(at())).release();
+    assert.deepEqual(readdirSync(at()), []);
   });
 
   it("outlives no process: what a killed one leaves behind is taken over", async () => {
-    const child = await holder(root);
-    await assert.rejects(lockDirectory(root), { code: "LOCKED" });
+    const child = await holder(at());
+    await assert.rejects(lockDirectory(at()), { code: "LOCKED" });
     const gone = new Promise((resolve) => child.once("exit", resolve));
     child.kill("SIGKILL");
     await gone;
-    assert.equal(readdirSync(root).length, 1);
-    const lock = await lockDirectory(root);
-    assert.equal(readdirSync(root).length, 1);
+    assert.equal(readdirSync(at()).length, 1);
+    const lock = await lockDirectory(at());
+    assert.equal(readdirSync(at()).length, 1);
     await lock.release();
   });
 
   it("is never given to two who ask at once", async () => {
     for (let round = 0; round < 8; round++) {
-      const outcomes = await Promise.allSettled([1, 2, 3].map(() => lockDirectory(root)));
+      const outcomes = await Promise.allSettled([1, 2, 3].map(() => lockDirectory(at())));
       const locks = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value] : []));
       assert.ok(locks.length <= 1, `round ${round}: ${locks.length} locks`);
       for (const lock of locks) await lock.release();
-      if (locks.length === 0) await (await lockDirectory(root)).release();
+      if (locks.length === 0) await (await lockDirectory(at())).release();
     }
   });
 
@@ -63,7 +60,7 @@ describe("directory lock", () => {
       console.log("      skipped: only Linux has /proc/self/fd to shorten the path");
       this.skip();
     }
-    const deep = join(root, "d".repeat(120));
+    const deep = at("d".repeat(120));
     mkdirSync(deep);
     const lock = await lockDirectory(deep);
     await assert.rejects(lockDirectory(deep), { code: "LOCKED" });

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Logger, RheaError } from "@rhea/common";
 import { grpcNet, nodeScheduler } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
 import { storeIdOf } from "../standalone/admin-client/index.js";
 import type { RaftNode, StateMachine } from "../node/index.js";
 import { startRaftServer, type NodeRaftServerOptions, type RaftServer } from "./index.js";
@@ -63,7 +63,6 @@ interface Member {
 
 describe("startRaftServer", function () {
   this.timeout(60_000);
-  let root: string;
   let addresses: string[];
   const running = new Map<string, Member>();
   const refusals: string[] = [];
@@ -78,16 +77,15 @@ describe("startRaftServer", function () {
 
   beforeEach(async () => {
     refusals.length = 0;
-    root = mkdtempSync(join(tmpdir(), "rhea-embed-"));
     addresses = [await freeAddress(), await freeAddress(), await freeAddress(), await freeAddress()];
   });
   afterEach(async () => {
     for (const { raft } of running.values()) await raft.close();
     running.clear();
-    rmSync(root, { recursive: true, force: true });
   });
+  const pathOf = folderPerTest();
 
-  const directoryOf = (address: string): string => join(root, address.replace(":", "-"));
+  const directoryOf = (address: string): string => pathOf(address.replace(":", "-"));
   const options = (address: string, sum: Sum, more: Partial<NodeRaftServerOptions> = {}): NodeRaftServerOptions => ({
     dataDirectory: directoryOf(address),
     address,

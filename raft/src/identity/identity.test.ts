@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { RheaError, type Scheduler } from "@rhea/common";
 import { nodeDisk, nodeScheduler } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
 import {
   claimIdentity,
   createIdentity,
@@ -23,15 +22,13 @@ import { LifeBook } from "./life-book.js";
 const NEW = { clusterId: 1, storeId: 7, name: "a", uuid: "00".repeat(16) };
 
 describe("identity", () => {
-  let root: string;
+  const at = folderPerTest();
   let places: IdentityDirectories;
   beforeEach(async () => {
-    root = mkdtempSync(join(tmpdir(), "rhea-id-"));
-    places = { disk: nodeDisk, logDirectory: join(root, "log"), dataDirectory: join(root, "data") };
+    places = { disk: nodeDisk, logDirectory: at("log"), dataDirectory: at("data") };
     await createIdentity(places, NEW);
   });
-  afterEach(() => rmSync(root, { recursive: true }));
-  const file = (where: "log" | "data"): string => join(root, where, "identity.json");
+  const file = (where: "log" | "data"): string => at(where, "identity.json");
   const boot = async (name: string, frame: number, takesPartIn: "none" | "some" | "all"): Promise<Life> => {
     const random = Buffer.alloc(16, name);
     const claimed = await claimIdentity(places, random);
@@ -51,7 +48,7 @@ describe("identity", () => {
   };
 
   it("is absent at first, then the same at every start with a rising incarnation", async () => {
-    const empty = { ...places, logDirectory: join(root, "no log"), dataDirectory: join(root, "no data") };
+    const empty = { ...places, logDirectory: at("no log"), dataDirectory: at("no data") };
     assert.equal(await readIdentity(empty), undefined);
     assert.deepEqual(await claimIdentity(places), { ...NEW, incarnation: 1, previousIncarnation: 0, earlierBoots: [] });
     assert.deepEqual(await claimIdentity(places), { ...NEW, incarnation: 2, previousIncarnation: 1, earlierBoots: [] });
@@ -111,7 +108,7 @@ describe("identity", () => {
 
   it("goes over to another cluster with everything else as it was, also after a cut between the two files", async () => {
     await claimIdentity(places);
-    const before = join(root, "before.json");
+    const before = at("before.json");
     cpSync(file("data"), before);
     await moveIdentity(places, 9, [4]);
     assert.equal((await readIdentity(places))?.data.clusterId, 1);
@@ -128,7 +125,7 @@ describe("identity", () => {
   });
 
   it("finishes a start that was cut between the two files", async () => {
-    const before = join(root, "before.json");
+    const before = at("before.json");
     cpSync(file("data"), before);
     await claimIdentity(places);
     cpSync(before, file("data"));
@@ -166,7 +163,7 @@ describe("identity", () => {
   }
 
   it("is DISK_LOST when the data are an older image than one start", async () => {
-    const before = join(root, "before.json");
+    const before = at("before.json");
     cpSync(file("data"), before);
     await claimIdentity(places);
     await claimIdentity(places);
@@ -182,15 +179,15 @@ describe("identity", () => {
   it("notices that the directory of a running process was renamed away", async () => {
     const claimed = await claimIdentity(places);
     assert.equal(await verifyIdentity(places, claimed), undefined);
-    renameSync(join(root, "data"), join(root, "elsewhere"));
+    renameSync(at("data"), at("elsewhere"));
     assert.equal((await verifyIdentity(places, claimed))?.code, "DISK_LOST");
   });
 
   it("makes no directory anew that was renamed away before the process took part in anything", async () => {
     const claimed = await claimIdentity(places);
-    renameSync(join(root, "log"), join(root, "elsewhere"));
+    renameSync(at("log"), at("elsewhere"));
     await assert.rejects(noteTakingPart(places, claimed), { code: "DISK_FAILED" });
-    assert.equal(existsSync(join(root, "log")), false);
+    assert.equal(existsSync(at("log")), false);
   });
 
   it("ends a process whose writes fail because its disk is gone by that, whoever finds it first", async () => {
@@ -203,10 +200,10 @@ describe("identity", () => {
       });
       return (await ended).code;
     };
-    const read = await readFile(join(root, "nothing")).catch((error: unknown) => RheaError.from(error));
+    const read = await readFile(at("nothing")).catch((error: unknown) => RheaError.from(error));
     assert.ok(read instanceof RheaError);
     assert.equal(await endedBy(read), "INTERNAL");
-    renameSync(join(root, "log"), join(root, "elsewhere"));
+    renameSync(at("log"), at("elsewhere"));
     assert.equal(await endedBy(read), "DISK_LOST");
     assert.equal(await endedBy(new RheaError("DISK_FAILED", "EIO")), "DISK_LOST");
     assert.equal(await endedBy(new RheaError("SHUTTING_DOWN", "it is told to")), "SHUTTING_DOWN");

@@ -1,26 +1,18 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
 import type { LogOptions } from "./api.js";
 import { openLog } from "./open-log.js";
 import { created, dumpLog, entries, truncate } from "./testing/test-log.js";
 
 describe("the log on a real disk", () => {
-  let directory: string;
-
-  before(() => {
-    directory = mkdtempSync(join(tmpdir(), "rhea-log-"));
-  });
-
-  after(() => rmSync(directory, { recursive: true, force: true }));
+  const at = folderPerTest();
 
   it("writes, rotates, purges and reads everything back", async () => {
     const options: LogOptions = {
       disk: nodeDisk,
-      directory: join(directory, "log"),
+      directory: at("log"),
       clock: nodeClock,
       logger: silentLogger,
       segmentBytes: 200_000,

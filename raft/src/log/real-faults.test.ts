@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { silentLogger, type Disk, type DiskFile, type RheaError } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
 import { openLog } from "./open-log.js";
 import { created, entries, type TestLog } from "./testing/test-log.js";
 
@@ -69,20 +69,16 @@ async function assertKept(directory: string, acknowledged: number): Promise<void
 
 describe("the log on a real disk that fails", function () {
   this.timeout(60_000);
-  let folder = "";
   const undo: (() => void)[] = [];
 
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-faults-"));
-  });
   afterEach(() => {
     for (const each of undo.splice(0).reverse()) each();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const pathOf = folderPerTest();
 
   /** Mounts, or skips the test saying why. */
   const mount = (test: Mocha.Context, what: string, prepare: () => string[]): string => {
-    const at = join(folder, "disk");
+    const at = pathOf("disk");
     mkdirSync(at);
     try {
       run("mount", ...prepare(), at);
@@ -123,7 +119,7 @@ describe("the log on a real disk that fails", function () {
   it("a failing device: stops at the first fsync that fails, and has never acknowledged what is not on it", async function () {
     // A file system on a device whose backing is smaller than it says: the kernel takes writes and fails to put them down. With a journal: ext4
     // without one was seen to answer an fdatasync well although the file's new length was never put down (the durable mark then refuses the log).
-    const backing = join(folder, "backing");
+    const backing = pathOf("backing");
     mkdirSync(backing);
     let device = "";
     const at = mount(this, "a loop device", () => {
@@ -152,11 +148,7 @@ describe("the log on a real disk that fails", function () {
 });
 
 describe("the log on a disk whose calls fail", () => {
-  let folder = "";
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-calls-"));
-  });
-  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+  const pathOf = folderPerTest();
 
   /** The machine's disk, whose files fail in one call from the `after`-th on. */
   function failing(call: "write" | "datasync", after: number): Disk {
@@ -185,7 +177,7 @@ describe("the log on a disk whose calls fail", () => {
   for (const call of ["write", "datasync"] as const) {
     it(`stops at the first failed ${call}, whichever it is, and keeps what was acknowledged`, async () => {
       for (let after = 6; after < 40; after += 3) {
-        const directory = join(folder, `${call}-${after}`);
+        const directory = pathOf(`${call}-${after}`);
         const opened = await open(directory, failing(call, after));
         const isCreated = await opened.log.append([created(1)]).then(
           () => true,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { useFolder } from "../../testing/folder.js";
+import { folderPerTest } from "@rhea/testkit";
 import { createSourceReader } from "./cluster-source.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { startLocalCluster } from "./local-cluster.js";
@@ -19,7 +19,7 @@ const SPEC = { stores: { replicas: 3 } };
 const STATE = newState("demo", { spec: SPEC }, 7);
 
 describe("data directory", () => {
-  const at = useFolder();
+  const at = folderPerTest();
   let layout: Layout;
   beforeEach(() => void (layout = layoutOf(at("data"))));
 
@@ -123,7 +123,7 @@ describe("data directory", () => {
 });
 
 describe("cluster source", () => {
-  const at = useFolder();
+  const at = folderPerTest();
 
   it("reports each change of content once, refused ones too", () => {
     const file = at("cluster.yaml");
@@ -143,7 +143,7 @@ describe("cluster source", () => {
 });
 
 describe("cluster source that is no text", () => {
-  const at = useFolder();
+  const at = folderPerTest();
   const readOnce = (file: string) => createSourceReader({ file })(undefined);
 
   it("is refused at the first look and when it becomes so, with the cause", () => {

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { useFolder } from "../../testing/folder.js";
+import { folderPerTest } from "@rhea/testkit";
 import { takeInFound } from "./found-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { newState, type OperatorState } from "./state-file.js";
 
 describe("stores and PD members that an older copy of the operator's state does not know", () => {
-  const at = useFolder();
+  const at = folderPerTest();
   let layout: Layout;
   let state: OperatorState;
 

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { InvariantError } from "@rhea/common";
+import { folderPerTest } from "@rhea/testkit";
 import { plan } from "../../plan/index.js";
-import { useFolder } from "../../testing/folder.js";
 import { layoutOf } from "./layout.js";
 import { startLocalCluster, type LocalClusterOptions } from "./local-cluster.js";
 
 const DEMO = { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } };
 
 describe("local cluster", () => {
-  const at = useFolder();
+  const at = folderPerTest();
   const start = (options: Partial<LocalClusterOptions>) =>
     startLocalCluster({ dataDir: at("data"), source: { cluster: DEMO }, ...options });
 

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { nodeRng } from "@rhea/common/env-node";
-import { useFolder } from "../../testing/folder.js";
+import { folderPerTest } from "@rhea/testkit";
 import { layoutOf } from "./layout.js";
 import { settlePlace, type PlaceAnswer } from "./place.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 
 describe("the place of a data directory", () => {
-  const at = useFolder();
+  const at = folderPerTest();
   beforeEach(async () => {
     await keep("a", newState("demo", { spec: { stores: { replicas: 3 } } }, 7));
     await keep("a", settle("a"));

@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import type { Clock } from "@rhea/common";
+import { folderPerTest } from "@rhea/testkit";
 import type { ProcessState } from "../../plan/index.js";
-import { useFolder } from "../../testing/folder.js";
 import { findProcess, isRunning, startTokenOf } from "./process-identity.js";
 import { Supervisor, type Command } from "./supervisor.js";
 
@@ -38,7 +38,7 @@ describe("supervisor", () => {
     await supervisor.stop("child", 0);
     supervisor.close();
   });
-  const at = useFolder();
+  const at = folderPerTest();
 
   const command = (script: keyof typeof SCRIPTS): Command => {
     const path = at("child.mjs");
@@ -152,7 +152,7 @@ describe("supervisor", () => {
 });
 
 describe("process identity", () => {
-  const at = useFolder();
+  const at = folderPerTest();
 
   it("knows this process, and that a number without a process has none", async () => {
     assert.ok(isRunning({ pid: process.pid, startToken: startTokenOf(process.pid) ?? "" }));

@@ -3,7 +3,9 @@
  * It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
  */
 export { folderPerTest } from "./env-node/folder-per-test.js";
+export { freePort } from "./env-node/free-port.js";
 export { EventQueue } from "./event-queue.js";
+export { polling, rejection } from "./outcomes.js";
 export { createProcessTime, pickPace, type ProcessTime } from "./process-time.js";
 export { createRandom, type SimRandom } from "./random.js";
 export { createSimDisk, type SimDisk } from "./sim-disk.js";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { RheaError } from "@rhea/common";
 import nock from "nock";
-import { createRandom, VirtualTime } from "@rhea/testkit";
+import { createRandom, rejection, VirtualTime } from "@rhea/testkit";
 import type { RequestReport } from "./call.js";
 import { createKubeClient, type KubeClient } from "./client.js";
 import type { ConfigMap } from "./objects.js";
@@ -37,15 +36,6 @@ const onDelete = (body?: (sent: { preconditions?: { uid?: string } }) => boolean
   nock(SERVER).delete(`${PATH}/a`, body);
 
 const socketError = (code: string) => Object.assign(new Error(code), { code });
-
-async function rejected(work: Promise<unknown>): Promise<RheaError> {
-  const error: unknown = await work.then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  );
-  assert(error instanceof RheaError, "should have failed");
-  return error;
-}
 
 describe("kube client", () => {
   let time: VirtualTime;
@@ -91,7 +81,7 @@ describe("kube client", () => {
 
   it("gives a 429 to the caller when its Retry-After is beyond the call's time", async () => {
     onGet().reply(429, "slow down", { "Retry-After": "60" });
-    const error = await rejected(client.find(RESOURCES.configMaps, KEY));
+    const error = await rejection(client.find(RESOURCES.configMaps, KEY));
     assert.equal(error.code, "SERVER_BUSY");
     assert.equal(error.details.retryAfterMs, 60_000);
     assert.match(error.message, /slow down/);
@@ -121,10 +111,10 @@ describe("kube client", () => {
 
   it("does not repeat a creation that may have been done", async () => {
     onCreate().reply(500, status(500, "InternalError", "etcd"));
-    const failed = await rejected(client.create(RESOURCES.configMaps, configMap("a")));
+    const failed = await rejection(client.create(RESOURCES.configMaps, configMap("a")));
     assert.equal(failed.code, "KUBE_API");
     onCreate().replyWithError(socketError("ECONNRESET"));
-    const broken = await rejected(client.create(RESOURCES.configMaps, configMap("a")));
+    const broken = await rejection(client.create(RESOURCES.configMaps, configMap("a")));
     assert.equal(broken.code, "UNAVAILABLE");
     assert.equal(broken.details.maybeApplied, true);
     assert.equal(reports.length, 2);
@@ -147,11 +137,11 @@ describe("kube client", () => {
 
   it("says what malformed JSON it got, and from where", async () => {
     onList().reply(200, '{"items": [{"metadata": ');
-    const error = await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }));
+    const error = await rejection(client.list(RESOURCES.configMaps, { namespace: "ns" }));
     assert.equal(error.code, "KUBE_API");
     assert.match(error.message, /GET .*configmaps: malformed JSON in the response: \{"items"/);
     onList().reply(200, { kind: "ConfigMapList", metadata: {}, items: [] });
-    assert.match((await rejected(client.list(RESOURCES.configMaps, { namespace: "ns" }))).message, /is not a list/);
+    assert.match((await rejection(client.list(RESOURCES.configMaps, { namespace: "ns" }))).message, /is not a list/);
   });
 
   it("carries reason and message of a refusal", async () => {
@@ -167,7 +157,7 @@ describe("kube client", () => {
         .put(`${PATH}/a`)
         .query(true)
         .reply(code, status(code, reason, `field is immutable ${code}`));
-      const error = await rejected(client.replace(RESOURCES.configMaps, configMap("a")));
+      const error = await rejection(client.replace(RESOURCES.configMaps, configMap("a")));
       assert.equal(error.code, expected);
       assert.match(error.message, /PUT .*\/a: field is immutable/);
       assert.deepEqual(error.details.kube, { httpStatus: code, reason, message: `field is immutable ${code}` });
@@ -203,7 +193,7 @@ describe("kube client", () => {
     onGet()
       .times(2)
       .reply(401, status(401, "Unauthorized", "no"));
-    assert.equal((await rejected(rotating.find(RESOURCES.configMaps, KEY))).code, "KUBE_FORBIDDEN");
+    assert.equal((await rejection(rotating.find(RESOURCES.configMaps, KEY))).code, "KUBE_FORBIDDEN");
   });
 
   it("applies with its field manager, by force, and completes kind and version", async () => {
@@ -230,13 +220,13 @@ describe("kube client", () => {
 
   it("refuses an answer over its bound", async () => {
     onGet().reply(200, { ...configMap("a"), data: { x: "x".repeat(5_000) } });
-    const error = await rejected(clientAt(SERVER, ["t"], 1_000).find(RESOURCES.configMaps, KEY));
+    const error = await rejection(clientAt(SERVER, ["t"], 1_000).find(RESOURCES.configMaps, KEY));
     assert.match(error.message, /over 1000 bytes/);
   });
 
   it("asks nothing for an object whose namespace does not fit its kind", async () => {
-    assert.equal((await rejected(client.find(RESOURCES.pods, { name: "a" }))).code, "INTERNAL");
-    assert.equal((await rejected(client.find(RESOURCES.nodes, KEY))).code, "INTERNAL");
+    assert.equal((await rejection(client.find(RESOURCES.pods, { name: "a" }))).code, "INTERNAL");
+    assert.equal((await rejection(client.find(RESOURCES.nodes, KEY))).code, "INTERNAL");
   });
 
   describe("with a server that does not answer", () => {
@@ -244,7 +234,7 @@ describe("kube client", () => {
     const address = useServer(() => arrived++);
 
     it("ends a call after its time", async () => {
-      const failing = rejected(clientAt(address()).find(RESOURCES.configMaps, KEY, { timeoutMs: 5_000 }));
+      const failing = rejection(clientAt(address()).find(RESOURCES.configMaps, KEY, { timeoutMs: 5_000 }));
       await until(() => time.delays.includes(5_000), "the timer");
       await time.advance(5_000);
       const error = await failing;
@@ -256,7 +246,7 @@ describe("kube client", () => {
     it("ends a call when the caller gives up", async () => {
       const giving = new AbortController();
       const before = arrived;
-      const failing = rejected(clientAt(address()).find(RESOURCES.configMaps, KEY, { signal: giving.signal }));
+      const failing = rejection(clientAt(address()).find(RESOURCES.configMaps, KEY, { signal: giving.signal }));
       await until(() => arrived > before, "the request");
       giving.abort();
       assert.equal((await failing).code, "CANCELLED");

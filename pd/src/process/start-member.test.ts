@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { RheaError, silentLogger, sleep, type RpcMethod } from "@rhea/common";
+import { RheaError, silentLogger, type RpcMethod } from "@rhea/common";
 import { PdMethods, StoreState, type PdMember, type PdToStore, type StoreInit } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
 import {
@@ -9,6 +9,7 @@ import {
   createSimNet,
   createWalls,
   pickPace,
+  polling,
   VirtualTime,
   type SimDisk,
 } from "@rhea/testkit";
@@ -20,6 +21,7 @@ const header = { clusterId: 3 };
 /** Members on virtual time, each on a machine of its name. */
 class Group {
   readonly time = new VirtualTime();
+  readonly until = polling(this.time.scheduler, 10_000);
   readonly #random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
   readonly #network = createSimNet(this.time, this.#random);
   readonly walls = createWalls(this.#network);
@@ -104,20 +106,6 @@ class Group {
         if (RheaError.from(error).code !== "PD_NOT_LEADER" || attempt === 20) throw error;
       }
     }
-  }
-
-  async until<T>(what: string, attempt: () => Promise<T | undefined> | T | undefined): Promise<T> {
-    let last: unknown;
-    for (let i = 0; i < 500; i++) {
-      try {
-        const value = await attempt();
-        if (value !== undefined) return value;
-      } catch (error) {
-        last = error;
-      }
-      await sleep(this.time.scheduler, 20);
-    }
-    throw new Error(`${what}: did not happen`, { cause: last });
   }
 
   /** The members by their leader, once there are so many, all of them voters and well. */

@@ -1,9 +1,8 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { silentLogger, sleep } from "@rhea/common";
 import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, freePort } from "@rhea/testkit";
 import {
   createCliService,
   createRouteTable,
@@ -33,14 +32,6 @@ function counter(): StateMachine {
   };
 }
 
-async function freeAddress(): Promise<string> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const bound = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${typeof bound === "object" && bound !== null ? bound.port : 0}`;
-}
-
 const addressesOf = (peers: Configuration): string[] => peers.map(({ address = "?" }) => address).sort();
 
 describe("CliService over gRPC", function () {
@@ -64,7 +55,7 @@ describe("CliService over gRPC", function () {
 
   beforeEach(async () => {
     addresses = [];
-    for (let i = 0; i < 5; i++) addresses.push(await freeAddress());
+    for (let i = 0; i < 5; i++) addresses.push(`127.0.0.1:${await freePort()}`);
     await Promise.all(addresses.slice(0, 3).map((address) => start(address, false)));
     await Promise.all(addresses.slice(3).map((address) => start(address, true)));
     cli = createCliService({ net: grpcNet(), clock: nodeClock, scheduler: nodeScheduler, timeoutMs: 20_000 });

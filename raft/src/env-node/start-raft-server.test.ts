@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Logger, RheaError } from "@rhea/common";
 import { grpcNet, nodeScheduler } from "@rhea/common/env-node";
-import { folderPerTest } from "@rhea/testkit";
+import { folderPerTest, freePort, polling } from "@rhea/testkit";
 import { storeIdOf } from "../standalone/admin-client/index.js";
 import type { RaftNode, StateMachine } from "../node/index.js";
 import { startRaftServer, type NodeRaftServerOptions, type RaftServer } from "./index.js";
@@ -33,27 +32,8 @@ class Sum implements StateMachine {
   };
 }
 
-async function freeAddress(): Promise<string> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const bound = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${typeof bound === "object" && bound !== null ? bound.port : 0}`;
-}
-
-async function until<T>(what: string, ask: () => T | undefined | Promise<T | undefined>): Promise<T> {
-  let last: unknown;
-  for (let i = 0; i < 750; i++) {
-    try {
-      const answer = await ask();
-      if (answer !== undefined) return answer;
-    } catch (error) {
-      last = error;
-    }
-    await new Promise<void>((resolve) => nodeScheduler.setTimer(20, resolve));
-  }
-  throw new Error(`did not happen: ${what}`, { cause: last });
-}
+const freeAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+const until = polling(nodeScheduler, 15_000);
 
 interface Member {
   readonly raft: RaftServer;

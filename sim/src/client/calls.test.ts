@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { rejection } from "@rhea/testkit";
 import { wireError } from "./testing/front.js";
 import { makeWorld } from "./testing/world.js";
 
@@ -10,10 +11,7 @@ const text = (value: Buffer | undefined): string | undefined => value?.toString(
 
 /** The error of a list of which some parts failed. */
 async function partialFailure(call: Promise<unknown>): Promise<PartialWriteError> {
-  const error: unknown = await call.then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  );
+  const error = await rejection(call);
   assert.ok(error instanceof PartialWriteError, String(error));
   return error;
 }

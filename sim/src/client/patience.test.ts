@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
+import { rejection } from "@rhea/testkit";
 import { PD, wireError, type Front } from "./testing/front.js";
 import { makeWorld } from "./testing/world.js";
 
@@ -162,10 +163,7 @@ describe("patience", () => {
     await time.finish(client.put("a", "0"));
     let left = 1;
     front.intercept = () => (left-- > 0 ? "apply-and-drop" : wireError("EPOCH_NOT_MATCH")); // it names no regions: PD is asked
-    const write = client.put("a", "1").then(
-      () => assert.fail("it should have been rejected"),
-      (error: unknown) => RheaError.from(error),
-    );
+    const write = rejection(client.put("a", "1"));
     await time.settle();
     front.editRoutes = () => {
       throw new RheaError("INTERNAL", "a bug of PD");

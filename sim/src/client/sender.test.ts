@@ -1,17 +1,9 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
+import { rejection } from "@rhea/testkit";
 import { PD, wireError } from "./testing/front.js";
 import { makeWorld } from "./testing/world.js";
-
-const rejection = async (promise: Promise<unknown>): Promise<RheaError> =>
-  promise.then(
-    () => assert.fail("it should have been rejected"),
-    (error: unknown) => {
-      assert.ok(error instanceof RheaError, String(error));
-      return error;
-    },
-  );
 
 describe("sender", () => {
   describe("batching", () => {

@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { RheaError, sleep } from "@rhea/common";
 import { nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
+import { freePort } from "@rhea/testkit";
 import { KvCaller } from "../env-node/testing/kv-caller.js";
-import { freePort, startStoreProcess, type StoreProcess } from "../env-node/testing/store-process.js";
+import { startStoreProcess, type StoreProcess } from "../env-node/testing/store-process.js";
 
 const REGION = { regionId: 2, confVer: 1, version: 1 };
 

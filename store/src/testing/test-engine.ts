@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { RheaError, readWholeFile, replaceFile, type ErrorCode } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import type { SnapshotFiles, UnknownPeerMessage } from "@rhea/raft";
+import { rejection } from "@rhea/testkit";
 import type { InitialRegion, RegionHandle, StoreEngineOptions } from "../engine/api.js";
 import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -136,12 +137,7 @@ export async function get(subject: Subject, key: string): Promise<string | undef
 
 /** The error of `promise`, which must be of this code. */
 export async function refused(promise: Promise<unknown>, code: ErrorCode): Promise<RheaError> {
-  try {
-    await promise;
-  } catch (error) {
-    assert.ok(error instanceof RheaError);
-    assert.equal(error.code, code, error.message);
-    return error;
-  }
-  return assert.fail(`expected ${code}`);
+  const error = await rejection(promise);
+  assert.equal(error.code, code, error.message);
+  return error;
 }

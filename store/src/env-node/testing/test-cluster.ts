@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EMPTY_BYTES, silentLogger, sleep, type RheaError, type RpcServer } from "@rhea/common";
+import { EMPTY_BYTES, silentLogger, type RheaError, type RpcServer } from "@rhea/common";
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
+import { polling } from "@rhea/testkit";
 import type { RegionHandle } from "../../engine/api.js";
 import { openEngine } from "../../engine/open-engine.js";
 import type { StoreEngineCore } from "../../engine/store-engine.js";
@@ -30,6 +31,7 @@ const FIRST_REGION = {
 /** Stores 1..n by id; started and stopped one by one. */
 export class TestCluster {
   readonly #fatal: RheaError[] = [];
+  readonly until = polling(nodeScheduler, 20_000);
   readonly #root = mkdtempSync(join(tmpdir(), "rhea-cluster-"));
   readonly #members = new Map<number, Member>();
   readonly #addresses = new Map<number, string>();
@@ -103,21 +105,6 @@ export class TestCluster {
     for (const storeId of [...this.#members.keys()]) await this.stop(storeId);
     rmSync(this.#root, { recursive: true });
     assert.deepEqual(this.#fatal, []);
-  }
-
-  /** Tries until `attempt` gives something; rejects with what it threw last after 20 s. */
-  async until<T>(what: string, attempt: () => T | undefined | Promise<T | undefined>): Promise<T> {
-    let last: unknown;
-    for (let i = 0; i < 1_000; i++) {
-      try {
-        const value = await attempt();
-        if (value !== undefined) return value;
-      } catch (error) {
-        last = error;
-      }
-      await sleep(nodeScheduler, 20);
-    }
-    throw new Error(`${what}: did not happen`, { cause: last });
   }
 
   /** Writes through whoever leads the region. */

@@ -1,0 +1,32 @@
+/** Waiting for what a test expects: a value that comes in time, or a failure. */
+import assert from "node:assert/strict";
+import { RheaError, sleep, type Scheduler } from "@rhea/common";
+
+const RETRY_MS = 20;
+
+/** Makes a function that tries until `attempt` gives something. After `limitMs` of rests between tries it rejects, with what was thrown last as the cause. */
+export function polling(scheduler: Scheduler, limitMs: number) {
+  return async <T>(what: string, attempt: () => T | undefined | Promise<T | undefined>): Promise<T> => {
+    let last: unknown;
+    for (let restedMs = 0; restedMs < limitMs; restedMs += RETRY_MS) {
+      try {
+        const value = await attempt();
+        if (value !== undefined) return value;
+      } catch (error) {
+        last = error;
+      }
+      await sleep(scheduler, RETRY_MS);
+    }
+    throw new Error(`${what}: did not happen`, { cause: last });
+  };
+}
+
+/** The RheaError with which a call is rejected. Any other outcome fails the test. */
+export async function rejection(call: Promise<unknown>): Promise<RheaError> {
+  const error = await call.then(
+    () => assert.fail("it should have been rejected"),
+    (thrown: unknown) => thrown,
+  );
+  assert.ok(error instanceof RheaError, String(error));
+  return error;
+}

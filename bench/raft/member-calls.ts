@@ -1,4 +1,5 @@
 /** What a benchmark asks of a member: a process with one raft host. Requests and answers go over the channel that Node opens to a forked process. */
+import type { LoadResult } from "../load.js";
 
 /** The store ids of the members. */
 export const STORES = [1, 2, 3];
@@ -31,12 +32,7 @@ export interface LoadRequest {
 }
 
 /** What a load did. */
-export interface LoadAnswer {
-  readonly operations: number;
-  readonly seconds: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-}
+export type LoadAnswer = Pick<LoadResult, "operations" | "seconds" | "p50Ms" | "p99Ms">;
 
 /** What a member has used and done since it started. */
 export interface UsageAnswer {

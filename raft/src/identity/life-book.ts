@@ -216,7 +216,6 @@ function stale(storeId: number, why: string): RheaError {
 type Row = [number, number, string, number?, number?, string?];
 
 interface Content {
-  readonly version: number;
   readonly lives: readonly Row[];
   readonly doubt?: Doubt;
   /** Of the very file that this was written to. */

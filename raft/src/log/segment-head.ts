@@ -1,6 +1,5 @@
 import { crc32, RheaError } from "@rhea/common";
-import type { HardState } from "../core/types.js";
-import type { GroupLifecycle, PendingInstall } from "./api.js";
+import type { GroupLifecycle, GroupLog } from "./api.js";
 import { ByteReader, ByteWriter } from "./byte-io.js";
 import { FORMAT_VERSION } from "./frame-codec.js";
 import { decodeHardState, decodeInstall, encodeHardState, encodeInstall } from "./record-codec.js";
@@ -21,22 +20,10 @@ export interface LogId {
 }
 
 /** One group as the table of a head has it: everything but the entries. */
-export interface GroupSummary {
-  /** The id of the group that this row describes. */
-  readonly groupId: number;
-  /** Where it is in its life. */
-  readonly lifecycle: GroupLifecycle;
-  /** Its term, vote and commit index. */
-  readonly hardState: HardState;
-  /** Its log begins after this index. */
-  readonly truncatedIndex: number;
-  /** Term of the entry there. */
-  readonly truncatedTerm: number;
-  /** Last index of its log. */
-  readonly lastIndex: number;
-  /** A snapshot install that is not finished. */
-  readonly pendingInstall: PendingInstall | undefined;
-}
+export type GroupSummary = Pick<
+  GroupLog,
+  "groupId" | "lifecycle" | "hardState" | "truncatedIndex" | "truncatedTerm" | "lastIndex" | "pendingInstall"
+>;
 
 /** Where a segment begins. */
 export interface SegmentHead {
@@ -62,15 +49,9 @@ export function segmentSalt(logId: LogId, sequence: number): number {
   return crc32(out.slice());
 }
 
-export function encodeSegmentHead(head: {
-  readonly sequence: number;
-  readonly firstFrame: number;
-  readonly logId: LogId;
-  readonly incarnation: number;
-  readonly framesOf: number;
-  readonly isSynced: boolean;
-  readonly groups: Iterable<GroupSummary>;
-}): Buffer {
+export function encodeSegmentHead(
+  head: Omit<SegmentHead, "groups"> & { readonly groups: Iterable<GroupSummary> },
+): Buffer {
   const out = new ByteWriter(4096);
   out.skip(HEAD_BYTES);
   let groups = 0;

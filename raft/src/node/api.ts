@@ -7,7 +7,6 @@ export type {
   HostLimits,
   DiskSpace,
   HostStats,
-  LinkStats,
   RaftHost,
   RaftHostOptions,
   RaftObserver,
@@ -28,3 +27,4 @@ export type {
 export type { GroupDescription, PeerInfo, UnknownPeerMessage } from "./peer-info.js";
 export type { CommittedConfChange, CommittedEntry, StateMachine, Task } from "./state-machine.js";
 export type { SavedSnapshot, SnapshotFiles, SnapshotWriter } from "../snapshot/api.js";
+export type { LinkStats } from "../transport/peer-link.js";

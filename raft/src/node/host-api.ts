@@ -5,6 +5,7 @@ import type { LifeBook } from "../identity/life-book.js";
 import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
 import type { Entry, HardState, PeerId } from "../core/types.js";
 import type { RaftLog } from "../log/api.js";
+import type { LinkStats } from "../transport/peer-link.js";
 import type { GroupOptions, RaftNode } from "./node-api.js";
 import type { GroupDescription, PeerInfo, UnknownPeerMessage } from "./peer-info.js";
 
@@ -161,20 +162,6 @@ export interface RaftHostOptions {
 
 /** How much disk space a process has: enough, less than its reserve, or next to nothing. */
 export type DiskSpace = "enough" | "low" | "none";
-
-/** A way to another store. */
-export interface LinkStats {
-  /** The store at the other end. */
-  readonly storeId: number;
-  /** Idle: dials with the next message. Waiting: rests after a failure. */
-  readonly state: "idle" | "connecting" | "open" | "waiting" | "closed";
-  /** Messages that have not left, heartbeats apart. */
-  readonly queuedMessages: number;
-  /** Their bytes, and those given to the connection. */
-  readonly queuedBytes: number;
-  /** Attempts in a row that failed. */
-  readonly failures: number;
-}
 
 /** Figures of the host for heartbeats and metrics. */
 export interface HostStats {

@@ -50,11 +50,17 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   onSent(messages: number): void;
 }
 
-export interface LinkFigures {
+/** A way to another store. */
+export interface LinkStats {
+  /** The store at the other end. */
   readonly storeId: number;
+  /** Idle: dials with the next message. Waiting: rests after a failure. */
   readonly state: "idle" | "connecting" | "open" | "waiting" | "closed";
+  /** Messages that have not left, heartbeats apart. */
   readonly queuedMessages: number;
+  /** Their bytes, and those given to the connection. */
   readonly queuedBytes: number;
+  /** Attempts in a row that failed. */
   readonly failures: number;
 }
 
@@ -105,7 +111,7 @@ export class PeerLink {
     return this.#isAnswered;
   }
 
-  stats(): LinkFigures {
+  stats(): LinkStats {
     const { storeId } = this;
     const { kind } = this.#state;
     const unsentBytes = this.#state.kind === "open" ? this.#state.stream.queuedBytes : 0;

@@ -2,8 +2,9 @@
 import { RheaError, type Logger, type Rng } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
-import type { HostLimits, Task } from "../api.js";
+import type { Task } from "../api.js";
 import type { PeerPlace } from "../group-host.js";
+import type { HostTime } from "../messages/contacts.js";
 import { leadershipLost, noLeader, notApplied, notLeader } from "../node-errors.js";
 import type { Notices } from "../reports/notices.js";
 import type { ProposalBudget } from "./proposal-budget.js";
@@ -14,10 +15,7 @@ export interface AskedGroup {
   readonly groupId: number;
   readonly isLeader: boolean;
   readonly term: number;
-  readonly host: {
-    readonly limits: HostLimits;
-    readonly tick: number;
-    readonly nowMs: number;
+  readonly host: HostTime & {
     readonly proposalBudget: ProposalBudget;
     readonly options: { readonly rng: Rng; readonly logger: Logger };
   };

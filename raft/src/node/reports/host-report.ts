@@ -1,5 +1,5 @@
 /** What a host tells of itself: figures for metrics, and a dump that a person can read. */
-import type { HostStats, LinkStats } from "../host-api.js";
+import type { HostStats, LinkStats } from "../api.js";
 import type { NodeStatus } from "../node-api.js";
 
 /** Groups that are written out one by one in a dump; of more, those that need a look come first. */

@@ -40,6 +40,14 @@ export interface RebalanceResult {
   readonly failed: ReadonlyMap<number, RheaError>;
 }
 
+/** A call that changes a group's members. `named`: the peer or the peers that it is about. */
+type MembersChange<Named> = (
+  groupId: number,
+  configuration: GivenConfiguration,
+  named: Named,
+  options?: CliCallOptions,
+) => Promise<Configuration>;
+
 /**
  * Administration of groups. `configuration` names members to ask, not necessarily all, and may be old. Calls for the leader go wherever it is,
  * and are repeated while there is none; they resolve with the group's members as they are then. What is as asked for already is success.
@@ -49,26 +57,11 @@ export interface RebalanceResult {
  */
 export interface CliService {
   /** Adds a voter (a learner first, until it has caught up) or a learner, or promotes one. */
-  addPeer(
-    groupId: number,
-    configuration: GivenConfiguration,
-    peer: PeerInfo,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
+  addPeer: MembersChange<PeerInfo>;
   /** Removes a peer, named by id, store or address. */
-  removePeer(
-    groupId: number,
-    configuration: GivenConfiguration,
-    peer: PeerInfo,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
-  /** Makes `peers` the voters, in one change; learners that are not named stay. */
-  changePeers(
-    groupId: number,
-    configuration: GivenConfiguration,
-    peers: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
+  removePeer: MembersChange<PeerInfo>;
+  /** Makes these the voters, in one change; learners that are not named stay. */
+  changePeers: MembersChange<GivenConfiguration>;
   /** Makes `peer`, the last that is left of a group without quorum, take `peers` as its configuration by force. Data may be lost. Asked once, not repeated. */
   resetPeer(
     groupId: number,
@@ -77,33 +70,13 @@ export interface CliService {
     options?: CliCallOptions,
   ): Promise<Configuration>;
   /** Adds members that replicate the log but do not vote. */
-  addLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learners: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
+  addLearners: MembersChange<GivenConfiguration>;
   /** Removes non-voting members from the group. */
-  removeLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learners: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
+  removeLearners: MembersChange<GivenConfiguration>;
   /** Makes these, and no others, the learners; an empty list removes all. */
-  resetLearners(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learners: GivenConfiguration,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
+  resetLearners: MembersChange<GivenConfiguration>;
   /** Makes a voter of a learner that has caught up. */
-  learnerToFollower(
-    groupId: number,
-    configuration: GivenConfiguration,
-    learner: PeerInfo,
-    options?: CliCallOptions,
-  ): Promise<Configuration>;
+  learnerToFollower: MembersChange<PeerInfo>;
   /** Hands leadership to a voter; `any`: to the one that follows closest. */
   transferLeader(
     groupId: number,
@@ -144,8 +117,8 @@ export function createCliService(options: CliServiceOptions): CliService {
   const client = new Client({ ...DEFAULTS, ...options });
   /** A call that changes the members: `toRequest` says how the peers are named. */
   const change =
-    <T>(method: CliMethod, toRequest: (named: T) => CliRequestInit) =>
-    async (groupId: number, configuration: GivenConfiguration, named: T, given: CliCallOptions = {}) => {
+    <T>(method: CliMethod, toRequest: (named: T) => CliRequestInit): MembersChange<T> =>
+    async (groupId, configuration, named, given = {}) => {
       const { withoutCatchUp = false, catchUpMargin = 0, catchUpTimeoutMs = 0 } = given;
       const request = { ...toRequest(named), withoutCatchUp, catchUpMargin, catchUpTimeoutMs };
       return membersOf(await client.callLeader(method, groupId, configuration, request, given));

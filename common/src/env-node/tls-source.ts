@@ -39,10 +39,6 @@ function refuse(file: string, what: string, cause?: unknown): RheaError {
   return new RheaError("INVALID_CONFIG", `TLS file ${file}: ${what}`, { cause, details: { file } });
 }
 
-function reason(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
-}
-
 /** Every certificate of a PEM text. OpenSSL skips what it cannot read in a bundle; here that is an error. */
 function certificates(file: string, text: string): X509Certificate[] {
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
@@ -54,7 +50,7 @@ function certificates(file: string, text: string): X509Certificate[] {
     try {
       return new X509Certificate(block);
     } catch (cause) {
-      throw refuse(file, `certificate ${i + 1} cannot be read: ${reason(cause)}`, cause);
+      throw refuse(file, `certificate ${i + 1} cannot be read: ${RheaError.from(cause).message}`, cause);
     }
   });
 }
@@ -66,7 +62,7 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   try {
     privateKey = createPrivateKey(key);
   } catch (cause) {
-    throw refuse(files.keyFile, `it holds no private key in PEM: ${reason(cause)}`, cause);
+    throw refuse(files.keyFile, `it holds no private key in PEM: ${RheaError.from(cause).message}`, cause);
   }
   if (leaf?.checkPrivateKey(privateKey) !== true) {
     throw refuse(files.keyFile, `the key does not match the certificate in ${files.certFile}`);
@@ -77,7 +73,7 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   try {
     return { options, context: createSecureContext(options), trusted, identity, owner: callerOf(leaf.subjectAltName) };
   } catch (cause) {
-    throw refuse(files.certFile, reason(cause), cause);
+    throw refuse(files.certFile, RheaError.from(cause).message, cause);
   }
 }
 
@@ -138,7 +134,7 @@ export class TlsSource {
       try {
         return { stat: statSync(file), text: readFileSync(file, "utf8") };
       } catch (cause) {
-        throw refuse(file, reason(cause), cause);
+        throw refuse(file, RheaError.from(cause).message, cause);
       }
     };
     const [ca, cert, key] = pathsOf(this.#files);
@@ -185,7 +181,7 @@ export class TlsSource {
   }
 
   #complain(error: unknown): void {
-    const message = reason(error);
+    const message = RheaError.from(error).message;
     if (message === this.#complaint) return;
     this.#complaint = message;
     this.#logger.log("warn", `${message}; keeping the current certificate`, { certificate: this.#material.identity });

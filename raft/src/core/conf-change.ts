@@ -1,7 +1,7 @@
 import { InvariantError, RheaError } from "@rhea/common";
 import { Inflights } from "./inflights.js";
 import { Progress } from "./progress.js";
-import { isJoint } from "./tracker.js";
+import { EMPTY_CONF_STATE, isJoint } from "./tracker.js";
 import type { ConfChangeSingle, ConfChangeV2, ConfState, PeerId, SharedLoad } from "./types.js";
 
 /** A membership together with the progress of its members. */
@@ -112,10 +112,7 @@ export function restoreMembership(conf: ConfState, options: NewMemberOptions): C
     ...conf.learners.map((nodeId): ConfChangeSingle => ({ type: "addLearnerNode", nodeId })),
     ...conf.learnersNext.map((nodeId): ConfChangeSingle => ({ type: "addLearnerNode", nodeId })),
   ];
-  let at: ChangedMembership = {
-    conf: { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
-    progress: new Map(),
-  };
+  let at: ChangedMembership = { conf: EMPTY_CONF_STATE, progress: new Map() };
   const oneByOne = outgoing.length === 0 ? incoming : outgoing;
   for (const change of oneByOne) at = simpleChange(at, options, [change]);
   return outgoing.length === 0 ? at : enterJoint(at, options, conf.autoLeave, incoming);

@@ -1,14 +1,12 @@
 import { invariant, InvariantError } from "@rhea/common";
 import type { GroupLog, LogRecord } from "./api.js";
 import { MISSING } from "./entry-index.js";
-import { GroupState, type GroupContext } from "./group-state.js";
+import { GroupState, ZERO_HARD_STATE, type GroupContext } from "./group-state.js";
 import type { StateRecord } from "./record-codec.js";
 import type { GroupSummary } from "./segment-head.js";
 
 /** Ids and terms are stored in 48 bits. */
 const MAX_U48 = 2 ** 48 - 1;
-
-const ZERO_HARD_STATE = { term: 0, vote: 0, commit: 0 };
 
 /** All groups of a log, by id, and the one place where records change them: when appended and when replayed. */
 export class GroupTable {

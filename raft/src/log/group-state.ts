@@ -19,10 +19,10 @@ export interface GroupContext {
   readonly reader: SegmentReader;
 }
 
-const ZERO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };
+export const ZERO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };
 
 /** What term, index and length add to an entry's data in the core's size limits, at most. */
-const ENTRY_SIZE_MARGIN_BYTES = 26;
+export const ENTRY_SIZE_MARGIN_BYTES = 26;
 
 /** Entries of one group that are at most this far apart in a file are read at once. Bytes. */
 const READ_GAP_BYTES = 4096;

@@ -3,11 +3,7 @@ import { StorageCompactedError, StorageUnavailableError } from "../core/errors.j
 import type { Entry, HardState } from "../core/types.js";
 import type { GroupLifecycle, GroupLog, LogRecord, LogStats, PendingInstall, RaftLog } from "./api.js";
 import { checkRecord } from "./group-records.js";
-
-/** What term, index and length add to an entry's data in the core's size limits, at most. */
-const ENTRY_SIZE_MARGIN_BYTES = 26;
-
-const ZERO_HARD_STATE: HardState = { term: 0, vote: 0, commit: 0 };
+import { ENTRY_SIZE_MARGIN_BYTES, ZERO_HARD_STATE } from "./group-state.js";
 
 /** How to open a log in memory. */
 export interface MemoryLogOptions {

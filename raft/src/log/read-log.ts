@@ -1,4 +1,4 @@
-import { RheaError, type Disk } from "@rhea/common";
+import { readWholeFile, RheaError, type Disk } from "@rhea/common";
 import type { EntryType } from "../core/types.js";
 import type { LogRecord } from "./api.js";
 import { viewOf } from "./byte-io.js";
@@ -82,14 +82,7 @@ export type ReadItem =
 export async function* readLog(disk: Disk, directory: string): AsyncGenerator<ReadItem, void, undefined> {
   for (const sequence of await listSegments(disk, directory)) {
     const path = segmentPath(directory, sequence);
-    const file = await disk.open(path, { create: false });
-    let bytes: Buffer;
-    try {
-      bytes = await file.read(0, await file.size());
-    } finally {
-      await file.close();
-    }
-    yield* readSegment(path, bytes);
+    yield* readSegment(path, await readWholeFile(disk, path));
   }
 }
 

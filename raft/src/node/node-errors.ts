@@ -7,14 +7,10 @@ import type { PeerPlace } from "./group-host.js";
 const RETRY_AFTER_MS = 50;
 
 /** This peer does not lead. */
-export function notLeader(groupId: number, leader: PeerPlace, maybeApplied = false): RheaError {
+export function notLeader(groupId: number, leader: PeerPlace): RheaError {
   const place = leader.address === undefined ? `on store ${leader.storeId}` : `at ${leader.address}`;
   const where = leader.peerId === 0 ? "its leader is unknown" : `peer ${leader.peerId} ${place} is`;
-  const details = {
-    regionId: groupId,
-    ...(leader.peerId === 0 ? {} : { leader }),
-    ...(maybeApplied ? { maybeApplied } : {}),
-  };
+  const details = { regionId: groupId, ...(leader.peerId === 0 ? {} : { leader }) };
   return new RheaError("NOT_LEADER", `group ${groupId}: this peer is not the leader, ${where}`, { details });
 }
 

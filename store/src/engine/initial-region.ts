@@ -1,21 +1,12 @@
 /** The state of a region that begins with the cluster: the same on every store that lists it. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
-import type { ConfState } from "@rhea/raft";
+import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { StoredRegion } from "../region/region.js";
 import { SessionTable } from "../sessions/session-table.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import type { InitialRegion } from "./api.js";
-
-/** A configuration without members: of a peer that waits for its snapshot. */
-export const NO_MEMBERS: ConfState = {
-  voters: [],
-  learners: [],
-  votersOutgoing: [],
-  learnersNext: [],
-  autoLeave: false,
-};
 
 /** Builds the first state at (5, 5). Throws INVALID_ARGUMENT if this store is not among the voters. */
 export function initialState(initial: InitialRegion, storeId: number): StoredRegion {
@@ -35,7 +26,7 @@ export function initialState(initial: InitialRegion, storeId: number): StoredReg
     record: {
       descriptor,
       peerId: own.peerId,
-      confState: { ...NO_MEMBERS, voters: voters.map(({ peerId }) => peerId) },
+      confState: { ...EMPTY_CONF_STATE, voters: voters.map(({ peerId }) => peerId) },
       logStarted: false,
       awaitingSnapshot: false,
     },
@@ -47,7 +38,7 @@ export function initialState(initial: InitialRegion, storeId: number): StoredReg
 /** The state of a peer made by a message: nothing but a claim on the range. */
 export function awaitingState(descriptor: RegionDescriptor, peerId: number): StoredRegion {
   return {
-    record: { descriptor, peerId, confState: NO_MEMBERS, logStarted: true, awaitingSnapshot: true },
+    record: { descriptor, peerId, confState: EMPTY_CONF_STATE, logStarted: true, awaitingSnapshot: true },
     applied: { index: 0, term: 0, revision: 0, stamp: 0, approximateSize: 0, approximateKeys: 0 },
     sessions: new SessionTable(),
   };

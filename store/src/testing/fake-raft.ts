@@ -17,7 +17,7 @@ import type {
   RaftLog,
   RaftNode,
 } from "@rhea/raft";
-import { NO_MEMBERS } from "../engine/initial-region.js";
+import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import type { RaftConstructors } from "../engine/open-engine.js";
 
 interface FakeEntry {
@@ -88,7 +88,7 @@ export class FakeRaft implements RaftConstructors {
       }) ?? true;
     if (!isTaken) return false;
     const confState = {
-      ...NO_MEMBERS,
+      ...EMPTY_CONF_STATE,
       voters: peers.filter(({ role }) => role === "voter").map(({ peerId }) => peerId),
       learners: peers.filter(({ role }) => role === "learner").map(({ peerId }) => peerId),
     };
@@ -226,7 +226,12 @@ export class FakeRaft implements RaftConstructors {
       hardState: { term: TERM, vote: 0, commit: group.start + group.entries.length },
       pendingInstall:
         this.installing === group.groupId
-          ? { file: "receive-1-1", index: group.start + group.entries.length + 1, term: TERM, confState: NO_MEMBERS }
+          ? {
+              file: "receive-1-1",
+              index: group.start + group.entries.length + 1,
+              term: TERM,
+              confState: EMPTY_CONF_STATE,
+            }
           : undefined,
       truncatedIndex: group.start,
       truncatedTerm: TERM,

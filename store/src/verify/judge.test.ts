@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ConfState } from "@rhea/raft";
-import { NO_MEMBERS } from "../engine/initial-region.js";
+import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import { PARTS, type RegionDigest } from "./digest.js";
 import { judge, type Answer, type Judgement } from "./judge.js";
 
@@ -18,7 +18,11 @@ const digest = (state: string): RegionDigest => ({
   bytes: 1,
   damage: state === "!" ? "value of key 61: checksum" : undefined,
 });
-const members = (voters: number[], more: Partial<ConfState> = {}): ConfState => ({ ...NO_MEMBERS, voters, ...more });
+const members = (voters: number[], more: Partial<ConfState> = {}): ConfState => ({
+  ...EMPTY_CONF_STATE,
+  voters,
+  ...more,
+});
 
 describe("the judgement of a comparison", () => {
   const ONE = members([1]);

@@ -210,6 +210,11 @@ export function isUnknownCall({ code, message }: RheaError): boolean {
   return code === "VERSION_UNSUPPORTED" && message.endsWith(UNKNOWN_CALL);
 }
 
+/** Whether somebody else listens at an address: a process of another cluster, or one that does not know the call. */
+export function isOfStranger(error: RheaError): boolean {
+  return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
+}
+
 /** A broken invariant: a bug. Whoever meets one stops the process. */
 export class InvariantError extends RheaError {
   constructor(message: string, cause?: unknown) {

@@ -10,6 +10,7 @@ export {
   UNKNOWN_CALL,
   invariant,
   isErrorCode,
+  isOfStranger,
   isUnknownCall,
 } from "./errors.js";
 export type { ErrorCode, ErrorDetails, RegionDetail } from "./errors.js";

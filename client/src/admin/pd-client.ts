@@ -2,7 +2,7 @@
  * Unary calls to PD: finds the member that leads, follows its hints and repeats within a deadline what can be repeated. Callers are the
  * administration, and the router for routes.
  */
-import { RheaError, isUnknownCall, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
+import { isOfStranger, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { OPENING_MS, backoffMs, type ClientEnvironment } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
@@ -73,7 +73,7 @@ export class PdClient {
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (options.signal?.aborted === true) throw error;
-        if (isStranger(error)) strangers.set(address, error);
+        if (isOfStranger(error)) strangers.set(address, error);
         else if (!this.#isRepeatable(error)) throw error;
         if (this.#addresses.every((one) => strangers.has(one))) throw this.#onlyStrangers(method.path, strangers);
         // An attempt that our own deadline cut short says less than the one before it.
@@ -131,7 +131,7 @@ export class PdClient {
   /** Turns to the member that the error names, or to the next one. Returns whether it named one. */
   #follow(error: RheaError, from: string): boolean {
     const isSilent = error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
-    if (isSilent || isStranger(error)) {
+    if (isSilent || isOfStranger(error)) {
       // A fresh channel connects at once; the old one might sit in its own back-off.
       if (error.code !== "DEADLINE_EXCEEDED" || !this.#isOpening(from)) {
         this.#channels.get(from)?.close();
@@ -177,9 +177,4 @@ export class PdClient {
       { cause: last },
     );
   }
-}
-
-/** Whether somebody else listens at the address: another cluster's PD, or what is no PD (or one that does not know the call). */
-function isStranger(error: RheaError): boolean {
-  return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
 }

@@ -1,5 +1,5 @@
 /** A new member's way in: it asks the members that are there for its id. Called once per data directory, before the engine opens. */
-import { RheaError, isUnknownCall, sleep, type Environment } from "@rhea/common";
+import { isOfStranger, RheaError, sleep, type Environment } from "@rhea/common";
 import { PdMethods, type AddMemberRequestInit } from "@rhea/proto";
 import { memberFromProto, type MemberView } from "./member.js";
 
@@ -55,8 +55,7 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
 }
 
 function isRepeated(error: RheaError): boolean {
-  const isStranger = error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
-  return error.retryable || isStranger || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
+  return error.retryable || isOfStranger(error) || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
 }
 
 async function ask({ net, request, ...options }: JoinOptions, address: string): Promise<Joined> {

@@ -1,7 +1,7 @@
 /** Calls to PD's leader, wherever it is: follows hints, tries the other members, backs off. */
 import {
+  isOfStranger,
   RheaError,
-  isUnknownCall,
   sleep,
   type Environment,
   type RpcChannel,
@@ -123,8 +123,4 @@ export class PdChannel {
     this.#channel = net.connect(address);
     return this.#channel;
   }
-}
-
-function isOfStranger(error: RheaError): boolean {
-  return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
 }

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { join } from "node:path";
 import { silentLogger, sleep } from "@rhea/common";
 import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { folderPerTest, freePort } from "@rhea/testkit";

@@ -1,6 +1,6 @@
 /** An engine with one region on a fake log and key-value engine, and the calls that tests make on it. Tests only. */
 import assert from "node:assert/strict";
-import { RheaError, readWholeFile, replaceFile, type ErrorCode } from "@rhea/common";
+import { readWholeFile, replaceFile, type RheaError, type ErrorCode } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import type { SnapshotFiles, UnknownPeerMessage } from "@rhea/raft";
 import { rejection } from "@rhea/testkit";

@@ -16,6 +16,7 @@ export {
   type CliServiceOptions,
   type Configuration,
   type GivenConfiguration,
+  type MembersChange,
   type RebalanceResult,
   type RouteTable,
 } from "./standalone/admin-client/index.js";

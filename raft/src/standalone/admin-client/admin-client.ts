@@ -41,7 +41,7 @@ export interface RebalanceResult {
 }
 
 /** A call that changes a group's members. `named`: the peer or the peers that it is about. */
-type MembersChange<Named> = (
+export type MembersChange<Named> = (
   groupId: number,
   configuration: GivenConfiguration,
   named: Named,

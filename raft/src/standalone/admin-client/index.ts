@@ -18,6 +18,7 @@ export {
   type CliService,
   type CliServiceOptions,
   type GivenConfiguration,
+  type MembersChange,
   type RebalanceResult,
 } from "./admin-client.js";
 export { createRouteTable, type RouteTable } from "./route-table.js";

@@ -146,7 +146,10 @@ function recentlyFailed(view: PdView, { regionId }: PdRegion): boolean {
 
 /** Why a region's membership must not be touched now. */
 function refuse(context: Context, view: PdView, region: PdRegion): { readonly reason: string } | undefined {
-  if (!isFresh(region, view)) return { reason: `its last report is older than ${seconds(REPORT_FRESH_MS)}` };
+  if (!isFresh(region, view)) {
+    const advice = "if it has no leader, the logs of its stores say what they are waiting for";
+    return { reason: `its last report is older than ${seconds(REPORT_FRESH_MS)}; ${advice}` };
+  }
   const quorum = quorumOf(context, region);
   return quorum.holds ? undefined : { reason: quorum.text };
 }

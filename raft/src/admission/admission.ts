@@ -135,6 +135,8 @@ export class Admission {
 
   /** The placement driver knew no newer life and has noted this one durably. */
   accept(): void {
+    // The advice to start PD is out of date now.
+    if (this.#hasComplained && !this.#isAccepted) this.#complainSoon();
     this.#isAccepted = true;
     this.#look();
   }

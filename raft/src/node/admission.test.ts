@@ -322,6 +322,16 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await world.write("second", [b, c]);
   });
 
+  it("says again for whom it waits when PD has come and is not enough", async () => {
+    for (const store of world.stores) store.kill();
+    await b.open();
+    await world.time.advance(5_000);
+    b.host.admit();
+    await world.time.advance(5_000);
+    const advice = b.lines.flatMap((line) => /known to be current: ([^;]*)/.exec(line)?.[1] ?? []);
+    deepEqual(advice, ["start PD or these stores", "start one of these stores"]);
+  });
+
   it("ends the wait by a person's word, on the store that was meant only", async () => {
     for (const store of world.stores) store.kill();
     await b.open();

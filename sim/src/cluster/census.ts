@@ -40,8 +40,6 @@ export class Census {
   readonly everMembers = new Set<string>();
   /** The newest descriptor of each region on any store. */
   readonly regions = new Map<number, RegionDescriptor>();
-  /** The descriptors that each store had when it was last seen, by its name. */
-  readonly views = new Map<string, readonly RegionDescriptor[]>();
   readonly #leaders = new WeakSet<Leader>();
   readonly #storeNames = new Map<number, string>();
 
@@ -52,9 +50,8 @@ export class Census {
       if (leading !== undefined) this.#lookAtLeader(leading);
       if (store === undefined) continue;
       this.#storeNames.set(store.storeId, name);
-      const view = store.engine.regions().flatMap(({ state, descriptor }) => (state === "live" ? descriptor : []));
-      this.views.set(name, view);
-      for (const descriptor of view) {
+      for (const { state, descriptor } of store.engine.regions()) {
+        if (state !== "live") continue;
         const known = this.regions.get(descriptor.regionId);
         if (known === undefined || ageOf(descriptor) > ageOf(known)) this.regions.set(descriptor.regionId, descriptor);
       }

@@ -13,12 +13,14 @@ import { Invariants } from "./invariants.js";
 import { IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { differences, picture } from "./settled.js";
-import { drawSpec, split, userActs } from "./user.js";
+import { drawSpec, endWaits, split, userActs } from "./user.js";
 import { PD, World } from "./world.js";
 
 /** Virtual time in which a new cluster must be ready, and a hurt one whole again. */
 const BIRTH_MS = 3 * 60_000;
 const SETTLE_MS = 15 * 60_000;
+/** So long after healing somebody looks whether stores still wait for those that are gone. */
+const PERSON_COMES_MS = 5 * 60_000;
 
 /**
  * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
@@ -149,6 +151,7 @@ async function disturb(stage: Stage, common: readonly string[]): Promise<void> {
     await wait(stage, random.between(0, paceMs));
   }
   world.heal();
+  queue.plan(PERSON_COMES_MS, () => endWaits(world));
   const replicas = (first.regions?.replicas ?? 3) + random.int(3);
   const other: RheaClusterSpec = {
     ...first,

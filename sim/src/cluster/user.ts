@@ -139,3 +139,17 @@ const HANDS_ON: Readonly<Record<string, Fault>> = {
     return store.name;
   },
 };
+
+/** What docs/recovery.md asks of a person: `rheactl end-wait` on a store that waits only for stores that are gone. Nobody else may decide that. */
+export function endWaits(world: World): void {
+  const stores = [...world.census.serving].flatMap(({ store }) => store ?? []);
+  for (const { storeId, registered, engine } of stores) {
+    const missing = engine.host.waitingGroups().flatMap((group) => group.stores);
+    if (missing.length === 0 || stores.some((other) => missing.includes(other.storeId))) continue;
+    world.count("endWait");
+    world.tell(`-- end-wait: store ${storeId}`);
+    world.admin
+      .endStoreWait(registered.address ?? "", storeId)
+      .catch((error: unknown) => world.violation(String(error)));
+  }
+}

@@ -172,21 +172,9 @@ export class World {
       regions.size > 0 &&
       bears(pdGroup.peers, this.spec.pd?.replicas ?? 3) &&
       groups.every(({ voters, peers }) => voters.every(({ length }) => bears(peers, length)));
-    if (!survives || this.#strandsPeer(isLost)) return false;
+    if (!survives) return false;
     for (const name of names) this.doomed.add(name);
     return true;
-  }
-
-  /** A peer that has missed changes of membership needs a person if it knows none of the voters that are left: a known limit. */
-  #strandsPeer(isLost: (name: string) => boolean): boolean {
-    const { census } = this;
-    return [...census.views].some(([name, view]) =>
-      view.some((known) => {
-        const left = census.groupOf(census.regions.get(known.regionId) ?? known).peers.filter((peer) => !isLost(peer));
-        const voters = census.groupOf(known).voters.flat();
-        return left.includes(name) && !voters.some((voter) => voter !== name && left.includes(voter));
-      }),
-    );
   }
 
   /**

@@ -20,12 +20,8 @@ export async function readFirstMembers(
 ): Promise<readonly PeerInfo[] | undefined> {
   const path = `${directory}/${nameOf(groupId)}`;
   if ((await disk.stat(path)) === undefined) return undefined;
-  try {
-    const content = unsealJson(path, await readWholeFile(disk, path), VERSION);
-    if (content !== undefined) return (content as { peers: readonly PeerInfo[] }).peers;
-  } catch (error) {
-    if (error instanceof RheaError) throw error;
-  }
+  const content = unsealJson(path, await readWholeFile(disk, path), VERSION);
+  if (content !== undefined) return (content as { peers: readonly PeerInfo[] }).peers;
   const advice = "remove its peer from the group and start with an empty directory and `join`";
   throw new RheaError("CORRUPTION", `${path}: the group's first members are damaged: ${advice}`, {
     details: { file: path },

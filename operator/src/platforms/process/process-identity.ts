@@ -18,15 +18,18 @@ export function startTokenOf(pid: number): string | undefined {
 
 function linuxToken(pid: number): string | undefined {
   try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the name before it may hold anything
-    const [state] = fields;
-    const startedTicks = fields[19];
-    if (state === "Z" || state === "X" || startedTicks === undefined) return undefined;
-    return `${bootId()}:${startedTicks}`;
+    const ticks = startTicksOf(readFileSync(`/proc/${pid}/stat`, "utf8"));
+    return ticks === undefined ? undefined : `${bootId()}:${ticks}`;
   } catch {
     return undefined; // no such process
   }
+}
+
+/** Reads /proc/PID/stat; undefined if the process has ended. A zombie holds its ports and locks until the last of its other threads is gone. */
+export function startTicksOf(stat: string): string | undefined {
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the name before it may hold anything
+  const { 0: state, 17: threads, 19: startedTicks } = fields;
+  return (state === "Z" || state === "X") && Number(threads) <= 1 ? undefined : startedTicks;
 }
 
 let knownBootId: string | undefined;

@@ -5,7 +5,7 @@ import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import type { Clock } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
 import type { ProcessState } from "../../plan/index.js";
-import { findProcess, isRunning, startTokenOf } from "./process-identity.js";
+import { findProcess, isRunning, startTicksOf, startTokenOf } from "./process-identity.js";
 import { Supervisor, type Command } from "./supervisor.js";
 
 /** Stand-ins for a store. */
@@ -160,6 +160,11 @@ describe("process identity", () => {
     const pid = child.pid ?? 0;
     await once(child, "exit");
     assert.equal(startTokenOf(pid), undefined);
+  });
+
+  it("takes a zombie for ended only when its other threads are gone too, and its ports with them", () => {
+    const zombie = (threads: number) => `7 (a) b) Z 1 7 7 0 -1 4228108 9 0 0 0 5 1 0 0 20 0 ${threads} 0 4242 0 0`;
+    assert.deepEqual([startTicksOf(zombie(3)), startTicksOf(zombie(1))], ["4242", undefined]);
   });
 
   it("knows a process by its program and the very file that it was started with, by whatever name", async () => {

@@ -1,4 +1,5 @@
-import { readdirSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Layout } from "./layout.js";
 import { HOST } from "./ports.js";
@@ -12,6 +13,15 @@ export function directoryState(path: string): "present" | "missing" {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     return code === "ENOENT" || code === "ENOTDIR" ? "missing" : "present"; // what cannot be read is not thereby lost
+  }
+}
+
+/** Whether a PD member has noted in its directory that it holds PD's records. */
+export function holdsRecords(path: string): boolean {
+  try {
+    return (JSON.parse(readFileSync(join(path, "identity.json"), "utf8")) as { isReady?: unknown }).isReady === true;
+  } catch {
+    return false; // it has not got that far, or will say itself what is wrong with the file
   }
 }
 

@@ -28,15 +28,13 @@ export class PdConnection {
     return this.#open.admin;
   }
 
-  /** Returns a new view, or undefined if PD does not answer: the old one then ages. */
-  async refresh(state: OperatorState): Promise<PdView | undefined> {
+  /** Asks for a new view. If PD does not answer, the old one ages. */
+  async refresh(state: OperatorState): Promise<void> {
     const atMs = nodeClock.monotonicMs();
     try {
       this.#last = { view: await readPdView(this.admin(state), VIEW_TIMEOUT_MS), atMs };
-      return this.#last.view;
     } catch {
       this.close(); // a fresh connection does not wait out the back-off of a broken one
-      return undefined;
     }
   }
 

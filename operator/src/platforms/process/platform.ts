@@ -5,7 +5,7 @@ import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
 import type { Action, AutoscaleMemory, Observed, ProcessState } from "../../plan/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
-import { directoryState, requireDirectory, writeClusterFile } from "./data-files.js";
+import { directoryState, holdsRecords, requireDirectory, writeClusterFile } from "./data-files.js";
 import { launch, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
@@ -60,7 +60,9 @@ export class Platform {
   /** Looks at processes and directories, and asks PD if it runs. Never fails: what does not answer is absent. */
   async observe(desired: DesiredCluster): Promise<Observed> {
     const { layout } = this.#options;
-    await this.#refreshView();
+    if (this.#state.pds.some(({ name }) => this.supervisor.state(name).kind === "running"))
+      await this.#pd.refresh(this.#state);
+    await this.#markInitialised();
     return {
       pds: this.#state.pds.map((entry) => ({
         name: entry.name,
@@ -170,19 +172,18 @@ export class Platform {
     throw new RheaError("NOT_FOUND", `${what} ${name} has no record in ${this.#options.layout.stateFile}`);
   }
 
-  /** Asks PD if it runs, and records who it knows as initialised. */
-  async #refreshView(): Promise<void> {
-    if (!this.#state.pds.some(({ name }) => this.supervisor.state(name).kind === "running")) return;
-    const view = await this.#pd.refresh(this.#state);
-    if (view === undefined) return;
-    const known = new Set(view.stores.map(({ name }) => name));
-    const voters = new Set(view.members.flatMap(({ name, isVoter }) => (isVoter ? [name] : [])));
-    const isFresh = ({ name, initialised }: ProcessEntry) => !initialised && (known.has(name) || voters.has(name));
-    if (![...this.#state.pds, ...this.#state.stores].some(isFresh)) return;
-    await this.update({
-      pds: this.#state.pds.map((entry) => (voters.has(entry.name) ? { ...entry, initialised: true } : entry)),
-      stores: this.#state.stores.map((entry) => (known.has(entry.name) ? { ...entry, initialised: true } : entry)),
-    });
+  /** Records who has served: those that PD lists. Until PD has answered once, its members' directories tell what happened while no operator ran. */
+  async #markInitialised(): Promise<void> {
+    const { view } = this.#pd;
+    const { pds, stores } = this.#state;
+    const served =
+      view === undefined
+        ? pds.filter(({ name }) => holdsRecords(this.#options.layout.pdDir(name)))
+        : [...view.stores, ...view.members.filter(({ isVoter }) => isVoter)];
+    const names = new Set(served.map(({ name }) => name));
+    const isNews = ({ name, initialised }: ProcessEntry): boolean => !initialised && names.has(name);
+    const marked = <T extends ProcessEntry>(entry: T): T => (isNews(entry) ? { ...entry, initialised: true } : entry);
+    if ([...pds, ...stores].some(isNews)) await this.update({ pds: pds.map(marked), stores: stores.map(marked) });
   }
 
   #processOf(entry: ProcessEntry, wanted: Readonly<Record<string, string>>): ProcessState {

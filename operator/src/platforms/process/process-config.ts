@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { asTexts, asYaml, pdSettings, restartSettings, storeSettings, type DesiredCluster } from "../../api/index.js";
 import type { Layout } from "./layout.js";
 import { HOST } from "./ports.js";
@@ -30,7 +32,10 @@ export function pdConfig(
 ): string {
   const { name, initialised } = entry;
   const others = pdAddresses({ pds: state.pds.filter((other) => other.name !== name) });
-  const hasServed = [...state.pds, ...state.stores].some((other) => other.initialised);
+  // A store gets its identity from PD, also while no operator is there to see it.
+  const hasServed =
+    [...state.pds, ...state.stores].some((other) => other.initialised) ||
+    state.stores.some((store) => existsSync(join(layout.storeDir(store.name), "data", "identity.json")));
   return asYaml({
     ...settingsOf(layout, state, entry),
     dataDir: layout.pdDir(name),

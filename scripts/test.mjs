@@ -108,7 +108,8 @@ async function check() {
 
 const chosen = process.argv.slice(2);
 if (await makeReady(false)) {
-  await makeReady(true); // most tests run from the sources: they are worth running even when the build fails
+  // Most tests run from the sources: they are worth running even when the build fails.
+  process.env["RHEA_TEST_BUILT"] = String(await makeReady(true));
   const folders = (chosen.length > 0 ? chosen : [...workspaces(ROOT), ...OTHERS.keys()]).filter(hasTests);
   const background = [chosen.length === 0 && check(), folders.includes("sim") && runTests("sim", true)];
   await runAtMost(

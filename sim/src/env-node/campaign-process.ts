@@ -1,5 +1,6 @@
 /** Runs worlds in a process of their own, with a planted bug or without, so that a campaign uses more than one core. */
 import { execFile, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import {
@@ -35,13 +36,16 @@ interface Reports {
   readonly cluster: WorldReport;
 }
 
-const SCRIPTS = {
-  raft: "sim/src/bin/raft-campaign.ts",
-  store: "sim/src/bin/campaign.ts",
-  cluster: "sim/src/bin/cluster-campaign.ts",
-};
+const PROGRAMS = { raft: "raft-campaign", store: "campaign", cluster: "cluster-campaign" };
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const LOADER = new URL("../../scripts/mutant-loader.mjs", import.meta.url).href;
+
+/** Node's arguments. What is built runs a fifth faster than the sources, and `npm test` says when it is up to date. */
+function programOf(world: keyof Reports, mutant: Mutant | undefined): readonly string[] {
+  if (mutant === undefined && process.env["RHEA_TEST_BUILT"] === "true") return [`sim/dist/bin/${PROGRAMS[world]}.js`];
+  const plant = mutant === undefined ? [] : ["--import", LOADER];
+  return ["--conditions=rhea-source", ...plant, "--import=tsx", `sim/src/bin/${PROGRAMS[world]}.ts`];
+}
 
 /**
  * Runs worlds. `onReport` hears of each as it ends and may answer "stop".
@@ -53,15 +57,8 @@ export async function runPart<World extends keyof Reports>(
   signal: AbortSignal,
   onReport: (report: Reports[World]) => "stop" | undefined,
 ): Promise<void> {
-  const plant = mutant === undefined ? [] : ["--import", LOADER];
-  const words = [
-    SCRIPTS[world],
-    String(from),
-    String(count),
-    String(step),
-    ...(flavour === undefined ? [] : [flavour]),
-  ];
-  const child = spawn(process.execPath, ["--conditions=rhea-source", ...plant, "--import=tsx", ...words], {
+  const words = [String(from), String(count), String(step), ...(flavour === undefined ? [] : [flavour])];
+  const child = spawn(process.execPath, [...programOf(world, mutant), ...words], {
     cwd: ROOT,
     // The loader must come before tsx, which the caller's options may name.
     env: { ...process.env, NODE_OPTIONS: "", ...(mutant === undefined ? {} : { RHEA_MUTANT: JSON.stringify(mutant) }) },
@@ -85,7 +82,8 @@ export async function runPart<World extends keyof Reports>(
   }
   const code = await ended;
   signal.removeEventListener("abort", kill);
-  if (!isStopped && code !== 0) throw new Error(`${words.join(" ")} ended with ${String(code)}\n${complaints}`);
+  if (!isStopped && code !== 0)
+    throw new Error(`${PROGRAMS[world]} ${words.join(" ")} ended with ${String(code)}\n${complaints}`);
 }
 
 /** Picks planted bugs by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list whose turn it is by the day. */
@@ -97,6 +95,12 @@ export function chosenMutants<T extends { readonly name: string }>(all: readonly
   return all.filter(({ name }) => names.includes(name));
 }
 
+/** By name of a planted bug, the seed that caught it when somebody last looked. One that is out of date only costs a world. */
+const LAST_CAUGHT = JSON.parse(readFileSync(`${ROOT}sim/src/mutants/last-caught.json`, "utf8")) as Record<
+  string,
+  number
+>;
+
 /** Looks for a planted bug in its own kind of worlds; undefined if none of the promised seeds catches it. */
 export async function catchMutant(
   mutant: Mutant,
@@ -105,11 +109,15 @@ export async function catchMutant(
   let caught: RaftWorldReport | WorldReport | undefined;
   const { flavour, caughtWithin: count } = mutant;
   const world = STORE_MUTANTS.includes(mutant) ? "store" : OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
-  await runPart(world, { from: 1, count, step: 1, flavour, mutant }, signal, (report) => {
-    if (report.failure === undefined) return undefined;
-    caught = report;
-    return "stop";
-  });
+  const look = (from: number, seeds: number) =>
+    runPart(world, { from, count: seeds, step: 1, flavour, mutant }, signal, (report) => {
+      if (report.failure === undefined) return undefined;
+      caught = report;
+      return "stop";
+    });
+  const last = LAST_CAUGHT[mutant.name] ?? Infinity;
+  if (last <= count) await look(last, 1);
+  if (caught === undefined) await look(1, count);
   return caught;
 }
 

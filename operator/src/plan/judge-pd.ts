@@ -96,9 +96,11 @@ function judgePd(
   };
 }
 
-/** Whether nothing of a member is left: it served once, does not run, and its directory or volume does not exist any more. */
-export function isGone({ record: { initialised, directory, process } }: Pick<JudgedPd, "record">): boolean {
-  return initialised && directory === "missing" && process.kind !== "running" && process.kind !== "stopping";
+/** Whether nothing of a member is left: it has lost its data, does not run, and its directory or volume does not exist any more. */
+export function isGone({ record }: Pick<JudgedPd, "record">): boolean {
+  const { directory, process } = record;
+  const hasEnded = process.kind !== "running" && process.kind !== "stopping";
+  return hasEnded && directory === "missing" && diskLossOf(record) !== undefined;
 }
 
 /** The arithmetic of PD's group: a change is safe while the voters that answer are a majority before and after it. */

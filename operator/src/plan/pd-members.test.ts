@@ -180,6 +180,9 @@ describe("PD members", () => {
     const [again] = plan(lost(gone, gone, beginner), three, NOW).actions;
     assert.ok(again?.kind === "startPd" && again.isFirst);
     assert.equal(blockedOf(lost(gone, gone, beginner), three), "");
+    const failed = { initialised: false, process: DISK_LOST } as const;
+    assert.match(blockedOf(lost(gone, failed), three), /delete what is left of all members' directories/);
+    assert.deepEqual(actionsOf(lost({ ...failed, directory: "missing" }), three), ["add demo-pd-1"]);
     const joiner = { initialised: false, joins: true } as const;
     assert.deepEqual(actionsOf(lost(gone, gone, joiner), three), ["stop demo-pd-2"]); // it would wait for the others for ever
     assert.deepEqual(actionsOf(lost(gone, {}, joiner), three), []);

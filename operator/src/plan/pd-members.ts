@@ -6,7 +6,7 @@ import type { PdRecord, PdView, ProcessState } from "./observed.js";
 import { isVolumeGoing } from "./volumes.js";
 
 /** An answer of PD younger than this was asked for at this look, or at the one before. */
-const JUST_ASKED_MS = 1_000;
+export const JUST_ASKED_MS = 1_000;
 
 /**
  * Keeps PD at `pd.replicas` members, one change at a time. A member whose disk is lost, or that is lost with its host, is taken out while a quorum
@@ -23,7 +23,7 @@ export function planPdMembers(context: Context): PlanPart {
     if (pds.every(isGone)) return addMember(context, true, reason, proof);
     const hasBegunAnew =
       context.observed.view?.recordsLost !== undefined ||
-      pds.some(({ record }) => !record.initialised && !joins(record));
+      pds.some(({ record, verdict }) => !record.initialised && !joins(record) && verdict.kind !== "dead");
     if (hasBegunAnew) return NOTHING;
     const joiner = pds.find(({ record }) => joins(record));
     if (joiner === undefined || pds.some((pd) => pd !== joiner && !isGone(pd)))

@@ -5,7 +5,7 @@ import { grpcNet, nodeDisk, nodeRng } from "@rhea/common/env-node";
 import { PdMethods, type PdToStore } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { PD_CONFIG } from "./config-schema.js";
-import { FIRST_MEMBER, openMemberIdentity } from "../metadata/index.js";
+import { FIRST_MEMBER, openMemberIdentity, setMemberId } from "../metadata/index.js";
 import type { RunningPd } from "../process/index.js";
 import { startPd, type PdConfig } from "./start-pd.js";
 
@@ -134,6 +134,13 @@ describe("startPd", () => {
       members.map(({ memberId }) => memberId),
       [FIRST_MEMBER],
     );
+  });
+
+  it("does not wait for ever for lost members that had given it an id", async () => {
+    const place = { disk: nodeDisk, rng: nodeRng, directory: at("pd"), name: "pd-1" };
+    const identity = await openMemberIdentity({ ...place, clusterId: 3, copyOf: [], isExpected: false, joins: true });
+    await setMemberId(nodeDisk, at("pd"), identity, { clusterId: 3, memberId: 7 });
+    await assert.rejects(start("--initial-state", "lost"), { code: "DISK_LOST", message: /delete .*pd to begin anew/ });
   });
 
   it("leaves the identity of a member that runs alone when it is started a second time", async () => {

@@ -60,6 +60,10 @@ export async function openMemberIdentity(options: {
       `${path} belongs to PD ${known.name} of cluster ${recorded}, not to PD ${name} of cluster ${clusterId ?? recorded}: use another dataDir`,
     );
   }
+  if (options.beginsAnew === true && known?.isReady === false && known.memberId > FIRST_MEMBER) {
+    const what = `PD ${name} was accepted by members that are lost, and never received their records`;
+    throw new RheaError("DISK_LOST", `${what}: delete ${directory} to begin anew`);
+  }
   const hasId = known !== undefined && (known.memberId !== 0 || options.beginsAnew !== true);
   const identity: MemberIdentity = {
     clusterId: clusterId ?? (recorded !== 0 || options.joins ? recorded : drawClusterId(rng)),

@@ -3,7 +3,13 @@ import { sep } from "node:path";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
-import type { Action, AutoscaleMemory, Observed, ProcessState } from "../../plan/index.js";
+import {
+  JUST_ASKED_MS,
+  type Action,
+  type AutoscaleMemory,
+  type Observed,
+  type ProcessState,
+} from "../../plan/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
 import { directoryState, holdsRecords, requireDirectory, writeClusterFile } from "./data-files.js";
 import { launch, withPorts } from "./launcher.js";
@@ -172,12 +178,12 @@ export class Platform {
     throw new RheaError("NOT_FOUND", `${what} ${name} has no record in ${this.#options.layout.stateFile}`);
   }
 
-  /** Records who has served: those that PD lists. Until PD has answered once, its members' directories tell what happened while no operator ran. */
+  /** Records who has served: those that PD lists. While PD does not answer, its members' directories tell what has happened since. */
   async #markInitialised(): Promise<void> {
     const { view } = this.#pd;
     const { pds, stores } = this.#state;
     const served =
-      view === undefined
+      view === undefined || view.ageMs >= JUST_ASKED_MS
         ? pds.filter(({ name }) => holdsRecords(this.#options.layout.pdDir(name)))
         : [...view.stores, ...view.members.filter(({ isVoter }) => isVoter)];
     const names = new Set(served.map(({ name }) => name));

@@ -2,7 +2,7 @@
 // `npm test -- raft store` runs the tests of these packages alone.
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { runChecks } from "./check.mjs";
 import { runAtMost, runCommand } from "./run-command.mjs";
 import { ROOT, setup } from "./setup.mjs";
@@ -106,7 +106,7 @@ async function check() {
   failures.push(...checks.failures.map((name) => `check: ${name} (npm run check)`));
 }
 
-const chosen = process.argv.slice(2);
+const chosen = process.argv.slice(2).map((folder) => relative(ROOT, resolve(folder)));
 if (await makeReady(false)) {
   // Most tests run from the sources: they are worth running even when the build fails.
   process.env["RHEA_TEST_BUILT"] = String(await makeReady(true));

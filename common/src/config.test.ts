@@ -46,6 +46,10 @@ describe("loadConfig", () => {
     assert.match(error.message, /^store\.yaml:3:11: "raft\.tickMs" must be a whole number in 10\.\.1000/);
     assert.deepEqual([error.details.line, error.details.column], [3, 11]);
     assert.match(refusal(() => load("constructor: 1")).message, /^store\.yaml:1:1: unknown key "constructor"/);
+    assert.match(
+      refusal(() => load("raft.tickMs: 50\nraft: { tickMs: 70 }")).message,
+      /2:9: "raft.tickMs" is set twice/,
+    );
     assert.match(refusal(() => load("name: [*x]")).message, /^store\.yaml:1:7: .*alias/);
     assert.match(
       refusal(() => load("name: a\nengin: memory\n")).message,

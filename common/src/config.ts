@@ -163,7 +163,12 @@ function readFile(schema: ConfigSchema, file: { name: string; text: string }): M
   // Loaded when a file is read: command line tools have none and start faster.
   const { isMap, isScalar, isSeq, LineCounter, parseDocument } = createRequire(import.meta.url)("yaml") as typeof Yaml;
   const lines = new LineCounter();
-  const document = parseDocument(file.text, { lineCounter: lines, prettyErrors: false });
+  const document = parseDocument(file.text, {
+    lineCounter: lines,
+    prettyErrors: false,
+    schema: "core",
+    resolveKnownTags: false,
+  });
   const at = (offset: number): { line: number; column: number; file: string } => {
     const { line, col } = lines.linePos(offset);
     return { line, column: col, file: file.name };
@@ -194,6 +199,7 @@ function readFile(schema: ConfigSchema, file: { name: string; text: string }): M
       const offset = keyNode.range?.[0] ?? 0;
       const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
       const valueNode = pair.value as Yaml.Node | null;
+      if (found.has(name)) fail(offset, `"${name}" is set twice`);
       if (key !== undefined) {
         const value = conform(key, valueOf(valueNode));
         if (value === undefined)

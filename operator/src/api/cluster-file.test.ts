@@ -60,7 +60,11 @@ describe("cluster file", () => {
       `${HEAD}spec: &s { config: *s }\n`,
       /^c\.yaml:4:20: \*s refers to a value that contains it$/,
     ],
-    ["a tag that hides a value", `${HEAD}spec: { stores: !!omap [replicas: 3] }\n`, /spec\.stores is .*: wanted a map/],
+    [
+      "a tag that hides a value",
+      `%YAML 1.1\n---\n${HEAD}spec: { stores: !!omap [replicas: 3] }\n`,
+      /spec\.stores is .*: wanted a map/,
+    ],
     [
       "a negative quantity",
       `${HEAD}spec:\n  stores: { replicas: 3, resources: { requests: { cpu: -1 } } }\n`,

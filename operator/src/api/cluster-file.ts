@@ -18,6 +18,7 @@ export function parseClusterFile(file: string, text: string, previous?: RheaClus
     lineCounter: lines,
     uniqueKeys: true,
     prettyErrors: false,
+    schema: "core",
     resolveKnownTags: false,
   });
   const [document, second] = [...documents];

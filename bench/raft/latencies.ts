@@ -8,12 +8,12 @@ export class Latencies {
   count = 0;
   readonly #buckets = new Float64Array(40 * BUCKETS_PER_DOUBLING);
 
-  /** Counts `times` operations that took `ms`. */
-  add(ms: number, times = 1): void {
+  /** Counts an operation that took `ms`. */
+  add(ms: number): void {
     const doublings = Math.log2(Math.max(ms, SMALLEST_MS) / SMALLEST_MS);
     const bucket = Math.min(this.#buckets.length - 1, Math.floor(doublings * BUCKETS_PER_DOUBLING));
-    this.#buckets[bucket] = (this.#buckets[bucket] ?? 0) + times;
-    this.count += times;
+    this.#buckets[bucket] = (this.#buckets[bucket] ?? 0) + 1;
+    this.count++;
   }
 
   /** The time that a share `q` of 0..1 of the operations did not exceed, to within a bucket; 0 without operations. */

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { PD, wireError, type Front } from "./testing/front.js";
-import { makeWorld } from "./testing/world.js";
+import { makeWarmWorld, makeWorld } from "./testing/world.js";
 
 /** Writes that stores got, without what searches for a leader sent. */
 const writesOf = (front: Front): Front["seen"] =>
@@ -17,8 +17,7 @@ describe("patience", () => {
       [6_000, 1_000],
       [200, 40],
     ] as const) {
-      const { client, front, time } = await makeWorld([], { attemptTimeoutMs });
-      await time.finish(client.put("a", "0"));
+      const { client, front, time } = await makeWarmWorld([], { attemptTimeoutMs });
       front.answerAfterMs = answerAfterMs;
       const startMs = time.nowMs;
       await time.finish(client.put("a", "1"));
@@ -29,8 +28,7 @@ describe("patience", () => {
   });
 
   it("lets a busy store take its time to accept a connection, whoever else calls meanwhile", async () => {
-    const { client, front, stores, time } = await makeWorld([], { attemptTimeoutMs: 150 });
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld([], { attemptTimeoutMs: 150 });
     front.kill(...stores.ids);
     await front.start(...stores.ids);
     front.connectMs = 600;
@@ -49,8 +47,7 @@ describe("patience", () => {
   });
 
   it("asks anew for an answer that a living leader has lost", async () => {
-    const { client, front, stores, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld();
     let left = 1;
     front.intercept = () => (left-- > 0 ? "apply-and-drop" : "serve");
     const startMs = time.nowMs;
@@ -60,8 +57,7 @@ describe("patience", () => {
   });
 
   it("finds a leader that is elected late", async () => {
-    const { client, front, stores, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld();
     front.intercept = ({ storeId }) => (storeId === 1 ? "drop" : "serve");
     for (const lateMs of [3_000, 5_000, 7_000]) {
       await stores.elect(10, 1);
@@ -76,8 +72,7 @@ describe("patience", () => {
   });
 
   it("reads what came while its own process stood still before it judges anybody", async () => {
-    const { client, front, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, time } = await makeWarmWorld();
     front.answerAfterMs = 50;
     const write = client.put("a", "1", { timeoutMs: 1_500 });
     await time.advance(25);
@@ -87,8 +82,7 @@ describe("patience", () => {
   });
 
   it("gives up a full stream to a store that is gone, also when nothing is on its way there any more", async () => {
-    const { client, front, sockets, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, sockets, time } = await makeWarmWorld();
     const [stream] = sockets.streams;
     assert.ok(stream);
     stream.isFull = true;
@@ -102,8 +96,7 @@ describe("patience", () => {
   });
 
   it("asks where a region is while a peer that was left behind still speaks for it", async () => {
-    const { client, front, stores, time } = await makeWorld([], {}, 6);
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld([], {}, 6);
     await stores.move(10, [4, 5, 6]);
     front.intercept = ({ storeId }) => (storeId === 3 ? wireError("NOT_LEADER") : "serve");
     const startMs = time.nowMs;
@@ -112,8 +105,7 @@ describe("patience", () => {
   });
 
   it("does not wait for PD when the stores come back first", async () => {
-    const { client, front, stores, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld();
     front.hung.add(PD);
     front.kill(...stores.ids);
     const write = client.put("a", "1", { timeoutMs: 30_000 });
@@ -125,8 +117,7 @@ describe("patience", () => {
   });
 
   it("finds a region without PD although a store that was away names an older one in its place", async () => {
-    const { client, front, stores, time } = await makeWorld([], {}, 6);
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld([], {}, 6);
     const old = stores.routes().map(({ region }) => ({ region }));
     await stores.split(10, "m", 20, 1);
     await stores.move(20, [4, 5, 6]); // the parent's stores do not know where its child went
@@ -149,8 +140,7 @@ describe("patience", () => {
   });
 
   it("does not go on looking for others where a leader always takes its time", async () => {
-    const { client, front, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, time } = await makeWarmWorld();
     front.answerAfterMs = 700;
     for (let i = 0; i < 10; i++) await time.finish(client.put("a", "1"));
     const before = front.seen.length;
@@ -159,8 +149,7 @@ describe("patience", () => {
   });
 
   it("says that a write may have been applied also where it ends because no route can be found", async () => {
-    const { client, front, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, time } = await makeWarmWorld();
     let left = 1;
     front.intercept = () => (left-- > 0 ? "apply-and-drop" : wireError("EPOCH_NOT_MATCH")); // it names no regions: PD is asked
     const write = rejection(client.put("a", "1"));
@@ -174,8 +163,7 @@ describe("patience", () => {
   });
 
   it("keeps a connection that works, whatever older address books say", async () => {
-    const { client, front, stores, time } = await makeWorld(["m"]);
-    await time.finish(client.put("a", "0"));
+    const { client, front, stores, time } = await makeWarmWorld(["m"]);
     const old = stores.ids.map((storeId) => ({ storeId, address: `old-${storeId}:1` }));
     front.editRoutes = ({ routes }) => ({ routes, stores: old });
     front.intercept = ({ regionId }) => (regionId === 11 ? wireError("REGION_NOT_FOUND") : "serve");
@@ -186,8 +174,7 @@ describe("patience", () => {
   });
 
   it("soon finds out that a leader without room has handed over, however long that took", async () => {
-    const { client, front, time } = await makeWorld();
-    await time.finish(client.put("a", "0"));
+    const { client, front, time } = await makeWarmWorld();
     front.intercept = () => wireError("DISK_FULL", { retryAfterMs: 250 });
     const writes = Promise.all(Array.from({ length: 20 }, (_, i) => client.put(`k${i}`, "1")));
     await time.advance(6_000);

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { PD, wireError } from "./testing/front.js";
-import { makeWorld } from "./testing/world.js";
+import { makeWarmWorld, makeWorld } from "./testing/world.js";
 
 describe("sender", () => {
   describe("batching", () => {
@@ -114,8 +114,7 @@ describe("sender", () => {
 
   describe("broken stores", () => {
     it("repeats what was on a broken stream elsewhere, with the same seq, and it is applied once", async () => {
-      const { client, front, stores, time } = await makeWorld();
-      await time.finish(client.put("a", "0"));
+      const { client, front, stores, time } = await makeWarmWorld();
       front.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
       const writes = Promise.all([client.put("a", "1"), client.getAndPut("b", "1")]);
       await time.settle();
@@ -132,8 +131,7 @@ describe("sender", () => {
 
     it("takes a stream that ends with an error about one message for a broken one: what was on it may be applied", async () => {
       for (const code of ["INVALID_ARGUMENT", "BATCH_TOO_LARGE", "INTERNAL"] as const) {
-        const { client, front, stores, time } = await makeWorld();
-        await time.finish(client.put("a", "0"));
+        const { client, front, stores, time } = await makeWarmWorld();
         front.intercept = () => "apply-and-drop";
         const write = client.getAndPut("a", "1");
         await time.settle();
@@ -180,8 +178,7 @@ describe("sender", () => {
 
     it("finds the next leader soon after its election, long before an attempt's time is over", async () => {
       for (const hangs of ["the store", "the region"]) {
-        const { client, front, stores, time } = await makeWorld(["m"], { attemptTimeoutMs: 5_000 });
-        await time.finish(client.put("a", "0"));
+        const { client, front, stores, time } = await makeWarmWorld(["m"], { attemptTimeoutMs: 5_000 });
         await time.advance(10);
         if (hangs === "the store") front.hung.add(1);
         else front.intercept = ({ storeId, regionId }) => (storeId === 1 && regionId === 10 ? "drop" : "serve");
@@ -196,8 +193,7 @@ describe("sender", () => {
     });
 
     it("stays with a leader that is slow", async () => {
-      const { client, front, time } = await makeWorld();
-      await time.finish(client.put("a", "0"));
+      const { client, front, time } = await makeWarmWorld();
       front.answerAfterMs = 800;
       await time.finish(Promise.all([client.put("a", "1"), client.get("a")]));
       const asked = front.seen.filter(({ command }) => command?.kind !== CommandKind.CMD_NOOP);
@@ -205,8 +201,7 @@ describe("sender", () => {
     });
 
     it("waits for an answer that is arriving over a slow line", async () => {
-      const { client, front, stores, sockets, time } = await makeWorld();
-      await time.finish(client.put("a", "0"));
+      const { client, front, stores, sockets, time } = await makeWarmWorld();
       const [stream] = sockets.streams;
       front.hung.add(1);
       sockets.receivedBytes = () => 100 * time.nowMs;
@@ -223,8 +218,7 @@ describe("sender", () => {
     });
 
     it("leaves a store that hangs after one attempt's time", async () => {
-      const { client, front, stores, time } = await makeWorld();
-      await time.finish(client.put("a", "0"));
+      const { client, front, stores, time } = await makeWarmWorld();
       front.hung.add(1);
       await stores.elect(10, 2);
       const startMs = time.nowMs;
@@ -233,8 +227,7 @@ describe("sender", () => {
     });
 
     it("does not go back to a silent leader while others still believe in it", async () => {
-      const { client, front, stores, time } = await makeWorld();
-      await time.finish(client.put("a", "0"));
+      const { client, front, stores, time } = await makeWarmWorld();
       front.hung.add(1);
       const startMs = time.nowMs;
       const write = client.put("a", "1");
@@ -260,8 +253,7 @@ describe("sender", () => {
     });
 
     it("does not wait for a leader that hangs again while others still believe in it", async () => {
-      const { client, front, stores, time } = await makeWorld();
-      await time.finish(client.put("a", "0"));
+      const { client, front, stores, time } = await makeWarmWorld();
       await time.advance(10);
       front.intercept = ({ storeId }) => (storeId === 1 ? "drop" : "serve");
       const startMs = time.nowMs;
@@ -273,8 +265,7 @@ describe("sender", () => {
     });
 
     it("lets operations wait in line at a store that answers slowly, without asking others", async () => {
-      const { client, front, time } = await makeWorld([], { maxInflightPerStore: 1 });
-      await time.finish(client.put("a", "0"));
+      const { client, front, time } = await makeWarmWorld([], { maxInflightPerStore: 1 });
       front.answerAfterMs = 400;
       await time.finish(Promise.all(Array.from({ length: 8 }, (_, i) => client.put(`k${i}`, "1"))));
       assert.deepEqual(new Set(front.seen.map(({ storeId }) => storeId)), new Set([1]));
@@ -312,16 +303,14 @@ describe("sender", () => {
     });
 
     it("keeps on working with all PDs down", async () => {
-      const { client, front, stores, time } = await makeWorld(["m"]);
-      await time.finish(client.put("a", "0"));
+      const { client, front, stores, time } = await makeWarmWorld(["m"]);
       front.kill(PD);
       await stores.split(11, "t", 20, 3);
       await time.finish(Promise.all([client.put("n", "1"), client.put("z", "1")]));
     });
 
     it("finds its way with nothing but a store's address", async () => {
-      const { client, time } = await makeWorld(["m"], { pd: [], stores: ["nowhere:1", "store-2:7410"] });
-      await time.finish(client.put("a", "0"));
+      const { client, time } = await makeWarmWorld(["m"], { pd: [], stores: ["nowhere:1", "store-2:7410"] });
       assert.equal((await time.finish(client.get("a")))?.toString(), "0");
     });
   });

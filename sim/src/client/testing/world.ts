@@ -67,3 +67,10 @@ export async function makeWorld(borders: readonly string[] = [], options: Partia
   const client = createClient({ pd: [addressOf(PD)], ...options }, environment);
   return { time, stores, front, sockets, timers, client };
 }
+
+/** A world whose client has written "0" to "a", so it has a session, a route and a stream. */
+export async function makeWarmWorld(...how: Parameters<typeof makeWorld>) {
+  const world = await makeWorld(...how);
+  await world.time.finish(world.client.put("a", "0"));
+  return world;
+}

@@ -8,23 +8,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RegionRoute, RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { killAll, launch, PROGRAMS, until, type Running } from "./harness/process.js";
+import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
+import { killAll, until } from "./harness/process.js";
 
 const REGIONS = 4;
 /** For a call while a leader is replaced; on a quiet machine that takes a second. */
 const PATIENCE_MS = 30_000;
 const keyOf = (region: number): string => `k${region}`;
 
-interface Store {
-  readonly name: string;
-  process: Running;
-  storeId: number;
-  readonly flags: string[];
-}
-
 describe("stores that stop, hang or fill up", function () {
   this.timeout(180_000);
-  const stores: Store[] = [];
+  let pd: Member;
+  let stores: Member[] = [];
   let folder = "";
   let kv: RheaClient | undefined;
 
@@ -32,19 +27,17 @@ describe("stores that stop, hang or fill up", function () {
     assert.ok(kv !== undefined);
     return kv;
   };
-  const ready = async (store: Store): Promise<string> => {
-    const [, id, address = ""] = await store.process.says(/ready: store (\d+), address (\S+),/, PATIENCE_MS);
-    store.storeId = Number(id);
-    return address;
+  /** A store has the same address in every life of it. */
+  const start = ({ name, address }: { name: string; address?: string }, reserveBytes = 0): Promise<Member> => {
+    const flags = ["--pd", pd.address, "--disk.reserve-bytes", String(reserveBytes)];
+    return ready(launchMember("store", join(folder, name), flags, address), PATIENCE_MS);
   };
-  const start = (store: Pick<Store, "flags">, reserveBytes = 0): Running =>
-    launch(PROGRAMS.store, [...store.flags, "--disk.reserve-bytes", String(reserveBytes)]);
   const routes = async (): Promise<readonly RegionRoute[]> => (await client().admin.regions()).routes;
   const writeAll = (value: string) =>
     Promise.all(
       Array.from({ length: REGIONS }, (_, region) => client().put(keyOf(region), value, { timeoutMs: PATIENCE_MS })),
     );
-  const leaderships = (store: Store): number => store.process.said().split("becameLeader {").length - 1;
+  const leaderships = (store: Member): number => store.process.said().split("becameLeader {").length - 1;
   /** Every region has three replicas, and PD knows its leader. */
   const whole = () =>
     until(
@@ -62,18 +55,9 @@ describe("stores that stop, hang or fill up", function () {
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-availability-"));
-    const listen = ["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"];
-    const pd = launch(PROGRAMS.pd, ["--name", "pd-0", "--data-dir", join(folder, "pd-0"), ...listen]);
-    const [, pdAddress = ""] = await pd.says(/ready: cluster \S+, address (\S+),/, PATIENCE_MS);
-    for (let i = 0; i < 3; i++) {
-      const name = `s-${i}`;
-      const flags = ["--name", name, "--data-dir", join(folder, name), "--pd", pdAddress];
-      const store = { name, flags, storeId: 0, process: start({ flags: [...flags, ...listen] }) };
-      stores.push(store);
-      // The same address in every life of it.
-      flags.push("--address", await ready(store), "--status-address", "127.0.0.1:0");
-    }
-    kv = await connect({ pd: [pdAddress], timeoutMs: PATIENCE_MS });
+    pd = await ready(launchMember("pd", join(folder, "pd-0"), []), PATIENCE_MS);
+    for (let i = 0; i < 3; i++) stores.push(await start({ name: `s-${i}` }));
+    kv = await connect({ pd: [pd.address], timeoutMs: PATIENCE_MS });
     await whole();
     for (let region = 1; region < REGIONS; region++) {
       await until("a split", async () => {
@@ -97,7 +81,7 @@ describe("stores that stop, hang or fill up", function () {
 
   it("are served by others while a leader hangs", async () => {
     const [first] = await routes();
-    const hanging = stores.find(({ storeId }) => storeId === first?.leader?.storeId);
+    const hanging = stores.find(({ id }) => id === first?.leader?.storeId);
     assert.ok(hanging !== undefined);
     hanging.process.kill("SIGSTOP");
     try {
@@ -112,42 +96,34 @@ describe("stores that stop, hang or fill up", function () {
     for (const signal of ["SIGTERM", "SIGKILL"] as const) {
       await whole();
       const before = stores.reduce((sum, store) => sum + leaderships(store), 0);
-      for (const { process } of stores) process.kill(signal);
-      const ends = await Promise.all(stores.map(({ process }) => process.ended));
-      assert.deepEqual(
-        ends.map(({ code }) => code),
-        stores.map(() => (signal === "SIGTERM" ? 0 : signal)),
-      );
+      for (const code of await stopAll(stores, signal)) assert.equal(code, signal === "SIGTERM" ? 0 : signal);
       const moves = stores.reduce((sum, store) => sum + leaderships(store), 0) - before;
       // Signals do not arrive at one moment: each region may move once to a store that has not got its own yet, and once more.
       assert.ok(moves <= 2 * REGIONS, `${moves} leaderships began while all stores stopped`);
-      for (const store of stores) store.process = start(store);
-      await Promise.all(stores.map(ready));
+      stores = await Promise.all(stores.map((store) => start(store)));
       await writeAll(`after ${signal}`);
     }
   });
 
   it("lead nothing while they are short of disk space, and take no writes away", async () => {
     await whole();
-    const [full] = stores as [Store];
     const { bavail, bsize } = statfsSync(folder);
     const restart = async (reserveBytes: number) => {
-      full.process.kill("SIGTERM");
-      await full.process.ended;
-      full.process = start(full, reserveBytes);
-      await ready(full);
+      const [first] = stores as [Member];
+      await first.process.stop("SIGTERM");
+      return (stores[0] = await start(first, reserveBytes));
     };
-    await restart(2 * bavail * bsize);
+    const full = await restart(2 * bavail * bsize);
     await full.process.says(/short of disk space/, PATIENCE_MS);
     await whole();
     for (const route of await routes()) {
       const regionId = route.region?.regionId ?? 0;
-      const asked = client().admin.addOperation({ kind: "transfer-leader", regionId, storeId: full.storeId });
+      const asked = client().admin.addOperation({ kind: "transfer-leader", regionId, storeId: full.id });
       await asked.catch(() => undefined); // PD may know better already
     }
     await writeAll("with one full");
     await until("the full store leads nothing", async () =>
-      (await routes()).every(({ leader }) => leader?.storeId !== full.storeId) ? true : undefined,
+      (await routes()).every(({ leader }) => leader?.storeId !== full.id),
     );
     await restart(0);
   });

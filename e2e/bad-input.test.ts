@@ -138,14 +138,19 @@ describe("a running cluster", function () {
   let operator: Running | undefined;
   let guard: Server | undefined;
 
-  const start = (...more: string[]) => launch(PROGRAMS.start, [file, "--data-dir", dataDir, ...more]);
+  const start = async (): Promise<Running> => {
+    operator = launch(PROGRAMS.start, [file, "--data-dir", dataDir]);
+    await operator.says(/three things to try/);
+    return operator;
+  };
   const ctl = (args: readonly string[], input?: string): Promise<Ended> =>
-    run(PROGRAMS.rheactl, ["--data-dir", dataDir, ...args], input === undefined ? {} : { input });
+    run(PROGRAMS.rheactl, ["--data-dir", dataDir, ...args], { input });
   const ok = async (...args: string[]): Promise<string> => {
     const { code, out, err } = await ctl(args);
     assert.equal(code, 0, err);
     return out;
   };
+  const pdOf = () => (JSON.parse(readFileSync(join(dataDir, "cluster.json"), "utf8")) as { pd: string[] }).pd;
   /** The processes as the operator has noted them. */
   const noted = (): readonly number[] => {
     const path = join(dataDir, "operator", "state.json");
@@ -174,8 +179,7 @@ describe("a running cluster", function () {
   beforeEach(async () => {
     if (operator !== undefined) return;
     writeFileSync(file, CLUSTER);
-    operator = start();
-    await operator.says(/three things to try/);
+    await start();
   });
   after(async () => {
     await run(PROGRAMS.start, ["--stop", "--data-dir", dataDir]);
@@ -186,8 +190,7 @@ describe("a running cluster", function () {
   });
 
   it("takes another port for a busy default and is found there", async () => {
-    const { pd } = JSON.parse(readFileSync(join(dataDir, "cluster.json"), "utf8")) as { pd: readonly string[] };
-    assert.notDeepEqual(pd, ["127.0.0.1:7400"]);
+    assert.notDeepEqual(pdOf(), ["127.0.0.1:7400"]);
     await ok("put", "port", "1");
     assert.equal(await ok("get", "port"), "1\n");
   });
@@ -246,9 +249,8 @@ describe("a running cluster", function () {
   });
 
   it("refuses a store that comes without its disk under a known name", async () => {
-    const { pd } = JSON.parse(readFileSync(join(dataDir, "cluster.json"), "utf8")) as { pd: readonly string[] };
     const empty = join(folder, "empty");
-    const args = ["--name", "bad-store-0", "--data-dir", empty, "--pd", pd.join(","), ...LISTEN];
+    const args = ["--name", "bad-store-0", "--data-dir", empty, "--pd", pdOf().join(","), ...LISTEN];
     const { code, err } = await run(PROGRAMS.store, args);
     assert.equal(code, 7);
     assert.match(err, /^rhea-store: DISK_LOST: PD knows bad-store-0 as store \d+/m);
@@ -256,17 +258,9 @@ describe("a running cluster", function () {
   });
 
   it("refuses a second process on a directory in use", async () => {
-    const { pd } = JSON.parse(readFileSync(join(dataDir, "cluster.json"), "utf8")) as { pd: readonly string[] };
     const store = join(dataDir, "stores", "bad-store-1");
-    const first = await run(PROGRAMS.store, [
-      "--name",
-      "bad-store-1",
-      "--data-dir",
-      store,
-      "--pd",
-      pd.join(","),
-      ...LISTEN,
-    ]);
+    const args = ["--name", "bad-store-1", "--data-dir", store, "--pd", pdOf().join(","), ...LISTEN];
+    const first = await run(PROGRAMS.store, args);
     assert.equal(first.code, 3, first.err);
     const member = join(dataDir, "pd", "bad-pd-0");
     const second = await run(PROGRAMS.pd, ["--name", "bad-pd-0", "--data-dir", member, ...LISTEN]);
@@ -287,35 +281,28 @@ describe("a running cluster", function () {
   it("goes on with its processes after kill -9 of the operator", async () => {
     await ok("put", "adopted", "1");
     const before = noted();
-    operator?.kill("SIGKILL");
-    await operator?.ended;
+    await operator?.stop("SIGKILL");
     assert.equal(await ok("get", "adopted"), "1\n");
-    operator = start();
-    await operator.says(/three things to try/);
-    assert.match(operator.said(), new RegExp(`is already running as process ${before[0]}`));
+    assert.match((await start()).said(), new RegExp(`is already running as process ${before[0]}`));
     assert.deepEqual(noted(), before);
   });
 
   it("keeps what it acknowledged over kill -9 of everything", async () => {
     await ok("put", "survivor", "1");
-    operator?.kill("SIGKILL");
-    await operator?.ended;
+    await operator?.stop("SIGKILL");
     for (const pid of noted()) signal(pid, "SIGKILL");
-    operator = start();
-    await operator.says(/three things to try/);
+    await start();
     assert.equal(await ok("get", "survivor"), "1\n");
   });
 
   it("stops all at SIGTERM, and the next start goes on", async () => {
     await ok("put", "resumed", "1");
     const before = noted();
-    operator?.kill("SIGTERM");
-    assert.equal((await operator?.ended)?.code, 0);
+    assert.equal((await operator?.stop("SIGTERM"))?.code, 0);
     for (const pid of before) assert(!isAlive(pid), `process ${pid} still runs`);
     const stopped = await ctl(["get", "resumed"]);
     assert.equal(stopped.code, 2);
-    operator = start();
-    await operator.says(/three things to try/);
+    await start();
     assert.equal(await ok("get", "resumed"), "1\n");
   });
 });

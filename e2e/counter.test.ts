@@ -1,13 +1,9 @@
 /** `examples/counter` as a user runs it: real processes, killed under load, changed, and started again from their snapshots. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RheaError } from "@rhea/common";
 import { parseConfiguration, parsePeer, type Configuration, type PeerInfo } from "@rhea/raft";
-import { createRandom } from "@rhea/testkit";
+import { createRandom, folderPerTest, freePort } from "@rhea/testkit";
 import { CounterClient } from "../examples/counter/client.js";
 import { COUNTER_GROUP } from "../examples/counter/counter-methods.js";
 import { killAll, launch, run, until, type Running } from "./harness/process.js";
@@ -21,17 +17,10 @@ const WRITERS = 8;
 const BETWEEN_KILLS = 100;
 const KILLS = 3;
 
-async function freeAddress(): Promise<string> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const bound = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${typeof bound === "object" && bound !== null ? bound.port : 0}`;
-}
+const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
 describe("examples/counter", function () {
   this.timeout(180_000);
-  let root: string;
   let addresses: string[];
   let members: string;
   let configuration: Configuration;
@@ -39,7 +28,6 @@ describe("examples/counter", function () {
   const running = new Map<string, Running>();
 
   beforeEach(async () => {
-    root = mkdtempSync(join(tmpdir(), "rhea-counter-"));
     addresses = [await freeAddress(), await freeAddress(), await freeAddress()];
     members = addresses.join(",");
     configuration = parseConfiguration(members);
@@ -50,11 +38,11 @@ describe("examples/counter", function () {
     client.close();
     await killAll();
     running.clear();
-    rmSync(root, { recursive: true, force: true });
   });
+  const folder = folderPerTest();
 
   async function start(address: string, how: readonly string[] = ["--peers", members]): Promise<void> {
-    const data = join(root, address.replace(":", "-"));
+    const data = folder(address.replace(":", "-"));
     const [first = "", ...rest] = node("counter-server.ts", ["--data", data, "--address", address, ...how]);
     const process = launch(first, rest);
     running.set(address, process);
@@ -64,8 +52,7 @@ describe("examples/counter", function () {
   async function stop(address: string, signal: "SIGKILL" | "SIGTERM"): Promise<number | string> {
     const process = running.get(address) ?? assert.fail(`nothing runs at ${address}`);
     running.delete(address);
-    process.kill(signal);
-    return (await process.ended).code;
+    return (await process.stop(signal)).code;
   }
 
   const leader = (): Promise<PeerInfo> =>
@@ -98,7 +85,7 @@ describe("examples/counter", function () {
     const working = [...Array.from({ length: WRITERS }, () => write()), read()];
     const more = async (): Promise<void> => {
       const goal = acknowledged.length + BETWEEN_KILLS;
-      await until(`${goal} increments`, () => Promise.resolve(acknowledged.length >= goal || undefined), 60_000);
+      await until(`${goal} increments`, async () => acknowledged.length >= goal, 60_000);
     };
     const kills: string[] = [];
     try {
@@ -164,7 +151,7 @@ describe("examples/counter", function () {
     const process = running.get(address) ?? assert.fail("it is not running");
     process.kill("SIGUSR2");
     await process.says(new RegExp(`group ${COUNTER_GROUP}\\b`));
-    const [first = "", ...rest] = node("counter-server.ts", ["--data", root]);
+    const [first = "", ...rest] = node("counter-server.ts", ["--data", folder()]);
     const ended = await run(first, rest);
     assert.equal(ended.code, 2);
     assert.match(ended.err, /INVALID_ARGUMENT: .*needed\nusage: counter-server/);

@@ -4,10 +4,10 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect } from "@rhea/client/env-node";
 import type { RheaClient } from "@rhea/client";
 import { suiteCluster } from "./harness/local-cluster.js";
-import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
+import { startLoneStore } from "./harness/members.js";
+import { killAll, until } from "./harness/process.js";
 
 describe("a cluster whose disks are hurt", function () {
   this.timeout(240_000);
@@ -111,16 +111,10 @@ describe("a store on a small disk", function () {
   });
 
   const start = async (name: string, reserveBytes: number) => {
-    const fakePd = join(folder, `${name}.json`);
-    const regions = [{ regionId: 3, startKey: "", endKey: "", voters: [{ storeId: 2, peerId: 4 }] }];
-    const stores = [{ storeId: 2, name, address: "127.0.0.1:1" }];
-    writeFileSync(fakePd, JSON.stringify({ clusterId: 1, initialState: "new", stores, regions }));
-    const flags = ["--name", name, "--data-dir", join(folder, "disk", name), "--fake-pd", fakePd];
-    const listen = ["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"];
-    const store = launch(PROGRAMS.store, [...flags, ...listen, "--disk.reserve-bytes", String(reserveBytes)]);
-    const [, address = ""] = await store.says(/ready: store 2, address (\S+),/);
-    client = await connect({ stores: [address] });
-    return { store, kv: client };
+    const reserve = ["--disk.reserve-bytes", String(reserveBytes)];
+    const started = await startLoneStore(join(folder, "disk", name), join(folder, `${name}.json`), ...reserve);
+    client = started.kv;
+    return started;
   };
 
   it("refuses the first write already where less than the reserve is free", async () => {

@@ -1,19 +1,8 @@
 /** A replica moves away, its data can be brought back, and it moves back over them. Runs the built programs. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import type { Admin, RheaClient } from "@rhea/client";
-import { connect } from "@rhea/client/env-node";
-import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
-import { killAll, PROGRAMS, run, until } from "./harness/process.js";
-
-const CLUSTER = {
-  apiVersion: "rheakv.io/v1alpha1",
-  kind: "RheaCluster",
-  metadata: { name: "moving" },
-  spec: { pd: { replicas: 1 }, stores: { replicas: 4 } },
-} as const;
+import type { Admin } from "@rhea/client";
+import { suiteCluster } from "./harness/local-cluster.js";
+import { PROGRAMS, run, until } from "./harness/process.js";
 
 const regionOf = async (admin: Admin) => (await admin.regions({ withHealth: true })).routes[0]?.region;
 
@@ -22,35 +11,21 @@ async function move(admin: Admin, fromStoreId: number, storeId: number): Promise
   await admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId });
   const hasMoved = async () => {
     const stores = (await regionOf(admin))?.peers.map((peer) => peer.storeId) ?? [];
-    return (stores.length === 3 && stores.includes(storeId) && !stores.includes(fromStoreId)) || undefined;
+    return stores.length === 3 && stores.includes(storeId) && !stores.includes(fromStoreId);
   };
   await until(`the move from ${fromStoreId} to ${storeId}`, hasMoved, 60_000);
 }
 
 describe("a replica that moves away and back", function () {
   this.timeout(240_000);
-  let dataDir = "";
-  let cluster: LocalCluster | undefined;
-  let client: RheaClient | undefined;
-  afterEach(async () => {
-    await client?.close();
-    await cluster?.stop();
-    await killAll();
-    rmSync(dataDir, { recursive: true, force: true });
-  });
+  const cluster = suiteCluster("moving", 4);
 
   it("leaves data that are listed, exported and imported, and finds nothing old under its keys", async () => {
-    dataDir = mkdtempSync(join(tmpdir(), "rhea-kept-test-"));
-    cluster = await startLocalCluster({ dataDir, source: { cluster: CLUSTER }, ports: "free" });
-    await cluster.ready(90_000);
-    const pd = cluster.status().pd;
-    const kv = (client = await connect({ pd }));
+    const kv = await cluster.start();
+    const pd = cluster.running?.status().pd ?? [];
     const { admin } = kv;
     const rheactl = async (args: readonly string[], input?: string) => {
-      const ended = await run(PROGRAMS.rheactl, ["--pd", pd.join(), ...args], {
-        timeoutMs: 60_000,
-        ...(input === undefined ? {} : { input }),
-      });
+      const ended = await run(PROGRAMS.rheactl, ["--pd", pd.join(), ...args], { timeoutMs: 60_000, input });
       assert.equal(ended.code, 0, ended.err);
       return ended.out;
     };

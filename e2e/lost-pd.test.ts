@@ -1,60 +1,34 @@
 /** All data of the placement driver are lost under real processes: no key is ever away, and one command brings everything back. Runs the built programs. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
-import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
+import { folderPerTest } from "@rhea/testkit";
+import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
+import { killAll, PROGRAMS, run, until } from "./harness/process.js";
 
 const KEYS = 12_000;
 const REGIONS = 8;
 const keyOf = (i: number): string => `k${String(i).padStart(5, "0")}`;
 
-interface Part {
-  readonly name: string;
-  readonly process: Running;
-  readonly address: string;
-}
-
 describe("a placement driver that lost all of its data", function () {
   this.timeout(300_000);
-  let folder = "";
-  let pds: Part[] = [];
-  let stores: Part[] = [];
+  let pds: Member[] = [];
+  let stores: Member[] = [];
   let admin: Admin | undefined;
   let client: RheaClient | undefined;
 
-  const launchPart = async (program: string, name: string, args: readonly string[], address = "127.0.0.1:0") => {
-    const place = ["--name", name, "--data-dir", join(folder, name), "--address", address];
-    const process = launch(program, [...place, "--cluster-id", "77", "--status-address", "127.0.0.1:0", ...args]);
-    return { name, process };
-  };
-  const startPd = async (name: string, others: readonly string[], address?: string): Promise<Part> => {
-    const { process } = await launchPart(
-      PROGRAMS.pd,
-      name,
-      others.length === 0 ? [] : ["--join", others.join()],
-      address,
-    );
-    const [, bound = ""] = await process.says(/ready: cluster 77, address (\S+),/, 60_000);
-    return { name, process, address: bound };
-  };
-  const startPds = async (count: number, at: readonly string[] = []): Promise<Part[]> => {
-    const first = await startPd("pd-0", [], at[0]);
-    const rest = Array.from({ length: count - 1 }, (_, i) => startPd(`pd-${i + 1}`, [first.address], at[i + 1]));
-    return [first, ...(await Promise.all(rest))];
+  const start = (role: "pd" | "store", name: string, flags: readonly string[], address?: string) =>
+    ready(launchMember(role, at(name), ["--cluster-id", "77", ...flags], address), 60_000);
+  const startPds = async (count: number, addresses: readonly string[] = []): Promise<Member[]> => {
+    const first = await start("pd", "pd-0", [], addresses[0]);
+    const join = (i: number) => start("pd", `pd-${i}`, ["--join", first.address], addresses[i]);
+    const all = [first, ...(await Promise.all(Array.from({ length: count - 1 }, (_, i) => join(i + 1))))];
+    for (const { id } of all) assert.equal(id, 77);
+    return all;
   };
   const pdAddresses = () => pds.map(({ address }) => address);
-  const startStore = async (name: string, address?: string): Promise<Part> => {
-    const { process } = await launchPart(PROGRAMS.store, name, ["--pd", pdAddresses().join()], address);
-    const [, bound = ""] = await process.says(/ready: store \d+, address (\S+),/, 60_000);
-    return { name, process, address: bound };
-  };
-  const kill = async (parts: readonly Part[]): Promise<void> => {
-    for (const { process } of parts) process.kill("SIGKILL");
-    for (const { process } of parts) await process.ended;
-  };
+  const startStore = (name: string, address?: string) => start("store", name, ["--pd", pdAddresses().join()], address);
   const rheactl = (...args: readonly string[]) =>
     run(PROGRAMS.rheactl, ["--pd", pdAddresses().join(), ...args], { timeoutMs: 60_000 });
   const calls = (): Admin => (admin ??= connectAdmin({ pd: pdAddresses() }));
@@ -80,7 +54,6 @@ describe("a placement driver that lost all of its data", function () {
     );
 
   const prepare = async (pdCount: number): Promise<void> => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-lost-pd-"));
     pds = await startPds(pdCount);
     stores = await Promise.all(["a", "b", "c"].map((name) => startStore(name)));
     client = await connect({ pd: pdAddresses(), timeoutMs: 30_000 });
@@ -90,15 +63,15 @@ describe("a placement driver that lost all of its data", function () {
     }
     await healthy(1); // what PD makes up at the beginning changes the members, and ends a split that was planned before
     for (let i = 1; i < REGIONS; i++) {
-      const at = keyOf((i * KEYS) / REGIONS);
-      const { code, err } = await rheactl("--timeout", "30000", "split", "--key", at);
+      const key = keyOf((i * KEYS) / REGIONS);
+      const { code, err } = await rheactl("--timeout", "30000", "split", "--key", key);
       assert.equal(code, 0, err);
     }
     await healthy(REGIONS);
   };
   /** PD is a new one at the old addresses. */
   const wipePds = async (): Promise<void> => {
-    for (const { name } of pds) rmSync(join(folder, name), { recursive: true });
+    for (const { name } of pds) rmSync(at(name), { recursive: true });
     pds = await startPds(pds.length, pdAddresses());
     admin?.close();
     admin = undefined;
@@ -109,8 +82,8 @@ describe("a placement driver that lost all of its data", function () {
     admin?.close();
     [client, admin] = [undefined, undefined];
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const at = folderPerTest();
 
   const assertLost = async (): Promise<void> => {
     const info = await until("PD notices", async () => {
@@ -133,14 +106,9 @@ describe("a placement driver that lost all of its data", function () {
     const moved = await rheactl("transfer-leader", String(region?.region?.regionId), String(target));
     assert.equal(moved.code, 0, moved.err);
     stores.push(await startStore("d"));
-    await until(
-      "regions on the new store",
-      async () =>
-        (await calls().stores()).some(({ store, regionCount }) => store?.name === "d" && regionCount > 1)
-          ? true
-          : undefined,
-      120_000,
-    );
+    const isFilled = async () =>
+      (await calls().stores()).some(({ store, regionCount }) => store?.name === "d" && regionCount > 1);
+    await until("regions on the new store", isFilled, 120_000);
     await healthy(REGIONS + 1);
     await assertAllKeys();
   };
@@ -148,7 +116,7 @@ describe("a placement driver that lost all of its data", function () {
   for (const count of [1, 3]) {
     it(`${count} members: wiped while the stores run, which serve all the while`, async () => {
       await prepare(count);
-      await kill(pds);
+      await stopAll(pds, "SIGKILL");
       await wipePds();
       await assertLost();
       await assertAllKeys();
@@ -167,7 +135,7 @@ describe("a placement driver that lost all of its data", function () {
 
     it(`${count} members: everything stopped, PD wiped, all started`, async () => {
       await prepare(count);
-      await kill([...stores, ...pds]);
+      await stopAll([...stores, ...pds], "SIGKILL");
       await wipePds();
       stores = await Promise.all(stores.map(({ name, address }) => startStore(name, address)));
       await assertLost();

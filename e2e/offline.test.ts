@@ -1,25 +1,20 @@
 /** `rheactl offline` on logs and on the directory of a real store. Runs the built programs. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { runCli } from "@rhea/cli";
 import * as offline from "@rhea/cli/offline";
-import { connect } from "@rhea/client/env-node";
 import { silentLogger } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
-import { openLog, type RaftLog } from "@rhea/raft";
+import { openLog } from "@rhea/raft";
 import { openLevelKv } from "@rhea/store/env-node";
-import { killAll, launch, PROGRAMS } from "./harness/process.js";
+import { folderPerTest } from "@rhea/testkit";
+import { startLoneStore } from "./harness/members.js";
+import { killAll, type Ended } from "./harness/process.js";
 
-interface Result {
-  readonly code: number;
-  readonly out: string;
-  readonly err: string;
-}
-
-async function rheactl(...args: string[]): Promise<Result> {
+async function rheactl(...args: string[]): Promise<Ended> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   const text = (stream: PassThrough): string => String(stream.read() ?? "");
   const code = await runCli(args, {
@@ -39,26 +34,22 @@ async function rheactl(...args: string[]): Promise<Result> {
   return { code, out: text(stdout), err: text(stderr) };
 }
 
+const open = (directory: string) =>
+  openLog({ disk: nodeDisk, directory, clock: nodeClock, logger: silentLogger, onFailed: assert.ifError });
+
 describe("rheactl offline log", function () {
   this.timeout(30_000);
-  let folder = "";
-  let log: RaftLog;
-  const directory = (): string => join(folder, "log");
+  afterEach(killAll);
+  const at = folderPerTest();
+  const directory = (): string => at("log");
   const segment = (): string => join(directory(), "0000000000000001.wal");
-  const contents = (at: string): unknown =>
-    readdirSync(at)
+  const contents = (folder: string): unknown =>
+    readdirSync(folder)
       .sort()
-      .map((name) => [name, statSync(join(at, name)).size, statSync(join(at, name)).mtimeMs]);
+      .map((name) => [name, statSync(join(folder, name)).size, statSync(join(folder, name)).mtimeMs]);
 
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-offline-test-"));
-    log = await openLog({
-      disk: nodeDisk,
-      directory: directory(),
-      clock: nodeClock,
-      logger: silentLogger,
-      onFailed: (error) => assert.fail(error),
-    });
+    const log = await open(directory());
     const made = (index: number, data: string) => ({
       term: 2,
       index,
@@ -73,17 +64,13 @@ describe("rheactl offline log", function () {
     await log.append([{ kind: "hardState", groupId: 7, hardState: { term: 2, vote: 70, commit: 3 } }]);
     await log.close();
   });
-  afterEach(async () => {
-    await killAll();
-    rmSync(folder, { recursive: true, force: true });
-  });
 
   const flip = (text: string): number => {
     const bytes = readFileSync(segment());
-    const at = bytes.indexOf(text);
-    bytes[at] = (bytes[at] ?? 0) ^ 1;
+    const offset = bytes.indexOf(text);
+    bytes[offset] = (bytes[offset] ?? 0) ^ 1;
     writeFileSync(segment(), bytes);
-    return at;
+    return offset;
   };
 
   it("verify says that a healthy log is healthy", async () => {
@@ -96,12 +83,12 @@ describe("rheactl offline log", function () {
   });
 
   it("verify and dump name damage with file, offset, frame and group, change nothing, and end with exit code 6", async () => {
-    const at = flip("group 8 entry 2");
+    const flipped = flip("group 8 entry 2");
     const before = contents(directory());
     const verified = await rheactl("offline", "log", "verify", directory());
     assert.equal(verified.code, 6, verified.err);
     const [, offset] = /damage: .*0001\.wal offset (\d+): frame 4 is damaged/.exec(verified.out) ?? [];
-    assert.ok(Number(offset) > 0 && Number(offset) < at, verified.out);
+    assert.ok(Number(offset) > 0 && Number(offset) < flipped, verified.out);
     assert.match(verified.err, /^error CORRUPTION: 1 groups are refused: group 8: .*0001\.wal offset \d+/);
     const json = await rheactl("-o", "json", "offline", "log", "verify", directory());
     const verdict = JSON.parse(json.out) as { condemned: { groupId: number; peerId: number }[]; refusal: unknown };
@@ -145,20 +132,13 @@ describe("rheactl offline log", function () {
       ["created", 2, 3, "hardState"],
     );
     assert.equal((await rheactl("offline", "log", "dump", directory(), "--group", "x")).code, 2);
-    assert.equal((await rheactl("offline", "log", "verify", folder)).code, 1);
+    assert.equal((await rheactl("offline", "log", "verify", at())).code, 1);
   });
 
   it("refuses while the store runs, and reads its log when it is stopped", async () => {
-    const fakePd = join(folder, "pd.json");
-    const regions = [{ regionId: 3, startKey: "", endKey: "", voters: [{ storeId: 2, peerId: 4 }] }];
-    const stores = [{ storeId: 2, name: "one", address: "127.0.0.1:1" }];
-    writeFileSync(fakePd, JSON.stringify({ clusterId: 1, initialState: "new", stores, regions }));
-    const dataDir = join(folder, "store");
+    const dataDir = at("one");
     mkdirSync(dataDir);
-    const flags = ["--name", "one", "--data-dir", dataDir, "--fake-pd", fakePd];
-    const store = launch(PROGRAMS.store, [...flags, "--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"]);
-    const [, address = ""] = await store.says(/ready: store 2, address (\S+),/);
-    const client = await connect({ stores: [address] });
+    const { store, kv: client } = await startLoneStore(dataDir, at("pd.json"));
     await client.put("a", "1");
     await client.close();
     for (const dir of [dataDir, join(dataDir, "log")]) {
@@ -168,8 +148,7 @@ describe("rheactl offline log", function () {
         assert.match(err, /LOCKED: .*a store process is using it/);
       }
     }
-    store.kill("SIGTERM");
-    await store.ended;
+    await store.stop("SIGTERM");
     const { code, out } = await rheactl("offline", "log", "verify", dataDir);
     assert.equal(code, 0, out);
     assert.match(out, /would keep 1 of 1 groups; the log was closed cleanly/);
@@ -178,22 +157,14 @@ describe("rheactl offline log", function () {
 
   for (const engine of ["leveldb", "memory"]) {
     it(`lists and exports the data of a stopped store, and changes nothing (${engine})`, async () => {
-      const fakePd = join(folder, "pd.json");
-      const regions = [{ regionId: 3, startKey: "", endKey: "", voters: [{ storeId: 2, peerId: 4 }] }];
-      const stores = [{ storeId: 2, name: "one", address: "127.0.0.1:1" }];
-      writeFileSync(fakePd, JSON.stringify({ clusterId: 1, initialState: "new", stores, regions }));
-      const dataDir = join(folder, "store");
-      const flags = ["--name", "one", "--data-dir", dataDir, "--fake-pd", fakePd, "--engine", engine];
-      const store = launch(PROGRAMS.store, [...flags, "--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0"]);
-      const [, address = ""] = await store.says(/ready: store 2, address (\S+),/);
-      const client = await connect({ stores: [address] });
+      const dataDir = at("one");
+      const { store, kv: client } = await startLoneStore(dataDir, at("pd.json"), "--engine", engine);
       await client.put("a", "1");
       await client.put("b", Buffer.from([0xff]));
       await client.getSequence("s", 3);
       await client.close();
       assert.equal((await rheactl("offline", "data", "list", dataDir)).code, 3);
-      store.kill("SIGTERM");
-      await store.ended;
+      await store.stop("SIGTERM");
       const before = contents(join(dataDir, "data", engine));
       const list = await rheactl("offline", "data", "list", dataDir);
       assert.match(list.out, /^region +3 +3 +4 +1\.1 /m, list.err);
@@ -202,13 +173,7 @@ describe("rheactl offline log", function () {
       assert.equal(err, "");
       assert.equal((await rheactl("offline", "data", "export", dataDir, "kept", "3")).code, 1);
       assert.deepEqual(contents(join(dataDir, "data", engine)), before);
-      const killed = await openLog({
-        disk: nodeDisk,
-        directory: join(dataDir, "log"),
-        clock: nodeClock,
-        logger: silentLogger,
-        onFailed: (error) => assert.fail(error),
-      });
+      const killed = await open(join(dataDir, "log"));
       const { lastIndex = 0, hardState } = killed.group(3) ?? {};
       const entry = {
         index: lastIndex + 1,

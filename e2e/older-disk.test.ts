@@ -1,14 +1,14 @@
 /** Whole sites that restart, with an older disk among them, without PD, or without one store for good. Runs the built programs. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { copyAtOneMoment, killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
+import { folderPerTest } from "@rhea/testkit";
+import { launchMember, ready, stopAll } from "./harness/members.js";
+import { copyAtOneMoment, killAll, PROGRAMS, run, until, type Running } from "./harness/process.js";
+import { untilHealthy } from "./smoke/scene.js";
 
 interface Part {
-  readonly program: string;
   readonly name: string;
   process: Running;
   address: string;
@@ -19,33 +19,17 @@ const KEYS = Array.from({ length: 50 }, (_, i) => String(i));
 
 describe("a site whose stores all restart", function () {
   this.timeout(120_000);
-  let folder = "";
   let pd: Part;
   let stores: Part[] = [];
   let client: RheaClient | undefined;
 
-  const directoryOf = ({ name }: Part): string => join(folder, name);
   /** Starts a part, after its first start where it was; resolves when it has said that it serves, or has ended. */
   const start = async (part: Part): Promise<void> => {
-    part.process = launch(part.program, [
-      ...["--name", part.name, "--data-dir", directoryOf(part)],
-      ...["--address", part.address, "--status-address", part.status],
-      ...(part === pd ? [] : ["--pd", pd.address]),
-    ]);
-    const ready = part.process.says(/ready: .*address (\S+), status (\S+)/, 60_000).catch(() => undefined);
-    const [, address, status] = (await ready) ?? [];
-    if (address !== undefined && status !== undefined) Object.assign(part, { address, status });
+    const [role, flags] = part === pd ? (["pd", []] as const) : (["store", ["--pd", pd.address]] as const);
+    part.process = launchMember(role, at(part.name), flags, part.address, part.status);
+    Object.assign(part, await ready(part.process, 60_000).catch(() => undefined));
   };
-  const kill = async (...parts: readonly Part[]): Promise<void> => {
-    for (const { process } of parts) process.kill("SIGKILL");
-    await Promise.all(parts.map(({ process }) => process.ended));
-  };
-  const make = async (program: string, name: string): Promise<Part> => {
-    const part = { program, name, address: "127.0.0.1:0", status: "127.0.0.1:0" } as Part;
-    if (program === PROGRAMS.pd) pd = part;
-    await start(part);
-    return part;
-  };
+  const kill = (...parts: readonly Part[]) => stopAll(parts, "SIGKILL");
   const reconnect = async (timeoutMs = 60_000): Promise<RheaClient> => {
     await client?.close();
     client = await connect({ pd: [pd.address], stores: stores.map(({ address }) => address), timeoutMs });
@@ -64,20 +48,12 @@ describe("a site whose stores all restart", function () {
   };
   const readyPage = async ({ status }: Part): Promise<string> =>
     (await fetch(`http://${status}/readyz?verbose`)).text();
-  const replicated = async (): Promise<void> => {
-    const kv = await reconnect();
-    await until("three well peers", async () => {
-      const { routes, health } = await kv.admin.regions({ withHealth: true });
-      const isWell = routes.every(({ region }) => region?.peers.length === 3);
-      return isWell && health.every(({ fullyReplicated }) => fullyReplicated) ? true : undefined;
-    });
-  };
+  const replicated = async () => untilHealthy((await reconnect()).admin, 3, 20_000);
 
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-older-"));
-    pd = await make(PROGRAMS.pd, "pd");
-    stores = [];
-    for (const name of ["a", "b", "c"]) stores.push(await make(PROGRAMS.store, name));
+    pd = { name: "pd" } as Part;
+    stores = ["a", "b", "c"].map((name) => ({ name }) as Part);
+    for (const part of [pd, ...stores]) await start(part);
     await fill("first");
     await replicated();
   });
@@ -85,8 +61,8 @@ describe("a site whose stores all restart", function () {
     await client?.close();
     client = undefined;
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const at = folderPerTest();
 
   /**
    * `a` with the disk that it had one start ago, or in the same life; `c` has missed what `a` and `b` have acknowledged since. Nothing runs. Returns
@@ -165,10 +141,10 @@ describe("a site whose stores all restart", function () {
 
   /** Copies a store's files, of one moment. The result puts them back. */
   function copyFiles(store: Part): () => void {
-    copyAtOneMoment(directoryOf(store), join(folder, "copy"), (signal) => store.process.kill(signal));
+    copyAtOneMoment(at(store.name), at("copy"), (signal) => store.process.kill(signal));
     return () => {
-      rmSync(directoryOf(store), { recursive: true });
-      renameSync(join(folder, "copy"), directoryOf(store));
+      rmSync(at(store.name), { recursive: true });
+      renameSync(at("copy"), at(store.name));
     };
   }
 
@@ -180,7 +156,7 @@ describe("a site whose stores all restart", function () {
     await replicated();
     await kill(c, pd);
     await fill("acknowledged");
-    const book = join(directoryOf(b), "log/lives.json");
+    const book = at(b.name, "log/lives.json");
     await until("B has one witness", async () => /witnesses..:\[\d+\]/.exec(readFileSync(book, "utf8")) ?? undefined);
     await kill(a, b);
     restore();
@@ -191,7 +167,7 @@ describe("a site whose stores all restart", function () {
   });
 
   it("loses nothing to a running disk that was copied just after PD and another store had died (skipped where files have no creation time)", async function () {
-    if (statSync(folder).birthtimeMs === 0 || statSync("/proc/self").birthtimeMs !== 0) this.skip();
+    if (statSync(at()).birthtimeMs === 0 || statSync("/proc/self").birthtimeMs !== 0) this.skip();
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(c, pd);
     const restore = copyFiles(a);
@@ -232,8 +208,7 @@ describe("a site whose stores all restart", function () {
     for (let times = 0; times < 2; times++) {
       await start(a);
       await a.process.says(/groups are held until this disk/, 60_000);
-      a.process.kill("SIGTERM");
-      await a.process.ended;
+      await a.process.stop("SIGTERM");
     }
     await Promise.all([start(a), start(b)]);
     await check("first");

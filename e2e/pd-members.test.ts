@@ -1,52 +1,32 @@
 /** PD's members under real processes: they join, lead, fail, leave and come back, and no id is given twice. Runs the built programs. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Admin, PdMemberInfo } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";
 import { grpcNet } from "@rhea/common/env-node";
 import { RheaError, type RpcChannel } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
-import { killAll, launch, PROGRAMS, until, type Running } from "./harness/process.js";
-
-interface Member {
-  readonly name: string;
-  readonly process: Running;
-  readonly address: string;
-  readonly status: string;
-}
+import { folderPerTest } from "@rhea/testkit";
+import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
+import { killAll, until } from "./harness/process.js";
 
 describe("PD's members", function () {
   this.timeout(120_000);
-  let folder = "";
   let admin: Admin | undefined;
   const members = new Map<string, Member>();
   /** Drawn by the first member, learned by the others. */
   let clusterId = 0;
 
-  const launchMember = (name: string, join_: readonly string[], address = "127.0.0.1:0"): Running =>
-    launch(PROGRAMS.pd, [
-      ...["--name", name, "--data-dir", join(folder, name), "--address", address, "--status-address", "127.0.0.1:0"],
-      ...(join_.length === 0 ? [] : ["--join", join_.join(",")]),
-    ]);
-  const ready = async (name: string, process: Running): Promise<Member> => {
-    const [, cluster, address = "", status = ""] = await process.says(
-      /ready: cluster (\d+), address (\S+), status (\S+)/,
-    );
-    if (members.size === 0) clusterId = Number(cluster);
-    assert.equal(Number(cluster), clusterId);
-    const member = { name, process, address, status };
+  const launchPd = (name: string, join: readonly string[], address?: string) =>
+    launchMember("pd", at(name), join.length === 0 ? [] : ["--join", join.join(",")], address);
+  const start = async (name: string, join: readonly string[] = [], address?: string): Promise<Member> => {
+    const member = await ready(launchPd(name, join, address));
+    if (members.size === 0) clusterId = member.id;
+    assert.equal(member.id, clusterId);
     members.set(name, member);
     return member;
   };
-  const start = (name: string, join_: readonly string[] = [], address?: string): Promise<Member> =>
-    ready(name, launchMember(name, join_, address));
   const addresses = () => [...members.values()].map(({ address }) => address);
-  const calls = (): Admin => {
-    admin ??= connectAdmin({ pd: addresses() });
-    return admin;
-  };
+  const calls = (): Admin => (admin ??= connectAdmin({ pd: addresses() }));
   const settled = (names: readonly string[]): Promise<PdMemberInfo[]> =>
     until(`members ${names.join(", ")}, all voters and well`, async () => {
       const list = await calls().members();
@@ -76,7 +56,6 @@ describe("PD's members", function () {
   };
 
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-pd-members-"));
     const { address } = await start("pd-0");
     await Promise.all([start("pd-1", [address]), start("pd-2", [address])]);
     await settled(["pd-0", "pd-1", "pd-2"]);
@@ -86,8 +65,8 @@ describe("PD's members", function () {
     admin = undefined;
     members.clear();
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const at = folderPerTest();
 
   it("give no id twice while the leader is killed again and again, and while it moves", async () => {
     const first = leaderOf(await calls().members());
@@ -105,8 +84,8 @@ describe("PD's members", function () {
     let isOver = false;
     const allocate = async (): Promise<void> => {
       let connection: RpcChannel | undefined;
-      for (let at = 0; !isOver;) {
-        connection ??= net.connect(addresses()[at % members.size] ?? "");
+      for (let turn = 0; !isOver;) {
+        connection ??= net.connect(addresses()[turn % members.size] ?? "");
         try {
           const request = { header: { clusterId }, count: 7 };
           const { firstId, count } = await connection.unary(PdMethods.AllocId, request, { timeoutMs: 2_000 });
@@ -118,7 +97,7 @@ describe("PD's members", function () {
           if (!(thrown instanceof RheaError)) throw thrown;
           connection.close();
           connection = undefined;
-          at++;
+          turn++;
         }
       }
       connection?.close();
@@ -127,9 +106,8 @@ describe("PD's members", function () {
     for (let round = 0; round < 2; round++) {
       const before = given.size;
       const victim = leaderOf(await settled(["pd-0", "pd-1", "pd-2"]));
-      victim.process.kill("SIGKILL");
-      await victim.process.ended;
-      await until("ids from the next leader", async () => (given.size > before + 500 ? true : undefined));
+      await victim.process.stop("SIGKILL");
+      await until("ids from the next leader", async () => given.size > before + 500);
       // It comes back elsewhere: with another port.
       await start(victim.name, addresses());
     }
@@ -137,7 +115,7 @@ describe("PD's members", function () {
     const next = ["pd-0", "pd-1", "pd-2"].find((one) => one !== name) ?? "";
     await calls().transferPdLeader(next);
     const size = given.size;
-    await until("ids after the transfer", async () => (given.size > size + 100 ? true : undefined));
+    await until("ids after the transfer", async () => given.size > size + 100);
     isOver = true;
     await working;
     assert.ok(given.size > 1_000);
@@ -157,11 +135,10 @@ describe("PD's members", function () {
     await settled([...left, "pd-3"]);
     const away = members.get(left.find((name) => name !== leader.name) ?? "");
     assert.ok(away !== undefined);
-    away.process.kill("SIGKILL");
-    await away.process.ended;
+    await away.process.stop("SIGKILL");
     members.delete(away.name);
     await calls().removeMember(away.name);
-    const back = launchMember(away.name, addresses());
+    const back = launchPd(away.name, addresses());
     const { code, err } = await back.ended;
     assert.equal(code, 7);
     assert.match(err, /STALE_IDENTITY.*removed from the cluster/);
@@ -172,7 +149,7 @@ describe("PD's members", function () {
     const [silent, other] = names.filter((name) => name !== heir.name);
     members.get(silent ?? "")?.process.kill("SIGKILL");
     await until("the leader notices", async () =>
-      (await calls().members()).some(({ name, isHealthy }) => name === silent && !isHealthy) ? true : undefined,
+      (await calls().members()).some(({ name, isHealthy }) => name === silent && !isHealthy),
     );
     await assert.rejects(calls().removeMember(other ?? ""), (error: RheaError) => {
       assert.equal(error.code, "OPERATION_REFUSED");
@@ -184,22 +161,18 @@ describe("PD's members", function () {
 
   it("are followed by a store that knew only one of them, at once and without it ever being down", async () => {
     const first = leaderOf(await calls().members());
-    const store = launch(PROGRAMS.store, [
-      ...["--name", "s-0", "--data-dir", join(folder, "s-0"), "--address", "127.0.0.1:0"],
-      ...["--status-address", "127.0.0.1:0", "--pd", first.address, "--log-level", "error"],
-    ]);
+    const store = launchMember("store", at("s-0"), ["--pd", first.address, "--log-level", "error"]);
     await store.says(/ready: store/);
-    const isConnected = async () => ((await calls().stores())[0]?.connected === true ? true : undefined);
+    const isConnected = async () => (await calls().stores())[0]?.connected;
     await until("the store's heartbeats", isConnected);
     await calls().setClusterConfig({ logLevel: "info" });
-    first.process.kill("SIGKILL");
-    await first.process.ended;
+    await first.process.stop("SIGKILL");
     await until("the next leader", async () => (await calls().stores()).at(0));
     const leadingSince = performance.now();
     await until("the store's heartbeats at the next leader", async () => {
       const [info] = await calls().stores();
       assert.equal(info?.store?.state, 0);
-      return info.connected ? true : undefined;
+      return info.connected;
     });
     const tookMs = performance.now() - leadingSince;
     assert.ok(tookMs < 3_000, `the store took ${Math.round(tookMs)} ms`);
@@ -215,11 +188,7 @@ describe("PD's members", function () {
     for (const signal of ["SIGTERM", "SIGKILL"] as const) {
       const before = [...members.values()];
       const last = await allocated();
-      for (const { process } of before) process.kill(signal);
-      for (const { process } of before) {
-        const { code } = await process.ended;
-        assert.equal(code, signal === "SIGTERM" ? 0 : signal);
-      }
+      for (const code of await stopAll(before, signal)) assert.equal(code, signal === "SIGTERM" ? 0 : signal);
       await Promise.all(before.map(({ name, address }) => start(name, [], address)));
       await settled([...members.keys()].sort());
       assert.ok((await allocated()) > last);

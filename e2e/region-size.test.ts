@@ -1,19 +1,15 @@
 /** Regions of real processes split for what they hold, not for what was written to them. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
 import { HandCluster, freeAddresses } from "./harness/hand-cluster.js";
 import { killAll, until } from "./harness/process.js";
 
 describe("the size of a region", function () {
   this.timeout(120_000);
-  let folder: string;
   let cluster: HandCluster;
 
   beforeEach(async () => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-e2e-size-"));
-    cluster = new HandCluster(folder, "a", 1);
+    cluster = new HandCluster(at(), "a", 1);
     const [pd = "", store = ""] = await freeAddresses(2);
     await cluster.start(["pd-0", "store-0"], { "pd-0": pd, "store-0": store });
     await (
@@ -23,8 +19,8 @@ describe("the size of a region", function () {
   afterEach(async () => {
     await cluster.close();
     await killAll();
-    rmSync(folder, { recursive: true });
   });
+  const at = folderPerTest();
 
   const entries = (prefix: string, count: number, bytes: number) =>
     Array.from({ length: count }, (_, i) => ({ key: `${prefix}${i}`, value: Buffer.alloc(bytes) }));

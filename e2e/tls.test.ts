@@ -1,7 +1,6 @@
 /** A cluster of real processes under mutual TLS: it serves, exchanges its certificates and its CA while it is written to, and knows no strangers. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as tls from "node:tls";
 import type { RheaClient } from "@rhea/client";
@@ -9,12 +8,13 @@ import { connect } from "@rhea/client/env-node";
 import { callerUri, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, describeCertificate, issue, type KeyPair } from "@rhea/operator";
-import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
+import { folderPerTest } from "@rhea/testkit";
+import { launchMember, ready } from "./harness/members.js";
+import { killAll, PROGRAMS, run, until } from "./harness/process.js";
+import { CLUSTER_ID, STORES, untilReplicated } from "./harness/tls-cluster.js";
 
 const HOUR_MS = 3_600_000;
-const CLUSTER_ID = 7;
 const WRITERS = 8;
-const STORES = ["store-0", "store-1", "store-2"];
 
 function newCa(name: string): Promise<KeyPair> {
   return createCa({ name, nowMs: Date.now(), validMs: HOUR_MS, rng: nodeRng });
@@ -22,7 +22,6 @@ function newCa(name: string): Promise<KeyPair> {
 
 describe("a cluster under TLS", function () {
   this.timeout(60_000);
-  let folder = "";
   let client: RheaClient | undefined;
   const versions = new Map<string, number>();
   const serials = new Map<string, string>();
@@ -45,7 +44,7 @@ describe("a cluster under TLS", function () {
     const version = (versions.get(name) ?? -1) + 1;
     versions.set(name, version);
     serials.set(name, describeCertificate(certPem).serial);
-    const directory = join(folder, "tls", name);
+    const directory = at("tls", name);
     const data = join(directory, `..${version}`);
     mkdirSync(data, { recursive: true });
     const files = { "ca.crt": trusted.map((each) => each.certPem).join(""), "tls.crt": certPem, "tls.key": keyPem };
@@ -72,37 +71,29 @@ describe("a cluster under TLS", function () {
       socket.on("error", () => resolve(undefined));
     });
 
-  before(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-e2e-tls-"));
-  });
-  after(async () => {
+  afterEach(async () => {
     await client?.close();
+    client = undefined;
     await killAll();
-    rmSync(folder, { recursive: true });
   });
+  const at = folderPerTest();
 
   it("serves, rotates certificates and CA under writes without a failed one, and refuses strangers", async () => {
     const [first, second, stranger] = await Promise.all([newCa("first"), newCa("second"), newCa("stranger")]);
     const everyone = ["pd-0", ...STORES];
 
-    const common = ["--address", "127.0.0.1:0", "--status-address", "127.0.0.1:0", "--log-level", "warn"];
-    const start = async (name: string, program: string, more: readonly string[]): Promise<void> => {
-      const files = await install(name, first, [first]);
-      const flags = ["--name", name, "--data-dir", join(folder, name), ...common, ...flagsOf(files), ...more];
-      const [, address = ""] = await launch(program, flags).says(/ready: \w+ \d+, address (\S+),/, 30_000);
-      addresses.set(name, address);
+    const start = async (role: "pd" | "store", name: string, more: readonly string[]): Promise<void> => {
+      const flags = ["--log-level", "warn", ...flagsOf(await install(name, first, [first])), ...more];
+      addresses.set(name, (await ready(launchMember(role, at(name), flags), 30_000)).address);
     };
-    await start("pd-0", PROGRAMS.pd, ["--cluster-id", String(CLUSTER_ID)]);
+    await start("pd", "pd-0", ["--cluster-id", String(CLUSTER_ID)]);
     const pd = [addresses.get("pd-0") ?? ""];
-    await Promise.all(STORES.map((name) => start(name, PROGRAMS.store, ["--pd", pd.join(",")])));
+    await Promise.all(STORES.map((name) => start("store", name, ["--pd", pd.join(",")])));
 
     const files = await install("client", first, [first]);
     const kv = await connect({ pd, tls: files });
     client = kv;
-    await until("three healthy peers", async () => {
-      const { health } = await kv.admin.regions({ withHealth: true });
-      return health.length > 0 && health.every((one) => one.fullyReplicated) ? true : undefined;
-    });
+    await untilReplicated(kv, 20_000);
     const rheactl = ["--ca-file", files.caFile, "--cert-file", files.certFile, "--key-file", files.keyFile];
     const put = await run(PROGRAMS.rheactl, ["--pd", pd.join(","), ...rheactl, "put", "by/rheactl", "1"]);
     assert.equal(put.code, 0, put.err);
@@ -124,11 +115,11 @@ describe("a cluster under TLS", function () {
     const step = async (ca: KeyPair, trusted: readonly KeyPair[]): Promise<void> => {
       for (const name of [...everyone, "client"]) await install(name, ca, trusted);
       for (const name of everyone) {
-        const renewed = async () => ((await shown(name)) === serials.get(name) ? true : undefined);
+        const renewed = async () => (await shown(name)) === serials.get(name);
         await Promise.race([until(`${name} shows its new certificate`, renewed, 10_000), broken]);
       }
       const { writes, connections } = load;
-      const goesOn = async () => (load.writes > writes + 50 && load.connections > connections + 1 ? true : undefined);
+      const goesOn = async () => load.writes > writes + 50 && load.connections > connections + 1;
       await Promise.race([until("writes and new clients go on", goesOn, 15_000), broken]);
     };
     await step(first, [first, second]);
@@ -154,7 +145,7 @@ describe("a cluster under TLS", function () {
   it("does not start with files that are missing or no good, and says which", async () => {
     const files = await install("bad", await newCa("any"), []);
     for (const program of [PROGRAMS.store, PROGRAMS.pd]) {
-      const flags = ["--name", "x", "--data-dir", join(folder, "x"), "--tls.ca-file", files.caFile];
+      const flags = ["--name", "x", "--data-dir", at("x"), "--tls.ca-file", files.caFile];
       const partial = await run(program, flags);
       assert.equal(partial.code, 2);
       assert.match(partial.err, /INVALID_CONFIG.*tls\.certFile and tls\.keyFile missing/);

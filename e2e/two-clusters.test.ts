@@ -2,9 +2,7 @@
  * Two clusters that get each other's addresses, in all orders of start, stop and kill -9: neither ever takes anything of the other for its
  * own. Runs the built programs. `ORDERS=all npx mocha e2e/two-clusters.test.ts` tries every combination (half an hour), else each pair of choices is met.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses, HandCluster, type Addresses } from "./harness/hand-cluster.js";
 import { killAll } from "./harness/process.js";
 
@@ -46,20 +44,16 @@ const ORDERS =
 
 describe("two clusters that get each other's addresses", function () {
   this.timeout(process.env["ORDERS"] === "all" ? 7_200_000 : 600_000);
-  let folder = "";
   let clusters: readonly HandCluster[] = [];
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "rhea-two-"));
-  });
   afterEach(async () => {
     await Promise.all(clusters.map((cluster) => cluster.close()));
     await killAll();
-    rmSync(folder, { recursive: true, force: true });
   });
+  const at = folderPerTest();
 
   for (const pdCount of [1, 3] as const) {
     it(`keep to themselves, with ${pdCount} PD member${pdCount === 1 ? "" : "s"} each`, async () => {
-      const [a, b] = [new HandCluster(folder, "a", pdCount), new HandCluster(folder, "b", pdCount)];
+      const [a, b] = [new HandCluster(at(), "a", pdCount), new HandCluster(at(), "b", pdCount)];
       clusters = [a, b];
       const addresses = await freeAddresses(2 * a.members.length);
       const placesFrom = (first: number): Addresses =>

@@ -56,12 +56,8 @@ export class HandCluster {
   }
 
   async stop(members: readonly string[], signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    const ending = members.map(async (member) => {
-      const process = this.#running.get(member);
-      this.#running.delete(member);
-      process?.kill(signal);
-      await process?.ended;
-    });
+    const ending = members.flatMap((member) => this.#running.get(member)?.stop(signal) ?? []);
+    for (const member of members) this.#running.delete(member);
     await Promise.all(ending);
   }
 
@@ -103,7 +99,7 @@ export class HandCluster {
       `${this.#name} is whole`,
       async () => {
         seen = await this.#describe().catch(String);
-        return seen === `${names}; 3 voters` ? true : undefined;
+        return seen === `${names}; 3 voters`;
       },
       60_000,
     ).catch((error: unknown) => {

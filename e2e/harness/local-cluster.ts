@@ -1,4 +1,4 @@
-/** A local cluster of 3 stores for a suite's tests, in a folder of its own that goes with each test. */
+/** A local cluster for a suite's tests, in a folder of its own that goes with each test. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -21,8 +21,8 @@ export interface SuiteCluster {
 }
 
 /** Call it in a suite; its hooks make and remove the folder, and stop what still runs. */
-export function suiteCluster(name: string): SuiteCluster {
-  const spec = { pd: { replicas: 1 }, stores: { replicas: 3 } } as const;
+export function suiteCluster(name: string, storeCount = 3): SuiteCluster {
+  const spec = { pd: { replicas: 1 }, stores: { replicas: storeCount } } as const;
   const definition = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name }, spec } as const;
   let folder = "";
   let running: LocalCluster | undefined;

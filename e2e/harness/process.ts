@@ -29,9 +29,11 @@ export interface Running {
   /** Resolves with what the pattern found in what the process says; rejects when it ends before or the time is over. */
   says(pattern: RegExp, timeoutMs?: number): Promise<RegExpExecArray>;
   kill(signal: NodeJS.Signals): void;
+  /** Sends the signal and waits for the end. */
+  stop(signal: NodeJS.Signals): Promise<Ended>;
 }
 
-const alive = new Set<ChildProcess>();
+const alive = new Map<ChildProcess, Promise<Ended>>();
 
 /** Starts a program. Nothing of the caller's settings reaches it; a store or PD may serve without TLS and key. */
 export function launch(program: string, args: readonly string[], input?: string | Buffer): Running {
@@ -40,7 +42,6 @@ export function launch(program: string, args: readonly string[], input?: string 
     stdio: ["pipe", "pipe", "pipe"],
     env: { ...Object.fromEntries(env), ...MEMBER_ENVIRONMENT, RHEA_INSECURE: "true" },
   });
-  alive.add(child);
   let [out, err] = ["", ""];
   const listeners = new Set<() => void>();
   child.stdin.on("error", () => undefined); // it has not waited for its input
@@ -61,11 +62,16 @@ export function launch(program: string, args: readonly string[], input?: string 
       for (const listener of [...listeners]) listener();
     });
   });
+  alive.set(child, ended);
   return {
     pid: child.pid ?? 0,
     ended,
     said,
     kill: (signal) => void child.kill(signal),
+    stop: (signal) => {
+      child.kill(signal);
+      return ended;
+    },
     says: (pattern, timeoutMs = 20_000) =>
       new Promise((resolve, reject) => {
         const finish = () => {
@@ -96,7 +102,7 @@ export function launch(program: string, args: readonly string[], input?: string 
 export async function run(
   program: string,
   args: readonly string[],
-  options: { readonly input?: string | Buffer; readonly timeoutMs?: number } = {},
+  options: { readonly input?: string | Buffer | undefined; readonly timeoutMs?: number } = {},
 ): Promise<Ended> {
   const running = launch(program, args, options.input);
   const timer = setTimeout(() => running.kill("SIGKILL"), options.timeoutMs ?? 20_000);
@@ -109,23 +115,20 @@ export async function run(
 
 /** Ends whatever {@link launch} started and still runs. */
 export async function killAll(): Promise<void> {
-  await Promise.all(
-    [...alive].map(
-      (child) =>
-        new Promise<void>((resolve) => {
-          child.once("close", () => resolve());
-          child.kill("SIGKILL");
-        }),
-    ),
-  );
+  for (const child of alive.keys()) child.kill("SIGKILL");
+  await Promise.all(alive.values());
 }
 
-/** Asks again and again until the answer is something, and returns it. */
-export async function until<T>(what: string, ask: () => Promise<T | undefined>, timeoutMs = 20_000): Promise<T> {
+/** Asks again and again until the answer is neither undefined nor false, and returns it. */
+export async function until<T>(
+  what: string,
+  ask: () => Promise<T | false | undefined>,
+  timeoutMs = 20_000,
+): Promise<T> {
   const deadline = performance.now() + timeoutMs;
   for (;;) {
     const answer = await ask();
-    if (answer !== undefined) return answer;
+    if (answer !== undefined && answer !== false) return answer;
     if (performance.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 50));
   }

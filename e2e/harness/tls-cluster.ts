@@ -112,10 +112,10 @@ export class TlsCluster {
 }
 
 /** Resolves when every region has all its replicas, and they are well. */
-export async function untilReplicated({ admin }: RheaClient): Promise<void> {
+export async function untilReplicated({ admin }: RheaClient, timeoutMs = 60_000): Promise<void> {
   const isReplicated = async () => {
     const { health } = await admin.regions({ withHealth: true });
-    return health.length > 0 && health.every((one) => one.fullyReplicated) ? true : undefined;
+    return health.length > 0 && health.every((one) => one.fullyReplicated);
   };
-  await until("all regions have three healthy peers", isReplicated, 60_000);
+  await until("all regions have three healthy peers", isReplicated, timeoutMs);
 }

@@ -38,8 +38,6 @@ export interface Workload {
   untilMore(answers: number): Promise<void>;
   /** Ends the clients and says what was wrong, a text each; empty: nothing. */
   judge(): Promise<readonly string[]>;
-  /** Calls answered so far. */
-  readonly answered: number;
 }
 
 /** Returns a whole number in [0, bound). */
@@ -74,9 +72,6 @@ export async function startWorkload(pd: readonly string[], clients: number, choo
   });
   return {
     untilMore: (answers) => records.untilMore(answers),
-    get answered() {
-      return records.answered;
-    },
     async judge() {
       isOver = true;
       await Promise.all(working);

@@ -244,7 +244,7 @@ describe("the plan of certificates", function () {
 
     it("issues everything by the new one, trusting both", () => {
       const result = plan(state(), trusting(byA, [a.certPem, b.certPem]));
-      assert.deepEqual([result.phase, words(result).join()], ["replacing", words(result).join()]);
+      assert.equal(result.phase, "replacing");
       assert.match(words(result).join(), /issue: it was issued by CN=a/);
       assert.deepEqual(splitPem(only(result).data["ca.crt"] ?? ""), both());
     });

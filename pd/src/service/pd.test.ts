@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { silentLogger } from "@rhea/common";
-import { VirtualTime } from "@rhea/testkit";
+import { PdMethods } from "@rhea/proto";
+import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { MemberBook } from "../members/index.js";
 import { MemoryMetadata, Records, type MetadataEntry } from "../metadata/index.js";
@@ -36,10 +37,25 @@ async function startLeader() {
   const first = await leading();
   await time.finish(first.ids.ensure(1));
   const join = () => first.members.add({ ...SELF, name: "b", address: "b:1", uuid: "02" });
-  return { time, metadata, leading, first, join };
+  return { pd, time, metadata, leading, first, join };
 }
 
 describe("a PD leader", () => {
+  it("condemns a member that it does not know only when it is sure that it still leads", async () => {
+    const { pd, time, metadata, join } = await startLeader();
+    await time.finish(join());
+    const net = new TestNet(time, 0);
+    const server = net.of("a").createServer();
+    pd.serve(server);
+    await server.listen("a:1");
+    const request = { header: { clusterId: 1 }, memberId: 9_999, name: "c", featureLevel: 1 };
+    const announce = () =>
+      time.finish(net.of("c").connect("a:1").unary(PdMethods.AnnounceMember, request, { timeoutMs: 1_000 }));
+    await assert.rejects(announce(), { code: "STALE_IDENTITY" });
+    metadata.confirmLeadership = async () => metadata.setLeader(false);
+    await assert.rejects(announce(), { code: "PD_NOT_LEADER" });
+  });
+
   it("writes nothing when a copy of itself announces another address", async () => {
     const { metadata, leading, first } = await startLeader();
     const before = metadata.writes;

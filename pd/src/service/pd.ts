@@ -1,6 +1,12 @@
 /** One PD member: follows the leadership of its metadata region, and serves the API while it leads. */
 import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
-import { PdMethods, type ClusterInfoResponseInit, type PdLoss } from "@rhea/proto";
+import {
+  PdMethods,
+  type AnnounceMemberRequest,
+  type AnnounceMemberResponseInit,
+  type ClusterInfoResponseInit,
+  type PdLoss,
+} from "@rhea/proto";
 import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
 import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
@@ -176,11 +182,20 @@ class PdMember implements Pd {
     server.unary(m.GetMembers, () => this.#answerAlways((pd) => getMembers(pd)));
     server.unary(m.RemoveMember, (request) => this.#answerAlways((pd) => removeMember(pd, request)));
     server.unary(m.TransferPdLeader, (request) => this.#answerAlways((pd) => transferPdLeader(pd, request)));
-    server.unary(m.AnnounceMember, async (request) => {
-      const { book } = this.#options;
-      const onElder = (address: string) => (this.#elder = address);
-      return announceMember({ book, leading: this.#leading, onElder }, request);
-    });
+    server.unary(m.AnnounceMember, (request) => this.#takeAnnouncement(request));
+  }
+
+  /** A refusal ends a member for good. A leader that was deposed unawares does not know the members that came since, so it checks that it still leads. */
+  async #takeAnnouncement(request: AnnounceMemberRequest): Promise<AnnounceMemberResponseInit> {
+    const { book, metadata } = this.#options;
+    const leading = this.#leading;
+    try {
+      return announceMember({ book, leading, onElder: (address) => (this.#elder = address) }, request);
+    } catch (refusal) {
+      if (leading === undefined || RheaError.from(refusal).code !== "STALE_IDENTITY") throw refusal;
+      await this.#answerAlways(() => metadata.confirmLeadership());
+      throw metadata.isLeader && this.#leading === leading ? refusal : this.#notLeader();
+    }
   }
 
   /** As {@link PdMember.#answerAlways}, by a PD that has its records; else PD_RECORDS_LOST. */

@@ -129,7 +129,7 @@ const CELLS: readonly Cell[] = [
   ["drained", "mended", "cancel the drain of x; restart x", "remove x; restart x", "remove x; add next; restart x"],
   ["drained", "hostLost", "cancel the drain of x", "remove x", "remove x; add next"],
   ["drained", "hostLostStopping", "cancel the drain of x", "remove x", "remove x; add next"],
-  ["drained", "diskLost", "tell pd that the disk of x is lost; remove x; add next", "tell pd that the disk of x is lost; remove x", "tell pd that the disk of x is lost; remove x; add next"],
+  ["drained", "diskLost", "tell pd that the disk of x is lost; add next", "tell pd that the disk of x is lost", "tell pd that the disk of x is lost; add next"],
   ["drained", "volumeGoing", "remove x; add next", "remove x", "remove x; add next"],
   ["drained", "volumeGoingStopped", "remove x; add next", "remove x", "remove x; add next"],
   ["tombstone", "running", "stop x; add next", "stop x", "stop x; add next"],

@@ -35,6 +35,16 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(killed), ["start demo-store-2"]);
   });
 
+  it("gives up an empty store only by a view in which PD knows that its disk is lost", () => {
+    const stores = [record(0), record(1), record(2), record(3, { process: DISK_LOST })];
+    const seenWith = (diskLost: boolean) => {
+      const known = [pdStore(0), pdStore(1), pdStore(2), pdStore(3, { regionCount: 0, diskLost })];
+      return actionsOf(observed({ nextOrdinal: 4, stores, view: view({ stores: known }) }));
+    };
+    assert.deepEqual(seenWith(false), ["tell pd that the disk of demo-store-3 is lost"]);
+    assert.deepEqual(seenWith(true), ["remove demo-store-3 from the cluster"]);
+  });
+
   for (const [what, heartbeatMsAgo, failingMs, isDead] of [
     ["both are over the limit", 300_000, 300_000, true],
     ["PD heard it a little later", 299_800, 300_000, false],

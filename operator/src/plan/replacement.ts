@@ -194,6 +194,8 @@ function retire(store: JudgedStore, context: Context, view: PdView): PlanPart {
     if (!neverRegistered(store, context)) return keepUnknown(store);
     return deletion(record.name, `dead: ${verdict.why}`, "PD has never known it, so no region has a peer on it");
   }
+  // Until PD knows of the loss it may put peers there, which a view from before that does not show.
+  if (verdict.isDiskLost && !pd.diskLost) return NOTHING;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
   if (left > 0 || pd.regionCount > 0) return NOTHING;
   return {

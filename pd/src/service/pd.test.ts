@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { silentLogger } from "@rhea/common";
+import { silentLogger, type RpcChannel } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
@@ -10,6 +10,7 @@ import { createPd } from "./pd.js";
 
 const SELF = { memberId: 1, name: "a", address: "a:1", incarnation: 1, uuid: "01", version: "0", featureLevel: 1 };
 const COMMIT_MS = 10;
+const LIMIT = { timeoutMs: 1_000 };
 
 /** A lone member whose writes take time. */
 async function startLeader() {
@@ -41,20 +42,33 @@ async function startLeader() {
 }
 
 describe("a PD leader", () => {
-  it("condemns a member that it does not know only when it is sure that it still leads", async () => {
-    const { pd, time, metadata, join } = await startLeader();
-    await time.finish(join());
-    const net = new TestNet(time, 0);
-    const server = net.of("a").createServer();
-    pd.serve(server);
-    await server.listen("a:1");
-    const request = { header: { clusterId: 1 }, memberId: 9_999, name: "c", featureLevel: 1 };
-    const announce = () =>
-      time.finish(net.of("c").connect("a:1").unary(PdMethods.AnnounceMember, request, { timeoutMs: 1_000 }));
-    await assert.rejects(announce(), { code: "STALE_IDENTITY" });
-    metadata.confirmLeadership = async () => metadata.setLeader(false);
-    await assert.rejects(announce(), { code: "PD_NOT_LEADER" });
-  });
+  const header = { clusterId: 1 };
+  const store = (storeId: number) => ({ storeId, name: "s", address: "s:1", uuid: Uint8Array.of(storeId) });
+  const member = { header, name: "b", address: "b:2", uuid: new Uint8Array(16), featureLevel: 1 };
+  const refusals: [string, string, (to: RpcChannel) => Promise<unknown>][] = [
+    [
+      "an unknown member",
+      "STALE_IDENTITY",
+      (to) => to.unary(PdMethods.AnnounceMember, { ...member, memberId: 99 }, LIMIT),
+    ],
+    ["a member's namesake", "DISK_LOST", (to) => to.unary(PdMethods.AddMember, member, LIMIT)],
+    ["a store's namesake", "DISK_LOST", (to) => to.unary(PdMethods.PutStore, { header, store: store(2) }, LIMIT)],
+  ];
+  for (const [whom, code, ask] of refusals) {
+    it(`condemns ${whom} only when it is sure that it still leads`, async () => {
+      const { pd, time, metadata, join } = await startLeader();
+      await time.finish(join());
+      const net = new TestNet(time, 0);
+      const server = net.of("a").createServer();
+      pd.serve(server);
+      await server.listen("a:1");
+      const channel = net.of("c").connect("a:1");
+      await time.finish(channel.unary(PdMethods.PutStore, { header, store: store(1) }, LIMIT));
+      await assert.rejects(time.finish(ask(channel)), { code });
+      metadata.confirmLeadership = async () => metadata.setLeader(false);
+      await assert.rejects(time.finish(ask(channel)), { code: "PD_NOT_LEADER" });
+    });
+  }
 
   it("writes nothing when a copy of itself announces another address", async () => {
     const { metadata, leading, first } = await startLeader();

@@ -1,12 +1,6 @@
 /** One PD member: follows the leadership of its metadata region, and serves the API while it leads. */
 import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
-import {
-  PdMethods,
-  type AnnounceMemberRequest,
-  type AnnounceMemberResponseInit,
-  type ClusterInfoResponseInit,
-  type PdLoss,
-} from "@rhea/proto";
+import { PdMethods, type ClusterInfoResponseInit, type PdLoss } from "@rhea/proto";
 import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
 import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
@@ -154,7 +148,7 @@ class PdMember implements Pd {
   }
 
   serve(bare: RpcServer): void {
-    const { clock, clusterId } = this.#options;
+    const { book, clock, clusterId } = this.#options;
     const server = guardCluster(bare, clusterId);
     const m = PdMethods;
     const leading = () => this.#requireLeading();
@@ -162,7 +156,7 @@ class PdMember implements Pd {
     server.unary(m.SetClusterConfig, (request) => this.#answer((pd) => setClusterConfig(pd, request)));
     server.unary(m.Bootstrap, (request) => this.#answer((pd) => bootstrap(pd, request, clock.wallMs())));
     server.unary(m.AllocId, (request) => this.#answer((pd) => allocId(pd, request)));
-    server.unary(m.PutStore, (request) => this.#answer((pd) => putStore(pd, request)));
+    server.unary(m.PutStore, (request) => this.#judge(() => this.#answer((pd) => putStore(pd, request))));
     bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, clusterId, leading));
     server.unary(m.GetRegion, (request) => this.#answer((pd) => getRegion(pd, request)));
     server.unary(m.ScanRegions, (request) => this.#answer((pd) => scanRegions(pd, request)));
@@ -178,21 +172,25 @@ class PdMember implements Pd {
     server.unary(m.ListOperations, (request) => this.#answer((pd) => listOperations(pd, request)));
     server.unary(m.CancelOperation, (request) => this.#answer((pd) => cancelOperation(pd, request)));
     server.unary(m.RebuildRecords, (request) => this.#answerAlways((pd) => rebuildRecords(pd, request)));
-    server.unary(m.AddMember, (request) => this.#answerAlways((pd) => addMember(pd, request)));
+    server.unary(m.AddMember, (request) => this.#judge(() => this.#answerAlways((pd) => addMember(pd, request))));
     server.unary(m.GetMembers, () => this.#answerAlways((pd) => getMembers(pd)));
     server.unary(m.RemoveMember, (request) => this.#answerAlways((pd) => removeMember(pd, request)));
     server.unary(m.TransferPdLeader, (request) => this.#answerAlways((pd) => transferPdLeader(pd, request)));
-    server.unary(m.AnnounceMember, (request) => this.#takeAnnouncement(request));
+    server.unary(m.AnnounceMember, (request) => {
+      const place = { book, leading: this.#leading, onElder: (address: string) => (this.#elder = address) };
+      return this.#judge(() => announceMember(place, request));
+    });
   }
 
-  /** A refusal ends a member for good. A leader that was deposed unawares does not know the members that came since, so it checks that it still leads. */
-  async #takeAnnouncement(request: AnnounceMemberRequest): Promise<AnnounceMemberResponseInit> {
-    const { book, metadata } = this.#options;
+  /** Refusing an identity ends its process. A leader that was deposed unawares does not know who came and went since, so it checks that it still leads. */
+  async #judge<T>(admit: () => T | Promise<T>): Promise<T> {
+    const { metadata } = this.#options;
     const leading = this.#leading;
     try {
-      return announceMember({ book, leading, onElder: (address) => (this.#elder = address) }, request);
+      return await admit();
     } catch (refusal) {
-      if (leading === undefined || RheaError.from(refusal).code !== "STALE_IDENTITY") throw refusal;
+      const { code } = RheaError.from(refusal);
+      if (leading === undefined || (code !== "STALE_IDENTITY" && code !== "DISK_LOST")) throw refusal;
       await this.#answerAlways(() => metadata.confirmLeadership());
       throw metadata.isLeader && this.#leading === leading ? refusal : this.#notLeader();
     }

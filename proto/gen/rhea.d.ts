@@ -514,6 +514,7 @@ export interface PdMember {
   featureLevel: number;
   incarnation: number;
   raftAddress: string;
+  silentMs: number | null;
 }
 export interface PdMemberInit {
   readonly memberId?: number | undefined;
@@ -527,6 +528,7 @@ export interface PdMemberInit {
   readonly featureLevel?: number | undefined;
   readonly incarnation?: number | undefined;
   readonly raftAddress?: string | undefined;
+  readonly silentMs?: number | null | undefined;
 }
 export declare const PdMember: MessageCodec<PdMember, PdMemberInit>;
 export interface ClusterInfoRequest {

@@ -4228,6 +4228,15 @@ export const rhea = $root.rhea = (() => {
         PdMember.prototype.featureLevel = 0;
         PdMember.prototype.incarnation = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
         PdMember.prototype.raftAddress = "";
+        PdMember.prototype.silentMs = null;
+
+        let $oneOfFields;
+
+        // Virtual OneOf for proto3 optional field
+        $Object.defineProperty(PdMember.prototype, "_silentMs", {
+            get: $util.oneOfGetter($oneOfFields = ["silentMs"]),
+            set: $util.oneOfSetter($oneOfFields)
+        });
 
         PdMember.create = function(properties) {
             return new PdMember(properties);
@@ -4262,6 +4271,8 @@ export const rhea = $root.rhea = (() => {
                 writer.uint32(80).uint64(message.incarnation);
             if (message.raftAddress != null && $Object.hasOwnProperty.call(message, "raftAddress") && message.raftAddress !== "")
                 writer.uint32(90).string(message.raftAddress);
+            if (message.silentMs != null && $Object.hasOwnProperty.call(message, "silentMs"))
+                writer.uint32(96).uint64(message.silentMs);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -4392,6 +4403,13 @@ export const rhea = $root.rhea = (() => {
                             message.raftAddress = value;
                         else
                             delete message.raftAddress;
+                        continue;
+                    }
+                case 12: {
+                        if (wireType !== 0)
+                            break;
+                        message.silentMs = reader.uint64();
+                        message._silentMs = "silentMs";
                         continue;
                     }
                 }

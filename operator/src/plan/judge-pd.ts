@@ -77,10 +77,12 @@ function judgePd(
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const isHostLostForLong = host?.sinceMs !== undefined && now - host.sinceMs >= deadAfterMs;
   const hostLoss = isHostLostForLong ? hostLossOf(record) : undefined;
-  if (hasLeader && !initialised && hostLoss !== undefined && member?.isHealthy !== true) {
+  // Those times come from the clocks of Kubernetes, which may differ from ours by minutes. PD measures this one itself.
+  const isSilentForLong = member?.isHealthy !== true && (member?.silentMs ?? Infinity) >= deadAfterMs;
+  if (hasLeader && !initialised && hostLoss !== undefined && isSilentForLong) {
     return { kind: "dead", isDiskLost: false, why: `${hostLoss}, and it has never served` };
   }
-  if (hasLeader && initialised && member?.isHealthy === false) {
+  if (hasLeader && initialised && isSilentForLong) {
     const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
     const why = hostLoss ?? failure;
     if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader cannot reach it` };

@@ -91,6 +91,14 @@ describe("PD members", () => {
     });
   }
 
+  it("are not given up by the clocks of Kubernetes alone: PD's leader must have missed them for as long", () => {
+    const isReplaced = (silentMs: number) => {
+      const seen = pds([{}, leads], [{ host: LOST_HOST(NOW - 600_000) }, { isHealthy: false, silentMs }], [{}, {}]);
+      return actionsOf(seen, three).includes("take demo-pd-1 out of pd");
+    };
+    assert.deepEqual([4_000, 299_999, 300_000].map(isReplaced), [false, false, true]);
+  });
+
   it("are replaced under a new name once the lost one is out", () => {
     const out = pds([{}, leads], [{ process: DISK_LOST }], [{}, {}]);
     assert.deepEqual(actionsOf(out, three), ["delete the data of demo-pd-1"]);

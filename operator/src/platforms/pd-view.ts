@@ -51,12 +51,13 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
     isBootstrapped: info.bootstrapped,
     ...(recordsLost === undefined ? {} : { recordsLost }),
     ...(info.loss?.whole === false ? { isPartial: true as const } : {}),
-    members: info.members.map(({ memberId, name, leader, voter, healthy }) => ({
+    members: info.members.map(({ memberId, name, leader, voter, healthy, silentMs }) => ({
       memberId,
       name,
       isLeader: leader,
       isVoter: voter,
       isHealthy: healthy,
+      ...(silentMs === null ? {} : { silentMs }),
     })),
     config: {
       ...Object.fromEntries(

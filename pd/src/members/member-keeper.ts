@@ -40,12 +40,14 @@ export class MemberKeeper {
   readonly #records = new Map<number, MemberRecord>();
   /** The last announcement of each member. */
   readonly #announced = new Map<number, ProvenMember>();
+  readonly #beganMs: number;
   #tail: Promise<unknown> = Promise.resolve();
   #isStepping = false;
   #isClosed = false;
 
   constructor(options: MemberKeeperOptions) {
     this.#options = options;
+    this.#beganMs = options.clock.monotonicMs();
     for (const record of options.records) this.#records.set(record.memberId, record);
   }
 
@@ -65,11 +67,13 @@ export class MemberKeeper {
     const present: MemberRecord[] = [...this.present()];
     // A first member is written down by its first step.
     if (!this.#records.has(own)) present.push({ ...me, state: "member" });
+    const ledMs = this.#options.clock.monotonicMs() - this.#beganMs;
     return present.map((record) => {
       const peer = progress.get(record.memberId);
       const leader = record.memberId === own;
       const healthy = leader || (peer !== undefined && isHeard(peer));
-      return { ...memberToProto(record), leader, voter: peer?.isVoter ?? false, healthy };
+      const silentMs = leader ? 0 : Math.floor(Math.min(peer?.silentMs ?? ledMs, ledMs));
+      return { ...memberToProto(record), leader, voter: peer?.isVoter ?? false, healthy, silentMs };
     });
   }
 

@@ -229,7 +229,9 @@ describe("PD's members", () => {
     await group.start("d", { join: true });
     await group.settled(3);
     await group.stop(away);
-    await group.until("the silence", () => group.leading((list) => list.some(({ healthy }) => !healthy)));
+    await group.until("the silence", () =>
+      group.leading((list) => list.some(({ healthy, silentMs }) => !healthy && (silentMs ?? 0) > 3_000)),
+    );
     await group.askLeader(PdMethods.RemoveMember, { header, name: away });
     await group.start(away, { join: true });
     await group.until("its end", () => group.fatal.get(away));

@@ -26,7 +26,7 @@ export type {
 } from "./admin/admin.js";
 export type { StoreKept } from "./admin/store-kept.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
-export { CLUSTER_SETTINGS, plain } from "@rhea/proto";
+export { CLUSTER_SETTINGS } from "@rhea/proto";
 export { peerRoleName, stepKindName, storeStateName } from "./admin/names.js";
 export type {
   ClusterConfig,

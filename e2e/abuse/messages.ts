@@ -8,7 +8,6 @@ import {
   RaftMethods,
   ReadKind,
   VerifyMethods,
-  plain,
   type Method,
   type Region,
   type Store,
@@ -80,7 +79,7 @@ function fields(method: AnyMethod, { region, from, to }: Subject, choose: Choose
     header: { clusterId, ...raft, snapshot: { index: 1_000, term } },
     hello: { protocolVersion: 1, clusterId },
     handshake: { protocolVersion: 1, clusterId, ...life, toStoreId: to.storeId },
-    store: { ...plain(from), ...life },
+    store: { ...from, ...life },
     kind: choose(["split", "transfer-leader", "add-peer", "replace-peer"]),
     region: alone,
     messages: [raft],
@@ -103,7 +102,7 @@ function command(keys: { readonly key: Buffer }, regionId: number, choose: Choos
     clientId: Buffer.from(Array.from({ length: 16 }, () => choose([0, 1]))),
     split: { splitKey: keys.key, childRegionId: regionId, childPeerIds: [0, 0, 0] },
   });
-  return Command.encode(damaged(plain(Command.decode(valid.finish())), choose)).finish();
+  return Command.encode(damaged(Command.decode(valid.finish()), choose)).finish();
 }
 
 /** A request that its method would take from the right caller. */
@@ -113,7 +112,7 @@ export function validRequest(method: AnyMethod, subject: Subject, choose: Choose
 
 /** The same with a field changed; one time in five its bytes are cut or changed too. */
 export function damagedRequest(method: AnyMethod, subject: Subject, choose: Choose): Uint8Array {
-  const valid = plain(method.decodeRequest(validRequest(method, subject, choose)));
+  const valid = method.decodeRequest(validRequest(method, subject, choose));
   const bytes = Buffer.from(method.encodeRequest(damaged(valid, choose)));
   if (bytes.length === 0 || choose([true, true, true, true, false])) return bytes;
   const at = choose([...bytes.keys()]);

@@ -10,6 +10,5 @@ export { LIMITS, maxKeysOf } from "./limits.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
-export { plain } from "./plain.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export * from "../gen/rhea.js";

@@ -1,5 +1,4 @@
 /** Reads a client's message bit by bit. Decoded at once, 16 MiB of tiny operations would take seconds, and a hundred times their size in memory. */
-import protobuf from "protobufjs/minimal.js";
 import {
   ClientHello,
   Command,
@@ -9,6 +8,7 @@ import {
   type RegionOperations,
 } from "../gen/rhea.js";
 import { LIMITS } from "./limits.js";
+import { Reader } from "./wire.js";
 
 /** Shorter messages are decoded at once. */
 const SHORT_BYTES = 4 << 10;
@@ -34,7 +34,7 @@ const NOTHING: RequestPart = { kind: "nothing" };
 /** Thrown for bytes with more fields than any request within {@link LIMITS} has. */
 export class TooManyFields extends RangeError {}
 
-class CountingReader extends protobuf.BufferReader {
+class CountingReader extends Reader {
   left = 0;
 
   override tag(): number {
@@ -43,7 +43,7 @@ class CountingReader extends protobuf.BufferReader {
   }
 
   /** Numbers in a packed list have no tags. */
-  override uint64(): ReturnType<protobuf.Reader["uint64"]> {
+  override uint64(): never {
     if (--this.left < 0) throw new TooManyFields();
     return super.uint64();
   }
@@ -51,7 +51,7 @@ class CountingReader extends protobuf.BufferReader {
 
 function decodeAtMost<T>(codec: MessageCodec<T, never>, bytes: Uint8Array, fields: number): T {
   if (bytes.length <= SHORT_BYTES) return codec.decode(bytes);
-  const reader = new CountingReader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  const reader = new CountingReader(bytes);
   reader.left = fields + OTHER_FIELDS;
   return codec.decode(reader as unknown as Uint8Array); // the generated codecs take either
 }
@@ -70,7 +70,7 @@ export function* requestParts(bytes: Uint8Array): Generator<RequestPart, undefin
       for (const operation of region.operations) yield { kind: "operation", region, operation };
     return;
   }
-  for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len; yield NOTHING) {
+  for (const reader = new Reader(bytes); reader.pos < reader.len; yield NOTHING) {
     const tag = reader.tag();
     if (tag === TAG.hello) yield { kind: "hello", hello: decodeAtMost(ClientHello, reader.bytes(), 0) };
     else if (tag === TAG.regions) yield* regionParts(reader.bytes());
@@ -80,7 +80,7 @@ export function* requestParts(bytes: Uint8Array): Generator<RequestPart, undefin
 
 function* regionParts(bytes: Uint8Array): Generator<RequestPart, undefined> {
   const region = { regionId: 0, confVer: 0, version: 0 };
-  for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len;) {
+  for (const reader = new Reader(bytes); reader.pos < reader.len;) {
     const tag = reader.tag();
     if (tag === TAG.regionId) region.regionId = Number(reader.uint64());
     else if (tag === TAG.confVer) region.confVer = Number(reader.uint64());
@@ -95,12 +95,12 @@ function operationOf(region: RegionHead, bytes: Uint8Array): RequestPart {
     return { kind: "operation", region, operation: decodeAtMost(KvOperation, bytes, LIMITS.readKeys) };
   } catch (error) {
     if (!(error instanceof TooManyFields)) throw error;
-    const reader = protobuf.Reader.create(bytes);
+    const reader = new Reader(bytes);
     return { kind: "too long", id: reader.tag() === TAG.id ? Number(reader.uint64()) : 0 };
   }
 }
 
-function skip(reader: protobuf.Reader, tag: number): void {
+function skip(reader: Reader, tag: number): void {
   // A group has no length: it would have to be walked. proto3 knows none.
   if ((tag & 7) === 3 || tag < 8) throw new RangeError(`there can be no field with tag ${tag}`);
   reader.skipType(tag & 7);

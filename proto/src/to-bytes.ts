@@ -1,19 +1,20 @@
 /** Encodes into one buffer that is kept. A fresh writer grows as it goes, which copies a large value three times, each time into new memory. */
-import protobuf from "protobufjs/minimal.js";
 import type { MessageCodec } from "../gen/rhea.js";
+import { Writer } from "./wire.js";
 
 /** A buffer that has grown beyond this is let go. */
 const KEPT_BYTES = 9 << 20;
 
-let kept: protobuf.Writer | undefined;
+let kept: Writer | undefined;
 
 /** Returns the bytes of a message, in memory of their own. `version` (below 128) goes before them, as one byte. */
 export function toBytes<Init>(codec: MessageCodec<unknown, Init>, message: Init, version?: number): Uint8Array {
-  const writer = kept ?? protobuf.Writer.create();
+  const writer = kept ?? new Writer();
   // One that a bad message leaves half-way is not used again.
   kept = undefined;
   if (version !== undefined) writer.uint32(version);
   const bytes = codec.encode(message, writer).finish();
-  if (bytes.length <= KEPT_BYTES) kept = writer.reset();
+  writer.reset();
+  if (bytes.length <= KEPT_BYTES) kept = writer;
   return bytes;
 }

@@ -3,7 +3,6 @@ import { RheaError } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
   peerRoleName,
-  plain,
   stepKindName,
   storeStateName,
   type ClusterConfigInit,
@@ -42,7 +41,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
   const config = Object.entries(info.config ?? {}).filter(
     (entry): entry is [string, string | number | boolean] => typeof entry[1] !== "object",
   );
-  const users = (info.config?.users?.list ?? []).map(plain);
+  const users = info.config?.users?.list ?? [];
   const rows: [string, string][] = [
     ["cluster", String(info.clusterId)],
     ["bootstrapped", String(info.bootstrapped)],
@@ -58,7 +57,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
       `${name}: ${grants.map(({ access, prefix }) => `${access} ${JSON.stringify(prefix)}`).join(", ")}`,
     ]),
   ];
-  await print(context, { ...plain(info), config: Object.fromEntries(config), users }, ["KEY", "VALUE"], rows);
+  await print(context, { ...info, config: Object.fromEntries(config), users }, ["KEY", "VALUE"], rows);
 }
 
 /** Says that PD's records are lost, or not whole yet, and what to do. */
@@ -76,7 +75,7 @@ function recordsText(loss: ClusterInfoResponse["loss"]): [string, string][] {
 }
 
 function storeJson(info: StoreInfo): unknown {
-  const { store, stats, ...rest } = plain(info);
+  const { store, stats, ...rest } = info;
   return {
     storeId: store?.storeId,
     name: store?.name,
@@ -176,7 +175,7 @@ function healthText(health: RegionHealth | undefined): string {
 }
 
 function regionJson(route: RegionRoute, health: RegionHealth | undefined): unknown {
-  const { region, leader } = plain(route);
+  const { region, leader } = route;
   return {
     regionId: region?.regionId,
     startKey: keyText(region?.startKey ?? Buffer.alloc(0)),
@@ -184,13 +183,12 @@ function regionJson(route: RegionRoute, health: RegionHealth | undefined): unkno
     epoch: region?.epoch,
     leader: leader === null ? null : { peerId: leader.peerId, storeId: leader.storeId },
     peers: region?.peers.map((peer) => ({ ...peer, role: peerRoleName(peer.role) })),
-    health: health === undefined ? null : { ...plain(health), state: healthText(health) },
+    health: health === undefined ? null : { ...health, state: healthText(health) },
   };
 }
 
 /** An operation for programs. */
-export function operationJson(message: Operation): unknown {
-  const operation = plain(message);
+export function operationJson(operation: Operation): unknown {
   return {
     ...operation,
     steps: operation.steps.map((step) => ({

@@ -1,6 +1,6 @@
 /** Asks the store that leads a region to compare its replicas; looks for another leader while there is a reason to. */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
-import { PdMethods, plain, VerifyMethods } from "@rhea/proto";
+import { PdMethods, VerifyMethods } from "@rhea/proto";
 import type { PdClient } from "./pd-client.js";
 
 export interface ComparedReplica {
@@ -50,7 +50,7 @@ export async function compareRegion(
       }
       const request = { clusterId: pd.header.clusterId, regionId };
       // The words are those of proto/rhea/verify.proto.
-      return plain(await pd.callAt(address, VerifyMethods.Compare, request, { timeoutMs })) as RegionComparison;
+      return (await pd.callAt(address, VerifyMethods.Compare, request, { timeoutMs })) as RegionComparison;
     } catch (thrown) {
       const error = RheaError.from(thrown);
       const mayPass = error.retryable || error.details.retryAfterMs !== undefined;

@@ -5,6 +5,7 @@ import {
   CommandResult,
   LIMITS,
   maxKeysOf,
+  toBytes,
   type CommandInit,
   type KvResult,
   type ReadResult,
@@ -62,7 +63,7 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     entries: body.entries,
     step: body.step,
   };
-  const bytes = Command.encode(init).finish();
+  const bytes = toBytes(Command, init);
   if (bytes.length > LIMITS.commandBytes) {
     throw new RheaError(
       "BATCH_TOO_LARGE",

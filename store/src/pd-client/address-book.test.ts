@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
-import { Store, plain, type StoreInit } from "@rhea/proto";
+import { Store, type StoreInit } from "@rhea/proto";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { AddressBook } from "./address-book.js";
 
@@ -13,7 +13,7 @@ describe("the store's address book", () => {
     const env = createVirtualEnv();
     const book = new AddressBook(env.disk, "d", silentLogger);
     book.update([store(2, "a", "a:1"), store(3, "b", "b:1")]);
-    book.hear([store(2, "new", "new:1"), { ...plain(store(3, "b", "b:2")), incarnation: 9 }, store(9, "c", "c:1")]);
+    book.hear([store(2, "new", "new:1"), { ...store(3, "b", "b:2"), incarnation: 9 }, store(9, "c", "c:1")]);
     assert.equal(book.all()[1]?.incarnation, 0, "nobody has judged that life");
     assert.deepEqual(
       [2, 3, 9].map((id) => book.resolve(id)),

@@ -1,6 +1,6 @@
 /** Where the stores are, as PD said last; kept on disk so that a restart with PD down finds its peers. */
 import { compareBytes, type Disk, type Logger } from "@rhea/common";
-import { Store, StoreState, plain, type StoreInit } from "@rhea/proto";
+import { Store, StoreState, type StoreInit } from "@rhea/proto";
 import { SavedWord } from "./saved-word.js";
 
 /** All stores that were ever announced and are not tombstones. */
@@ -63,7 +63,7 @@ export class AddressBook {
     const known = stores.flatMap(({ storeId, uuid, address, raftAddress, statusAddress }) => {
       const before = this.#stores.get(storeId);
       const isKnown = before !== undefined && compareBytes(before.uuid, uuid) === 0;
-      return isKnown ? [{ ...plain(before), address, raftAddress, statusAddress }] : [];
+      return isKnown ? [{ ...before, address, raftAddress, statusAddress }] : [];
     });
     for (const store of stores) if (!this.#stores.has(store.storeId)) this.#rumours.set(store.storeId, store);
     this.update(known);

@@ -1,6 +1,6 @@
 /** What each user may reach, as PD said last; kept on disk so that users are served after a restart with PD down. */
 import type { Disk, Logger } from "@rhea/common";
-import { plain, type User } from "@rhea/proto";
+import type { User } from "@rhea/proto";
 import { reachOf, type Reach } from "../service/grants.js";
 import { SavedWord } from "./saved-word.js";
 
@@ -28,7 +28,7 @@ export class UserBook {
   /** Replaces all users, at once. */
   update(users: readonly User[]): void {
     this.#take(users);
-    if (this.#hasFile) this.#file.save(users.map(plain));
+    if (this.#hasFile) this.#file.save(users);
   }
 
   #take(users: readonly User[]): void {

@@ -3,7 +3,7 @@
  * it. Closes in reverse order.
  */
 import { RheaError, openMemberPorts, seldomLogger, withClosers, type Disk } from "@rhea/common";
-import { FEATURE_LEVEL, Store, plain, type ClusterConfig, type StoreInit } from "@rhea/proto";
+import { FEATURE_LEVEL, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -367,5 +367,5 @@ function initialRegions(fakePd: FakePd | undefined, storeId: number): InitialReg
 
 /** With every field, as PD would tell of it. */
 function fullStore(store: StoreInit): Store {
-  return plain(Store.decode(Store.encode(store).finish()));
+  return Store.decode(Store.encode(store).finish());
 }

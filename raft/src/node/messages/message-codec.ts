@@ -12,7 +12,6 @@ import { EMPTY_CONF_STATE, encodeReadSequence, makeMessage } from "../../core/in
 import type { ConfState, Entry, Message, MessageType } from "../../core/types.js";
 import type { SnapshotPosition } from "../../snapshot/api.js";
 import type { GroupDescription, PeerInfo } from "../api.js";
-import { encodeEntries, ENTRY_KINDS } from "./entries-wire.js";
 import { peerFromWire, peerToWire } from "../members/membership.js";
 
 // Fixed: these numbers are on the wire. Heartbeats and their answers travel as items and have none.
@@ -39,12 +38,8 @@ const TYPES_BY_NUMBER: readonly (WireType | undefined)[] = (() => {
   return types;
 })();
 
-/** Fields in their wire form: the generated encoder writes them out as they are, behind the others. */
-interface EncodedFields {
-  readonly $unknowns: readonly Uint8Array[];
-}
-
-const NO_FIELDS: readonly Uint8Array[] = [];
+/** The numbers of entry types on the wire: positions here. Fixed. */
+const ENTRY_KINDS: readonly Entry["type"][] = ["normal", "confChange", "confChangeV2"];
 
 function isWireType(type: MessageType): type is WireType {
   return type in WIRE_TYPES;
@@ -52,7 +47,9 @@ function isWireType(type: MessageType): type is WireType {
 
 /** Returns the payload bytes a message carries: what counts against queues. */
 export function payloadBytes(message: Message): number {
-  return encodeEntries(message.entries).dataBytes;
+  let bytes = 0;
+  for (const { data } of message.entries) bytes += data.length;
+  return bytes;
 }
 
 /** Encodes a message to another peer; `description` goes with initial ones. Undefined for types that never leave a process. */
@@ -62,8 +59,7 @@ export function messageToWire(
   description: GroupDescription | undefined,
 ): RaftMessageInit | undefined {
   if (!isWireType(message.type)) return undefined;
-  const { field } = encodeEntries(message.entries);
-  const wire: RaftMessageInit & EncodedFields = {
+  const wire: RaftMessageInit = {
     type: WIRE_TYPES[message.type],
     groupId,
     fromPeer: message.from,
@@ -75,7 +71,7 @@ export function messageToWire(
     reject: message.reject,
     rejectHint: message.rejectHint,
     context: message.context,
-    $unknowns: field === undefined ? NO_FIELDS : [field],
+    entries: message.entries.map(entryToWire),
   };
   if (description === undefined) return wire;
   const { epoch, startKey, endKey } = description;
@@ -148,6 +144,10 @@ export function snapshotMetaFromWire(meta: RaftSnapshotMeta): SnapshotPosition {
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = meta.confState ?? EMPTY_CONF_STATE;
   const confState = { voters, learners, votersOutgoing, learnersNext, autoLeave };
   return { index: meta.index, term: meta.term, confState, peers: meta.peers.map(peerFromWire) };
+}
+
+function entryToWire({ type, term, index, data }: Entry): RaftEntry {
+  return { kind: type === "normal" ? 0 : ENTRY_KINDS.indexOf(type), term, index, data };
 }
 
 function entryFromWire({ kind, term, index, data }: RaftEntry): Entry {

@@ -1,0 +1,101 @@
+/** The reader and writer of the generated codecs: those of protobufjs, with numbers for 64 bits and short ways for what is in every message. */
+import protobuf from "protobufjs/minimal.js";
+
+// gRPC brings `long` along, and protobufjs would decode to its objects.
+(protobuf.util as { Long: unknown }).Long = null;
+protobuf.configure();
+
+export const NO_BYTES: Buffer = Buffer.alloc(0);
+
+/** What `subarray` constructs, without its checks of the arguments. */
+const View = (Buffer as unknown as Record<symbol, unknown>)[Symbol.species] as new (
+  memory: ArrayBufferLike,
+  offset: number,
+  length: number,
+) => Buffer;
+
+/** Seven bytes of a varint, which is as much as a number holds exactly. */
+const SHORT_VARINT = 2 ** 49;
+
+export class Reader extends protobuf.BufferReader {
+  readonly #memory: ArrayBufferLike;
+  readonly #offset: number;
+  #depth = 0;
+
+  constructor(bytes: Uint8Array) {
+    super(Buffer.isBuffer(bytes) ? bytes : new View(bytes.buffer, bytes.byteOffset, bytes.length));
+    this.#memory = bytes.buffer;
+    this.#offset = bytes.byteOffset;
+  }
+
+  /** Reads a length, and no further than that from now on. The result is for {@link Reader.leave}. */
+  enter(): number {
+    const { len } = this;
+    this.len = this.#endOfField();
+    this.#depth++;
+    return len;
+  }
+
+  leave(len: number): void {
+    this.len = len;
+    this.#depth--;
+  }
+
+  /** Skips an unknown field. Its groups count from this depth, as they always have: all versions must refuse the same commands. */
+  skipField(tag: number): void {
+    this.skipType(tag & 7, this.#depth, tag >>> 3);
+  }
+
+  /** A view, not a copy. */
+  override bytes(): Buffer {
+    const end = this.#endOfField();
+    const { pos } = this;
+    this.pos = end;
+    return new View(this.#memory, this.#offset + pos, end - pos);
+  }
+
+  /** A number; not exact from 2^53 on. */
+  override uint64(): never {
+    const { buf, len } = this;
+    for (let at = this.pos, value = 0, unit = 1; at < len && unit < SHORT_VARINT; unit *= 128) {
+      const byte = buf[at++] ?? 0;
+      value += (byte & 127) * unit;
+      if (byte >= 128) continue;
+      this.pos = at;
+      return value as never;
+    }
+    return super.uint64() as never;
+  }
+
+  /** Reads one entry of a map of strings. */
+  pairInto(map: Record<string, string>): void {
+    const end = this.enter();
+    let [key, value] = ["", ""];
+    while (this.pos < this.len) {
+      const tag = this.tag();
+      if (tag === 10) key = this.stringVerify();
+      else if (tag === 18) value = this.stringVerify();
+      else this.skipField(tag);
+    }
+    this.leave(end);
+    // Assigned, "__proto__" would be no key.
+    Object.defineProperty(map, key, { value, enumerable: true, writable: true, configurable: true });
+  }
+
+  #endOfField(): number {
+    const length = this.size();
+    if (this.pos + length <= this.len) return this.pos + length;
+    throw new RangeError(`index out of range: ${this.pos} + ${length} > ${this.len}`);
+  }
+}
+
+/** The codecs take bytes, or a reader that has its own rules. */
+export function readerOf(source: Uint8Array | Reader): Reader {
+  return source instanceof Reader ? source : new Reader(source);
+}
+
+export class Writer extends protobuf.BufferWriter {
+  override uint64(value: number): protobuf.Writer {
+    return value >>> 0 === value ? this.uint32(value) : super.uint64(value);
+  }
+}

@@ -1,5 +1,4 @@
 /** Byte strings: keys compare as unsigned bytes; Latin-1 strings stand for them in ordered maps (same order, faster). */
-import { crc32 as zlibCrc32 } from "node:zlib";
 
 /** No bytes. As an end key: the end of the keyspace. */
 export const EMPTY_BYTES: Buffer = Buffer.alloc(0);
@@ -22,11 +21,6 @@ export function fromLatin1(text: string): Buffer {
 /** Compares as unsigned bytes: negative, 0 or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
-}
-
-/** CRC-32 (IEEE) of `bytes`, continuing from `seed`; unsigned. */
-export function crc32(bytes: Uint8Array, seed = 0): number {
-  return zlibCrc32(bytes, seed);
 }
 
 /** Whether key (Latin-1) lies in [start, end); an empty end is the end of the keyspace. */

@@ -14,16 +14,8 @@ export {
   isUnknownCall,
 } from "./errors.js";
 export type { ErrorCode, ErrorDetails, RegionDetail } from "./errors.js";
-export {
-  EMPTY_BYTES,
-  asBuffer,
-  assertSafeUint,
-  compareBytes,
-  crc32,
-  fromLatin1,
-  isInRange,
-  toLatin1,
-} from "./bytes.js";
+export { EMPTY_BYTES, asBuffer, assertSafeUint, compareBytes, fromLatin1, isInRange, toLatin1 } from "./bytes.js";
+export { crc32, crc32OfLatin1 } from "./crc32.js";
 export { SAME_ROLE, callerUri, requireOwnName } from "./caller.js";
 export type { Caller } from "./caller.js";
 export { withClosers } from "./closers.js";

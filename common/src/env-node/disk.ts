@@ -1,5 +1,5 @@
 /** The file system of Node. */
-import { constants, readSync, statSync } from "node:fs";
+import { constants, readSync, statSync, writeSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, statfs, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Disk, DiskFile } from "../env.js";
@@ -7,6 +7,13 @@ import type { Disk, DiskFile } from "../env.js";
 function isAbsent(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "ENOENT";
 }
+
+/**
+ * A short write goes to the page cache in a tenth of the time that it takes to hand it to a thread, so the caller's thread makes it. After one that
+ * took long all writes of the process go to threads for a while: a slow disk must not hold up the event loop again and again.
+ */
+const DIRECT = { bytes: 256 << 10, slowMs: 2, pauseMs: 1_000 } as const;
+let directFromMs = 0;
 
 class NodeFile implements DiskFile {
   readonly #handle: FileHandle;
@@ -42,15 +49,24 @@ class NodeFile implements DiskFile {
     let at = offset;
     let rest = chunks.filter((chunk) => chunk.length > 0);
     while (rest.length > 0) {
-      const first = rest[0];
-      const { bytesWritten } =
-        rest.length === 1 && first !== undefined
-          ? await this.#handle.write(first, 0, first.length, at)
-          : await this.#handle.writev(rest.slice(0, 1024), at);
+      const bytesWritten =
+        this.#writeDirectly(rest, at) ?? (await this.#handle.writev(rest.slice(0, 1024), at)).bytesWritten;
       if (bytesWritten === 0) throw new Error(`write of ${String(at)} made no progress`);
       at += bytesWritten;
       rest = dropBytes(rest, bytesWritten);
     }
+  }
+
+  /** Undefined where that is left to a thread. */
+  #writeDirectly(chunks: readonly Uint8Array[], offset: number): number | undefined {
+    const [only] = chunks;
+    const beganMs = performance.now();
+    if (only === undefined || chunks.length > 1 || only.length > DIRECT.bytes || beganMs < directFromMs)
+      return undefined;
+    const written = writeSync(this.#handle.fd, only, 0, only.length, offset);
+    const endedMs = performance.now();
+    if (endedMs - beganMs > DIRECT.slowMs) directFromMs = endedMs + DIRECT.pauseMs;
+    return written;
   }
 
   async datasync(): Promise<void> {

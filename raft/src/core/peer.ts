@@ -66,6 +66,8 @@ export class Peer {
   protected readonly hasRunBefore: boolean;
   /** Invariant: at or beyond the index of the last membership change not applied; further changes wait until it is applied. */
   pendingConfIndex = 0;
+  /** A leader sends a message just to say that an entry is committed only for entries up to here. The rest is said with the next append or heartbeat. */
+  urgentIndex = 0;
   /** The leader's estimate, never too high, of the payload bytes in its uncommitted tail. */
   uncommittedBytes = 0;
   electionElapsed = 0;
@@ -132,6 +134,7 @@ export class Peer {
     const index = this.log.append(
       entries.map((e, i): Entry => ({ term, index: next + i, type: e.type, data: e.data })),
     );
+    this.urgentIndex = index;
     // The leader acknowledges its own entries only once they are stored, like everybody else.
     this.send({ type: "appResp", to: this.id, index });
     return true;

@@ -141,11 +141,15 @@ export class RawNode {
 
   /**
    * Proposes entries that get consecutive indexes, all or none. Returns the first one's index, or 0 when they went to the leader.
+   * Unless they are urgent, followers hear that they are committed with the next append or heartbeat, or when one of them reads.
    * @throws ProposalDroppedError when they certainly did not enter the log here.
    */
-  proposeMany(datas: readonly Uint8Array[]): number {
+  proposeMany(datas: readonly Uint8Array[], isUrgent = true): number {
     if (datas.length === 0) throw new RheaError("INVALID_ARGUMENT", "a proposal needs at least one entry");
-    return this.#propose(datas.map((data): Entry => ({ term: 0, index: 0, type: "normal", data })));
+    const { urgentIndex } = this.#raft;
+    const index = this.#propose(datas.map((data): Entry => ({ term: 0, index: 0, type: "normal", data })));
+    if (!isUrgent) this.#raft.urgentIndex = urgentIndex;
+    return index;
   }
 
   /**
@@ -307,6 +311,14 @@ export class RawNode {
   /** Returns the first committed index that an append of a present leader contradicts; 0: none. Such a message must not be stepped. */
   findFork({ type, term, index, logTerm, entries }: Message): number {
     return type === "app" && term >= this.#raft.term ? this.#raft.log.findFork(index, logTerm, entries) : 0;
+  }
+
+  /** Returns the index up to which nobody lacks an entry, as far as this peer knows: it has applied them, and if it leads, all peers have them. */
+  spentIndex(): number {
+    const r = this.#raft;
+    let index = r.log.applied;
+    if (r.state === "leader") for (const { match } of r.tracker.members) index = Math.min(index, match);
+    return index;
   }
 
   /** Returns the cheap part of the status in an object that the next call overwrites. */

@@ -142,8 +142,8 @@ function handleAcknowledgement(r: Peer, pr: Progress, m: Message): void {
   const isSelf = m.from === r.id;
   if (r.maybeCommit()) {
     releasePostponedReads(r);
-    broadcastAppend(r);
-  } else if (!isSelf && pr.canBumpCommit(r.log.committed)) {
+    broadcastAppend(r, true);
+  } else if (!isSelf && pr.sentCommit < r.urgentIndex && pr.canBumpCommit(r.log.committed)) {
     sendAppend(r, pr);
   }
   if (!isSelf) {

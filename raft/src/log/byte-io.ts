@@ -1,5 +1,4 @@
-import { asBuffer, EMPTY_BYTES } from "@rhea/common";
-import { crcOfRange } from "./short-crc.js";
+import { asBuffer, crc32, EMPTY_BYTES } from "@rhea/common";
 
 const TWO_32 = 0x1_0000_0000;
 
@@ -27,7 +26,7 @@ export class ByteWriter {
 
   /** CRC-32 of what was written from `start` on, continuing from `seed`. */
   crc(start: number, seed: number): number {
-    return crcOfRange(this.#buffer, this.#view, start, this.length, seed);
+    return crc32(this.#buffer, seed, start, this.length);
   }
 
   /** Makes room for `bytes` more. */

@@ -10,7 +10,7 @@ export class CachedTail {
   /** Slot of `#first`; the slots before it are dropped now and then. */
   #head = 0;
 
-  /** Index of the oldest entry held; one after the newest if none is. */
+  /** No entry before this index is held. */
   get first(): number {
     return this.#first;
   }
@@ -41,6 +41,7 @@ export class CachedTail {
     if (drop <= 0) return;
     if (this.#head + drop >= this.#entries.length) {
       this.clear();
+      this.#first = index + 1;
       return;
     }
     this.#head += drop;
@@ -92,9 +93,8 @@ export class EntryCache {
   }
 
   #evict(): void {
-    while (this.#bytes > this.#maxBytes) {
-      const oldest = this.#chunks[this.#head];
-      if (oldest === undefined) break;
+    for (let oldest; (oldest = this.#chunks[this.#head]) !== undefined;) {
+      if (this.#bytes <= this.#maxBytes && oldest.last >= oldest.tail.first) break;
       oldest.tail.dropThrough(oldest.last);
       this.#bytes -= oldest.bytes;
       this.#head++;

@@ -95,6 +95,10 @@ export class GroupState implements GroupLog {
     return this.index.hasConfChange(lo, hi);
   }
 
+  release(index: number): void {
+    this.tail.dropThrough(index);
+  }
+
   /** Forgets all entries; the log goes on after `index`. */
   restartAfter(index: number, term: number): void {
     this.index.reset(index + 1);

@@ -329,6 +329,7 @@ export class Group extends NodeCalls implements RaftNode {
     if (this.#applier.hasWork) {
       this.#applier.run();
       this.admin.onApplied(this.applied);
+      this.log.release?.(this.#raw?.spentIndex() ?? 0);
       if (this.#cutter.isWorthALook(this.applied)) this.considerTruncation();
     }
     this.#notices.tellDropped();

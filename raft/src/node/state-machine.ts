@@ -25,6 +25,11 @@ export interface Task {
   readonly deadlineMs?: number;
   /** Refuse if the group's term is another one by now. */
   readonly expectedTerm?: number;
+  /**
+   * Followers hear that the entry is committed with the next one or with the next heartbeat, which saves two messages for each of them. They apply
+   * it up to a heartbeat later; linearizable reads on them do not wait for that. Default false.
+   */
+  readonly lazyCommit?: boolean;
 }
 
 /** An entry handed to the state machine. */

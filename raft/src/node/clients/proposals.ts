@@ -237,7 +237,10 @@ export class ProposalQueue {
   #propose(raw: RawNode, tasks: readonly Task[], term: number, sinceMs: number): boolean {
     let index: number;
     try {
-      index = raw.proposeMany(tasks.map(({ data }) => data));
+      index = raw.proposeMany(
+        tasks.map(({ data }) => data),
+        tasks.some(({ lazyCommit }) => lazyCommit !== true),
+      );
     } catch (error) {
       if (!(error instanceof ProposalDroppedError)) throw error;
       if (error.reason === "uncommittedLimit" && tasks.length > 1) return false;

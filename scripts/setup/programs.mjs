@@ -23,7 +23,6 @@ await Promise.all(
       format: "esm",
       conditions: ["rhea-source"],
       external: ["classic-level"], // has native code
-      keepNames: true,
       logLevel: "warning",
       banner: {
         js: 'import { createRequire as $createRequire } from "node:module";\nconst require = $createRequire(import.meta.url);',

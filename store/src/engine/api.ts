@@ -13,6 +13,8 @@ export type StoreEnvironment = Environment;
 export interface StoreLimits {
   /** Bytes applied and not yet durable in the engine over which proposals get SERVER_BUSY; twice that pauses apply. Default 64 MiB. */
   readonly overlayBytes: number;
+  /** How long applied writes gather before they go to the key-value engine; 0: for one turn. Default 200. */
+  readonly batchMs: number;
   /** Free bytes on the data or log volume below which writes other than deletes get DISK_FULL; default 256 MiB. */
   readonly reserveBytes: number;
   /** How long the data of a peer that ended are kept at least, ms of the store's running time; default 600,000 (10 minutes). */

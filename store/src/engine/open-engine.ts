@@ -13,6 +13,7 @@ import { TurnQueue } from "./turn-queue.js";
 
 const DEFAULT_LIMITS: StoreLimits = {
   overlayBytes: 64 << 20,
+  batchMs: 200,
   reserveBytes: 256 << 20,
   keepMs: 600_000,
   sessionMs: 600_000,
@@ -55,6 +56,8 @@ export async function openEngine(
     kv,
     markers,
     maxBytes: limits.overlayBytes,
+    batchMs: limits.batchMs,
+    scheduler: env.scheduler,
     pause: () => ownTurn(env.scheduler),
     onFailed: fatal,
   });

@@ -31,7 +31,8 @@ import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle, execute } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { listHeldPeers, sumLoads, type HeldPeer, type LoadTotals } from "./summaries.js";
-import { TurnQueue } from "./turn-queue.js";
+import type { TurnQueue } from "./turn-queue.js";
+import { Waves } from "./waves.js";
 
 /** What {@link StoreEngineCore} is built from. */
 export interface EngineParts {
@@ -454,7 +455,8 @@ export class StoreEngineCore implements StoreEngine {
       kv: options.kv,
       overlay,
       ranges: this.#ranges,
-      turns: new TurnQueue(options.env.scheduler),
+      writeWaves: new Waves(options.env.scheduler),
+      readWaves: new Waves(options.env.scheduler),
       room: this.#room,
       fixedStates: this.#fixedStates,
       largeResults: new LargeResults(options.env.clock),

@@ -35,8 +35,10 @@ export function idleCollector(): (utilization: number) => boolean {
   };
 }
 
-/** Collects when the process has grown and is idle. Keeps no process alive. */
-export function collectWhenIdle(): void {
+/** Collects when the process has grown and is idle, and sooner than V8 would when it is busy. Keeps no process alive. */
+export function keepHeapSmall(): void {
+  // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it does not count.
+  setFlagsFromString("--heap-growing-percent=30");
   const look = idleCollector();
   let use = performance.eventLoopUtilization();
   setInterval(() => {

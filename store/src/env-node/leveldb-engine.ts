@@ -4,11 +4,12 @@ import { readdir } from "node:fs/promises";
 import { ClassicLevel, type ChainedBatch, type Iterator } from "classic-level";
 import { RheaError, asBuffer, fromLatin1, toLatin1 } from "@rhea/common";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange, KvSnapshot } from "../kv/engine.js";
+import { RowCache } from "../kv/row-cache.js";
 
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
   readonly directory: string;
-  /** Cache of uncompressed blocks; default 64 MiB. */
+  /** Half of it for uncompressed blocks, half for rows that were read lately; default 64 MiB. */
   readonly cacheBytes?: number;
   /** Writes kept in memory before a table file is written; default 64 MiB. */
   readonly writeBufferBytes?: number;
@@ -32,10 +33,11 @@ const READERS = Math.max(1, Math.floor(0.75 * (Number(process.env["UV_THREADPOOL
 /** Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open, DISK_FAILED else. */
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   await refuseOrphanedTables(options.directory);
+  const { cacheBytes = 64 * MIB } = options;
   const db: Db = new ClassicLevel<Buffer, Buffer>(options.directory, {
     keyEncoding: "buffer",
     valueEncoding: "buffer",
-    cacheSize: options.cacheBytes ?? 64 * MIB,
+    cacheSize: cacheBytes / 2,
     writeBufferSize: options.writeBufferBytes ?? 64 * MIB,
     maxFileSize: 16 * MIB,
     compression: options.compression ?? true,
@@ -46,7 +48,7 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   } catch (error) {
     throw openError(options.directory, error);
   }
-  return new LevelKv(db, options.directory);
+  return new LevelKv(db, options.directory, new RowCache(cacheBytes / 2));
 }
 
 /** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and go on with what its log has. */
@@ -65,35 +67,57 @@ async function refuseOrphanedTables(directory: string): Promise<void> {
   );
 }
 
+/** One buffer for each length of a short key. */
+const LENT = Array.from({ length: 64 }, (_, length) => Buffer.allocUnsafeSlow(length));
+
+/** The bytes of a key until the next call, for LevelDB's calls that are done with it when they return. */
+function lent(key: string): Buffer {
+  const bytes = LENT[key.length];
+  if (bytes === undefined) return fromLatin1(key);
+  for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);
+  return bytes;
+}
+
 class LevelBatch implements KvBatch {
   readonly chained: ChainedBatch<Db, Buffer, Buffer>;
+  readonly keys: string[] = [];
 
   constructor(chained: ChainedBatch<Db, Buffer, Buffer>) {
     this.chained = chained;
   }
 
   put(key: string, value: Uint8Array): void {
-    this.chained.put(fromLatin1(key), asBuffer(value));
+    this.keys.push(key);
+    this.chained.put(lent(key), asBuffer(value));
   }
 
   delete(key: string): void {
-    this.chained.del(fromLatin1(key));
+    this.keys.push(key);
+    this.chained.del(lent(key));
   }
 }
 
 class LevelKv implements KvEngine {
   readonly #db: Db;
   readonly #directory: string;
+  /** Invariant: it has no key of a batch that is being written, and takes no row meanwhile. */
+  readonly #rows: RowCache;
+  #writes = 0;
   #readers = 0;
   readonly #waitingReaders: (() => void)[] = [];
 
-  constructor(db: Db, directory: string) {
+  constructor(db: Db, directory: string, rows: RowCache) {
+    this.#rows = rows;
     this.#db = db;
     this.#directory = directory;
   }
 
   get(key: string): Buffer | undefined {
-    return this.#read(() => this.#db.getSync(fromLatin1(key)));
+    const known = this.#rows.get(key);
+    if (known !== undefined) return known;
+    const value = this.#read(() => this.#db.getSync(lent(key)));
+    if (value !== undefined && this.#writes === 0) this.#rows.put(key, value);
+    return value;
   }
 
   batch(): KvBatch {
@@ -102,10 +126,14 @@ class LevelKv implements KvEngine {
 
   async write(batch: KvBatch): Promise<void> {
     if (!(batch instanceof LevelBatch)) throw new RheaError("INTERNAL", "a batch of another engine was written");
+    if (!this.#rows.isEmpty) for (const key of batch.keys) this.#rows.forget(key);
+    this.#writes++;
     try {
       await batch.chained.write({ sync: true });
     } catch (error) {
       throw this.#failed("write a batch", error);
+    } finally {
+      this.#writes--;
     }
   }
 
@@ -128,9 +156,9 @@ class LevelKv implements KvEngine {
       for (;;) {
         const slice = await keys.nextv(CLEAR_SLICE);
         if (slice.length === 0) return;
-        const batch = this.#db.batch();
-        for (const key of slice) batch.del(key);
-        await batch.write({ sync: true });
+        const batch = this.batch();
+        for (const key of slice) batch.delete(toLatin1(key));
+        await this.write(batch);
       }
     } catch (error) {
       throw this.#failed("clear a range", error);
@@ -148,6 +176,7 @@ class LevelKv implements KvEngine {
   }
 
   async close(): Promise<void> {
+    this.#rows.clear();
     await this.#db.close();
   }
 

@@ -20,7 +20,7 @@ import { startStore, type RunningStore } from "../process/start-store.js";
 import { createPages } from "../status/pages.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
-import { collectWhenIdle } from "./idle-collector.js";
+import { keepHeapSmall } from "./idle-collector.js";
 import { openLevelKv } from "./leveldb-engine.js";
 
 /** A store that was told that its disk is an older image. */
@@ -51,7 +51,7 @@ async function runStore(config: StoreConfig, context: MainContext): Promise<void
     refusals,
   );
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
-  collectWhenIdle();
+  keepHeapSmall();
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);

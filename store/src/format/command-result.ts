@@ -20,7 +20,9 @@ export function encodeApplied(revision: number): Buffer {
     rest = Math.floor(rest / 0x80);
   }
   scratch[at++] = rest;
-  return Buffer.from(scratch.subarray(0, at));
+  const bytes = Buffer.allocUnsafe(at);
+  for (let i = 0; i < at; i++) bytes[i] = scratch[i] ?? 0;
+  return bytes;
 }
 
 export function encodeResult(result: CommandResultInit): Uint8Array {

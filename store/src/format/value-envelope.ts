@@ -2,7 +2,7 @@
  * What stands around every user value and sequence in the engine (docs/design/0001-formats.md):
  * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64] | value`, little-endian. The CRC covers the key and all after itself.
  */
-import { RheaError, crc32, fromLatin1 } from "@rhea/common";
+import { RheaError, crc32, crc32OfLatin1 } from "@rhea/common";
 
 const VERSION = 1;
 const CRC_AT = 1;
@@ -21,7 +21,7 @@ export function encodeEnvelope(key: string, value: Uint8Array, revision: number)
   envelope.writeUInt32LE(revision % TWO_32, REVISION_AT);
   envelope.writeUInt32LE(Math.floor(revision / TWO_32), REVISION_AT + 4);
   envelope.set(value, HEADER_BYTES);
-  envelope.writeUInt32LE(crc32(envelope.subarray(FLAGS_AT), crc32(fromLatin1(key))), CRC_AT);
+  envelope.writeUInt32LE(crc32(envelope, crc32OfLatin1(key), FLAGS_AT), CRC_AT);
   return envelope;
 }
 
@@ -32,7 +32,7 @@ export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
     throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: format version ${envelope[0] ?? 0} is not supported`);
   }
   const stored = envelope.readUInt32LE(CRC_AT);
-  const computed = crc32(envelope.subarray(FLAGS_AT), crc32(fromLatin1(key)));
+  const computed = crc32(envelope, crc32OfLatin1(key), FLAGS_AT);
   if (stored !== computed) throw damaged(key, envelope, `checksum ${computed}, stored ${stored}`);
   const flags = envelope[FLAGS_AT] ?? 0;
   if ((flags & ~KNOWN_FLAGS) !== 0) {

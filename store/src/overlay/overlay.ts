@@ -1,8 +1,8 @@
 /**
  * Results first, engine behind: applied writes are visible here at once and go to the engine in the background, one batch at a time, each
- * gathering every turn that came meanwhile. The engine's durable state is therefore always a whole prefix of turns.
+ * gathering the turns of a while. The engine's durable state is therefore always a whole prefix of turns.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "../kv/engine.js";
 import { Layer, joinLayers } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
@@ -26,11 +26,17 @@ export interface OverlayOptions {
   readonly markers: TurnMarkers;
   /** Over this many bytes {@link Overlay.isFull}; over twice as many apply has to wait. */
   readonly maxBytes: number;
+  /** How long writes gather for a batch; 0: for one turn. The log has them meanwhile, and each batch costs an fsync. */
+  readonly batchMs: number;
+  readonly scheduler: Scheduler;
   /** Awaited between the slices in which a large batch is made. */
   readonly pause: () => Promise<void>;
   /** Called once at the first failed batch: the process must stop. */
   readonly onFailed: (error: RheaError) => void;
 }
+
+/** A batch of this size does not wait for more. */
+const BATCH_BYTES = 2 << 20;
 
 /** Waiting layers are joined beyond this many, so that a lookup stays short while the disk is slow. */
 const MAX_WAITING_LAYERS = 8;
@@ -47,6 +53,8 @@ export class Overlay {
   readonly #kv: KvEngine;
   readonly #markers: TurnMarkers;
   readonly #maxBytes: number;
+  readonly #batchMs: number;
+  readonly #scheduler: Scheduler;
   readonly #pause: () => Promise<void>;
   readonly #onFailed: (error: RheaError) => void;
   /** Being written to the engine; still here until that is durable. */
@@ -60,11 +68,16 @@ export class Overlay {
   #flushWaiters: { resolve: () => void; reject: (error: RheaError) => void }[] = [];
   #waitingApplies: (() => void)[] = [];
   #batches = 0;
+  /** The next batch does not wait to grow. */
+  #isDue = false;
+  #timer: TimerHandle | undefined;
 
   constructor(options: OverlayOptions) {
     this.#kv = options.kv;
     this.#markers = options.markers;
     this.#maxBytes = options.maxBytes;
+    this.#batchMs = options.batchMs;
+    this.#scheduler = options.scheduler;
     this.#pause = options.pause;
     this.#onFailed = options.onFailed;
   }
@@ -150,18 +163,29 @@ export class Overlay {
     };
   }
 
-  /** Closes the turn's layer and starts a batch unless one is being written. */
+  /** Has the next batch begin at the end of this turn, or as soon after as it can. */
+  hurry(): void {
+    this.#isDue = true;
+  }
+
+  /** Starts a batch if one is due and none is being written, else sees to it that one will be. */
   endTurn(): void {
-    this.#seal();
-    this.#startBatch();
+    const isLarge = this.bytes >= Math.min(BATCH_BYTES, this.#maxBytes / 2);
+    if (this.#isDue || isLarge || this.#batchMs === 0) this.#startBatch();
+    else if (this.#timer === undefined && this.#hasWork()) {
+      this.#timer = this.#scheduler.setTimer(this.#batchMs, () => {
+        this.#isDue = true;
+        this.#startBatch();
+      });
+    }
   }
 
   /** Resolves when everything put or marked so far is durable in the engine. Rejects with DISK_FAILED. */
   flush(): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    this.#seal();
     if (!this.#hasWork() && this.#writing === undefined) return Promise.resolve();
     const done = new Promise<void>((resolve, reject) => this.#flushWaiters.push({ resolve, reject }));
+    this.#isDue = true;
     this.#startBatch();
     return done;
   }
@@ -179,12 +203,14 @@ export class Overlay {
 
   /** All that the engine may lack, oldest first. None of them changes any more. */
   #sealedLayers(): Layer[] {
+    // Layers that stay would be joined and sorted again and again.
+    if (this.#current.writes.size > 0) this.hurry();
     this.#seal();
     return this.#writing === undefined ? this.#waiting.slice() : [this.#writing, ...this.#waiting];
   }
 
   #hasWork(): boolean {
-    return this.#waiting.length > 0 || this.#dirty.size > 0;
+    return this.#current.writes.size > 0 || this.#waiting.length > 0 || this.#dirty.size > 0;
   }
 
   #seal(): void {
@@ -196,6 +222,9 @@ export class Overlay {
 
   #startBatch(): void {
     if (this.#writing !== undefined || this.#failure !== undefined) return;
+    this.#isDue = false;
+    this.#timer?.cancel();
+    this.#timer = undefined;
     this.#seal();
     if (!this.#hasWork()) {
       this.#settleFlushes();
@@ -224,7 +253,7 @@ export class Overlay {
         for (const done of durable) done();
         for (const { resolve } of flushes) resolve();
         this.#applyWaiting();
-        this.#startBatch();
+        this.endTurn();
       },
       (error: unknown) => this.#fail(error, flushes),
     );

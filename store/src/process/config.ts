@@ -89,10 +89,15 @@ export const STORE_CONFIG = {
     min: 0,
     doc: "compare each region's replicas once in this many ms; 0 = only on rheactl verify",
   },
-  "leveldb.cacheBytes": { type: "integer", default: 33_554_432, min: 0, doc: "bytes of LevelDB's block cache" },
-  "leveldb.writeBufferBytes": {
+  "leveldb.cacheBytes": {
     type: "integer",
     default: 33_554_432,
+    min: 0,
+    doc: "bytes of cache, half for LevelDB's blocks and half for rows",
+  },
+  "leveldb.writeBufferBytes": {
+    type: "integer",
+    default: 8_388_608,
     min: 65_536,
     doc: "bytes of LevelDB's write buffer",
   },

@@ -93,7 +93,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const { context } = entry;
   const proposed = context instanceof ProposedEntry ? context : undefined;
   const { epoch, stamp, applications } = readEntry(region, entry, proposed);
-  if (proposed !== undefined) region.proposals.settle(proposed.pending);
+  if (proposed !== undefined) region.proposals.settle(proposed);
   region.time.advance(stamp, proposed !== undefined);
   const first = applications[0];
   if (proposed === undefined && first !== undefined && first.command.clientId.length > 0)

@@ -57,7 +57,7 @@ export class ProposalQueue implements TurnTask {
     this.#backlogs ??= new Map();
     this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weigh(pending));
     this.#pending.push(pending);
-    if (this.#pending.length === 1) this.#region.context.turns.schedule(this);
+    if (this.#pending.length === 1) this.#region.context.writeWaves.schedule(this);
   }
 
   /** Proposes what the turn brought. */
@@ -65,7 +65,7 @@ export class ProposalQueue implements TurnTask {
     const all = this.#pending;
     this.#pending = [];
     if (this.#checkedFor.version !== this.#region.descriptor.epoch.version) {
-      this.settle(all);
+      this.#forget(all);
       // Every replica would refuse them at apply: their callers need not wait for that.
       for (const { id, sink, command } of all) {
         sink.error(id, epochError(this.#region, this.#checkedFor, touchedKeys(command)));
@@ -83,8 +83,13 @@ export class ProposalQueue implements TurnTask {
     for (const { id, sink } of all) sink.error(id, error);
   }
 
-  /** Says that commands which were taken in are being applied, or never will be here. */
-  settle(commands: readonly PendingCommand[]): void {
+  /** Says that an entry is being applied, or never will be here. */
+  settle({ pending, wave }: ProposedEntry): void {
+    this.#forget(pending);
+    wave.endRound();
+  }
+
+  #forget(commands: readonly PendingCommand[]): void {
     for (const pending of commands) {
       const { user = 0 } = pending;
       this.#backlogs?.set(user, Math.max(0, (this.#backlogs.get(user) ?? 0) - weigh(pending)));
@@ -94,7 +99,8 @@ export class ProposalQueue implements TurnTask {
   #propose(pending: readonly PendingCommand[]): void {
     const region = this.#region;
     const { featureLevel } = region.context;
-    const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending);
+    const wave = region.context.writeWaves.beginRound(pending.length);
+    const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, wave);
     try {
       const data = encodeEntry({
         stamp: context.stamp,
@@ -103,9 +109,11 @@ export class ProposalQueue implements TurnTask {
         commands: pending.map(({ bytes }) => bytes),
         user: pending[0]?.user,
       });
-      region.requireNode().apply({ data, context });
+      // A split's child needs its peers on the other stores at once.
+      const lazyCommit = !pending.some(({ command }) => standsAlone(command));
+      region.requireNode().apply({ data, context, lazyCommit });
     } catch (error) {
-      this.settle(pending);
+      this.settle(context);
       const refusal = RheaError.from(error);
       const answer = refusal.code === "NOT_LEADER" ? notLeaderError(region) : refusal;
       for (const { id, sink } of pending) sink.error(id, answer);

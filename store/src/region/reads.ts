@@ -45,13 +45,15 @@ export class ReadQueue implements TurnTask {
       return;
     }
     this.#pending.push(pending);
-    if (this.#pending.length === 1) this.#region.context.turns.schedule(this);
+    if (this.#pending.length === 1) this.#region.context.readWaves.schedule(this);
   }
 
   runTurn(): void {
     const all = this.#pending;
     this.#pending = [];
+    const wave = this.#region.context.readWaves.beginRound(all.length);
     const fail = (error: unknown): void => {
+      wave.endRound();
       const answer = peerError(this.#region, RheaError.from(error));
       for (const { id, sink } of all) sink.error(id, answer);
     };
@@ -61,6 +63,7 @@ export class ReadQueue implements TurnTask {
         .readIndex()
         .then(() => {
           for (const pending of all) serve(this.#region, pending);
+          wave.endRound();
         }, fail);
     } catch (error) {
       fail(error);

@@ -91,7 +91,7 @@ function roleOf(confState: ConfState, peerId: number): PeerRole {
 
 function answerDropped(region: Region, proposed: unknown, error: RheaError): void {
   if (!(proposed instanceof ProposedEntry)) return;
-  region.proposals.settle(proposed.pending);
+  region.proposals.settle(proposed);
   const answer = peerError(region, error);
   for (const { id, sink } of proposed.pending) sink.error(id, answer);
 }

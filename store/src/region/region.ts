@@ -204,6 +204,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#isRecordDirty = true;
     this.#isRecordDurable = false;
     this.context.overlay.markDirty(this);
+    this.context.overlay.hurry();
   }
 
   /** Takes the state of an installed snapshot, which is durable already. */

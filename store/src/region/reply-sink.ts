@@ -1,6 +1,7 @@
 /** Where the outcome of an operation goes: a client's stream, or a promise of the process's own. */
 import type { RheaError } from "@rhea/common";
 import type { Command, ReadResultInit } from "@rhea/proto";
+import type { Wave } from "../engine/waves.js";
 import type { Epoch } from "../format/descriptor.js";
 
 /** Takes outcomes; exactly one call per operation. `id` is the caller's own. */
@@ -62,10 +63,12 @@ export class ProposedEntry {
   /** By which the entry is judged. */
   readonly featureLevel: number;
   readonly pending: readonly PendingCommand[];
+  readonly wave: Wave;
   /** So many of the commands, from the first, have their answer. */
   answered = 0;
 
-  constructor(stamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[]) {
+  constructor(stamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[], wave: Wave) {
+    this.wave = wave;
     this.stamp = stamp;
     this.epoch = epoch;
     this.featureLevel = featureLevel;

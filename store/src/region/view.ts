@@ -3,7 +3,7 @@ import type { RheaError } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../engine/api.js";
 import type { RangeHolder } from "../engine/range-index.js";
-import type { TurnQueue } from "../engine/turn-queue.js";
+import type { Waves } from "../engine/waves.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";
@@ -18,7 +18,8 @@ export interface StoreView {
   readonly limits: StoreLimits;
   readonly overlay: Overlay;
   readonly ranges: { find(key: string): RegionView | undefined };
-  readonly turns: TurnQueue;
+  readonly writeWaves: Waves;
+  readonly readWaves: Waves;
   readonly largeResults: LargeResults;
   readonly rewrites: RewriteBudget;
   readonly rangeDeletions: RangeDeletions;

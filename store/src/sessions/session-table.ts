@@ -111,7 +111,7 @@ export class SessionTable {
 
   /** Whether the command would have more results stored again than its session has earned. */
   wouldOverdraw({ clientId, lowestOutstanding }: CommandIdentity): boolean {
-    const session = this.#sessions.get(toLatin1(clientId));
+    const session = this.#sessions.get(idOf(clientId));
     if (session === undefined) return false;
     let left = session.credit + CREDIT.command;
     for (const [seq, result] of session.results)
@@ -121,7 +121,7 @@ export class SessionTable {
 
   /** Judges a command before it is applied. */
   lookup(command: CommandIdentity, user = 0): SessionLookup {
-    const session = this.#sessions.get(toLatin1(command.clientId));
+    const session = this.#sessions.get(idOf(command.clientId));
     if (session === undefined) return command.issuedAt < this.watermark(user) ? { kind: "expired" } : NEW;
     if (command.seq < session.floor) return { kind: "acknowledged" };
     if (!session.results.has(command.seq)) {
@@ -140,7 +140,7 @@ export class SessionTable {
   record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, stamp: number): boolean {
     if (featureLevel >= SESSIONS_EXPIRE) this.#headOf(0, stamp);
     const isBounded = this.#heads.has(0);
-    const clientId = toLatin1(command.clientId);
+    const clientId = idOf(command.clientId);
     const session =
       this.#sessions.get(clientId) ??
       this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark(user), user: isBounded ? user : 0 });
@@ -152,7 +152,7 @@ export class SessionTable {
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
-    session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
+    session.results.set(command.seq, isKept ? textOf(result) : undefined);
     if (isKept) session.resultBytes += result.length;
     const earned = Math.max(0, credit) + (isKept ? CREDIT.times * result.length : 0);
     session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
@@ -284,6 +284,23 @@ export class SessionTable {
     this.#count(session, -weigh(session));
     this.#dirty.add(String(session.user));
   }
+}
+
+/** Commands come in runs of one client: its id is made into a string, and that is hashed, once for each run. */
+let lastId = "";
+
+function idOf(clientId: Uint8Array): string {
+  let isSame = clientId.length === lastId.length;
+  for (let i = 0; isSame && i < clientId.length; i++) isSame = clientId[i] === lastId.charCodeAt(i);
+  return isSame ? lastId : (lastId = toLatin1(clientId));
+}
+
+/** For the few bytes of most results this takes a fraction of the time of a call into Node. */
+function textOf(result: Uint8Array): string {
+  if (result.length > 8) return toLatin1(result);
+  const codes: number[] = [];
+  for (let i = 0; i < result.length; i++) codes.push(result[i] ?? 0);
+  return String.fromCharCode(...codes);
 }
 
 const weigh = (session: Session): number => SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;

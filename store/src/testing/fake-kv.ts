@@ -1,6 +1,7 @@
 /** A key-value engine for tests: in memory, with batches that can be held, failed or lost. Tests only. */
 import assert from "node:assert/strict";
 import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange } from "../kv/engine.js";
 import { Overlay, type OverlayOptions } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
@@ -87,5 +88,14 @@ export function createFakeKv(contents: Readonly<Record<string, string>> = {}): F
 export async function openOverlay(kv: KvEngine, given: Partial<OverlayOptions> = {}): Promise<Overlay> {
   const { markers } = await openTurnMarkers(kv);
   const pause = () => Promise.resolve();
-  return new Overlay({ kv, markers, maxBytes: 1 << 20, pause, onFailed: assert.ifError, ...given });
+  return new Overlay({
+    kv,
+    markers,
+    maxBytes: 1 << 20,
+    batchMs: 0,
+    scheduler: new VirtualTime().scheduler,
+    pause,
+    onFailed: assert.ifError,
+    ...given,
+  });
 }

@@ -56,6 +56,8 @@ export async function openStore(parts: Parts = {}, initialRegions: readonly Init
     logDirectory: "log",
     snapshotDirectory: "snapshots",
     initialRegions,
+    // What has settled is in the key-value engine, where tests look at it and damage it.
+    limits: { batchMs: 0 },
     resolveStore: (storeId) => `store-${storeId}:1`,
     ...(stores && { storeBook: () => stores.map((storeId) => ({ storeId })) }),
     onFatal: assert.ifError,

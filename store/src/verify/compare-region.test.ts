@@ -24,6 +24,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     /** Writes below the region, as a bug or an older disk would. */
     const plant = async (storeId: number, key: string, value: Buffer) => {
       const kv = cluster.kv(storeId);
+      await cluster.until(`${key} is in the engine`, () => kv.get(key));
       const batch = kv.batch();
       batch.put(key, value);
       await kv.write(batch);

@@ -5,19 +5,15 @@
  * `npm run bench -- --pd HOST:PORT[,...]` measures a running cluster instead (its processes' CPU and memory are unknown then);
  * `--seconds N` (default 5) per measurement, `--concurrency N` (default 256), `--value-bytes N` (default 100), `--keys N` (default 10,000).
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { startLocalCluster } from "@rhea/operator/env-node";
-import { runLoad, type LoadResult } from "./load.js";
-import { residentBytes, withCpu } from "./processes.js";
+import { measure, withCluster, type Subject } from "./kv/subject.js";
+import { prepareWorkload } from "./kv/workload.js";
+import { runLoad, type Operation } from "./load.js";
+import { residentBytes } from "./processes.js";
 import { judge, row, say, sayMachine, wholeNumber, type Figure } from "./report.js";
 
-const STORES = 3;
 const IDLE_MS = 3_000;
 const WARM_UP_SECONDS = 2;
 const SINGLE_SECONDS = 2;
@@ -46,56 +42,6 @@ function note(figure: Figure): void {
   row(figure);
 }
 
-interface Subject {
-  readonly pd: readonly string[];
-  /** Processes by name, without this one; empty where they are not known. */
-  readonly pids: ReadonlyMap<string, number>;
-  readonly stores: ReadonlyMap<string, number>;
-  close(): Promise<void>;
-}
-
-async function startSubject(): Promise<Subject> {
-  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
-  const beginMs = performance.now();
-  const cluster = await startLocalCluster({
-    dataDir: join(folder, "data"),
-    source: {
-      cluster: {
-        apiVersion: "rheakv.io/v1alpha1",
-        kind: "RheaCluster",
-        metadata: { name: "bench" },
-        spec: { pd: { replicas: 1 }, stores: { replicas: STORES } },
-      },
-    },
-    ports: "free",
-  });
-  const close = async (): Promise<void> => {
-    await cluster.stop();
-    rmSync(folder, { recursive: true, force: true });
-  };
-  try {
-    const { pd } = await cluster.until("PD has an address", 30_000, (status) => status.pd.length > 0);
-    const client = await connect({ pd, timeoutMs: 30_000 });
-    await client.put("bench/first", "1");
-    const measured = (performance.now() - beginMs) / 1000;
-    note({ name: "start of the cluster to the first put", unit: "s", measured, goal: 6, better: "less" });
-    await client.close();
-    const { processes } = await cluster.ready(60_000);
-    const known = processes.flatMap(({ name, role, pid }) => (pid === undefined ? [] : [{ name, role, pid }]));
-    return {
-      pd,
-      pids: new Map(known.map(({ name, pid }) => [name, pid])),
-      stores: new Map(known.filter(({ role }) => role === "store").map(({ name, pid }) => [name, pid])),
-      close,
-    };
-  } catch (error) {
-    for (const problem of cluster.status().problems) say(`    ${problem}`);
-    await cluster.stop();
-    say(`    the logs stay below ${folder}`);
-    throw error;
-  }
-}
-
 async function measureIdle(stores: ReadonlyMap<string, number>): Promise<void> {
   await sleep(IDLE_MS);
   for (const [name, pid] of stores) {
@@ -106,65 +52,44 @@ async function measureIdle(stores: ReadonlyMap<string, number>): Promise<void> {
   }
 }
 
-/** Runs one load, prints rate, latencies and where the CPU went. */
-async function measure(
-  subject: Subject,
-  name: string,
-  goal: number | undefined,
-  concurrency: number,
-  seconds: number,
-  call: (n: number) => Promise<unknown>,
-): Promise<LoadResult> {
-  const pids = new Map([...subject.pids, ["client (this process)", process.pid]]);
-  const { result, used } = await withCpu(pids, () => runLoad(concurrency, seconds, call));
-  note({ name: `${name}, ${concurrency} at a time`, unit: "/s", measured: result.perSecond, goal, better: "more" });
-  say(
-    `    latency p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms; longest pause ${result.longestPauseMs.toFixed(0)} ms`,
-  );
-  const total = [...used.values()].reduce((sum, each) => sum + each, 0);
-  const parts = [...used].map(([process, each]) => `${process} ${(each / result.operations).toFixed(1)}`);
-  say(`    CPU per operation: ${(total / result.operations).toFixed(1)} us (${parts.join(", ")})`);
-  return result;
-}
-
-async function measureAll(subject: Subject, client: RheaClient): Promise<void> {
-  const value = Buffer.alloc(settings.valueBytes, "v");
-  const keyOf = (n: number): string => `bench/${(n * 7919) % settings.keys}`;
-  const put = (n: number): Promise<void> => client.put(keyOf(n), value);
-  const get = (n: number): Promise<Buffer | undefined> => client.get(keyOf(n));
-  const { concurrency, seconds, valueBytes } = settings;
-  await runLoad(concurrency, WARM_UP_SECONDS, put);
-  await measure(subject, `puts of ${valueBytes} bytes`, 15_000, concurrency, seconds, put);
-  await runLoad(concurrency, WARM_UP_SECONDS, get);
-  await measure(subject, "linearizable gets", 60_000, concurrency, seconds, get);
-  await measure(subject, "puts", undefined, 1, SINGLE_SECONDS, put);
-  await measure(subject, "linearizable gets", undefined, 1, SINGLE_SECONDS, get);
-  const { messages, operations, retries } = client.stats();
+async function measureAll(subject: Subject): Promise<void> {
+  const { concurrency, seconds, valueBytes, keys } = settings;
+  const report = async (name: string, operation: Operation, outstanding: number, goal?: number): Promise<void> => {
+    const load = { outstanding, seconds: goal === undefined ? SINGLE_SECONDS : seconds };
+    const { perSecond, p50Ms, p99Ms, longestPauseMs, cpuUs, cpuUsByProcess } = await measure(subject, load, operation);
+    note({ name: `${name}, ${outstanding} at a time`, unit: "/s", measured: perSecond, goal, better: "more" });
+    say(
+      `    latency p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(2)} ms; longest pause ${longestPauseMs.toFixed(0)} ms`,
+    );
+    const parts = cpuUsByProcess.map(([process, each]) => `${process} ${each.toFixed(1)}`);
+    say(`    CPU per operation: ${cpuUs.toFixed(1)} us (${parts.join(", ")})`);
+  };
+  await measureIdle(subject.stores);
+  // The prefix keeps the load away from the data of a running cluster.
+  const { put, get } = await prepareWorkload(subject.client, { keys, valueBytes, prefix: "bench/" });
+  const warmUp = { outstanding: concurrency, seconds: WARM_UP_SECONDS };
+  await runLoad(warmUp, put);
+  await report(`puts of ${valueBytes} bytes`, put, concurrency, 15_000);
+  await runLoad(warmUp, get);
+  await report("linearizable gets", get, concurrency, 60_000);
+  await report("puts", put, 1);
+  await report("linearizable gets", get, 1);
+  const { messages, operations, retries } = subject.client.stats();
   say(`    ${(operations / messages).toFixed(1)} operations per message, ${retries} retries`);
 }
 
-async function main(): Promise<number> {
-  const where = flags.pd === undefined ? `${STORES} stores on this machine` : `cluster at ${flags.pd}`;
-  sayMachine(where);
-  const subject =
-    flags.pd === undefined
-      ? await startSubject()
-      : { pd: flags.pd.split(","), pids: new Map(), stores: new Map(), close: async () => undefined };
-  try {
-    await measureIdle(subject.stores);
-    const client = await connect({ pd: subject.pd });
-    try {
-      await measureAll(subject, client);
-    } finally {
-      await client.close();
-    }
-  } finally {
-    await subject.close();
-  }
-  const verdicts = figures.map(judge);
-  const countOf = (verdict: string): number => verdicts.filter((each) => each === verdict).length;
-  say(`${countOf("met")} met, ${countOf("half")} at least half, ${countOf("missed")} missed`);
-  return countOf("missed") === 0 ? 0 : 1;
+if (flags.pd === undefined) {
+  sayMachine("3 stores on this machine");
+  await withCluster(async (subject) => {
+    const measured = subject.firstPutSeconds;
+    note({ name: "start of the cluster to the first put", unit: "s", measured, goal: 6, better: "less" });
+    await measureAll(subject);
+  });
+} else {
+  sayMachine(`cluster at ${flags.pd}`);
+  const client = await connect({ pd: flags.pd.split(",") });
+  await measureAll({ client, pids: new Map(), stores: new Map() }).finally(() => client.close());
 }
-
-process.exitCode = await main();
+const countOf = (verdict: string): number => figures.filter((each) => judge(each) === verdict).length;
+say(`${countOf("met")} met, ${countOf("half")} at least half, ${countOf("missed")} missed`);
+process.exitCode = countOf("missed") === 0 ? 0 : 1;

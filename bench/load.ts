@@ -1,4 +1,17 @@
-/** Closed-loop load: a number of callers that each wait for their answer before the next call. */
+/** The load loop: closed (each answer starts the next call) or open (calls start on a schedule). */
+import { Latencies } from "./latencies.js";
+
+/** What is measured. */
+export interface Operation {
+  call(): Promise<unknown>;
+  /** Throws if the answer is wrong. Apart from `call`, to save a promise per operation. */
+  check?(answer: unknown): void;
+}
+
+/** `outstanding` calls at a time, or `perSecond` calls however many wait. Ends after `seconds`, or earlier on `signal`. */
+export type Load = { readonly seconds: number; readonly signal?: AbortSignal } & (
+  { readonly outstanding: number } | { readonly perSecond: number }
+);
 
 /** What a run measured. */
 export interface LoadResult {
@@ -11,40 +24,64 @@ export interface LoadResult {
   readonly longestPauseMs: number;
 }
 
-/** Runs `call` from `concurrency` callers for `seconds`. `call` gets a running number. The first failure ends the run. */
-export async function runLoad(
-  concurrency: number,
-  seconds: number,
-  call: (n: number) => Promise<unknown>,
-): Promise<LoadResult> {
+/** One call at a time; used again, so that the loop allocates nothing of its own. */
+interface Slot {
+  startMs: number;
+  readonly onAnswer: (answer: unknown) => void;
+}
+
+/**
+ * Runs a load and waits for its last answer. The first failure ends the run. In an open loop, latency counts from the planned start, so
+ * it includes up to 1 ms of waiting for the timer.
+ */
+export async function runLoad(load: Load, operation: Operation): Promise<LoadResult> {
+  const latencies = new Latencies();
+  const idle: Slot[] = [];
   const beginMs = performance.now();
-  const endMs = beginMs + seconds * 1000;
-  const latencies: number[] = [];
-  let next = 0;
-  let lastAnswerMs = beginMs;
-  let longestPauseMs = 0;
-  const caller = async (): Promise<void> => {
-    for (;;) {
-      const startMs = performance.now();
-      if (startMs >= endMs) return;
-      await call(next++);
+  const isClosed = "outstanding" in load;
+  let endMs = beginMs + load.seconds * 1000;
+  let [lastAnswerMs, longestPauseMs, sent] = [beginMs, 0, 0];
+  let timer: NodeJS.Timeout | undefined;
+  load.signal?.addEventListener("abort", () => (endMs = 0));
+  await new Promise<void>((resolve, reject) => {
+    const fail = (cause: unknown): void => {
+      endMs = 0;
+      reject(new Error(`an operation failed after ${latencies.count} had succeeded`, { cause }));
+    };
+    const send = (slot: Slot, startMs: number): void => {
+      slot.startMs = startMs;
+      sent++;
+      operation.call().then(slot.onAnswer, fail);
+    };
+    const newSlot = (): Slot => {
+      const onAnswer = (answer: unknown): void => {
+        try {
+          operation.check?.(answer);
+        } catch (error) {
+          fail(error);
+          return;
+        }
+        const nowMs = performance.now();
+        latencies.add(nowMs - slot.startMs);
+        longestPauseMs = Math.max(longestPauseMs, nowMs - lastAnswerMs);
+        lastAnswerMs = nowMs;
+        if (!isClosed) idle.push(slot);
+        else if (nowMs < endMs) send(slot, nowMs);
+        else if (latencies.count === sent) resolve();
+      };
+      const slot: Slot = { startMs: 0, onAnswer };
+      return slot;
+    };
+    const sendDue = (perSecond: number): void => {
       const nowMs = performance.now();
-      latencies.push(nowMs - startMs);
-      longestPauseMs = Math.max(longestPauseMs, nowMs - lastAnswerMs);
-      lastAnswerMs = nowMs;
-    }
-  };
-  await Promise.all(Array.from({ length: concurrency }, caller));
-  const elapsed = (performance.now() - beginMs) / 1000;
-  latencies.sort((a, b) => a - b);
-  const quantile = (q: number): number =>
-    latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * q))] ?? 0;
-  return {
-    operations: latencies.length,
-    seconds: elapsed,
-    perSecond: latencies.length / elapsed,
-    p50Ms: quantile(0.5),
-    p99Ms: quantile(0.99),
-    longestPauseMs,
-  };
+      for (let dueMs; (dueMs = beginMs + (sent * 1000) / perSecond) < Math.min(nowMs, endMs);)
+        send(idle.pop() ?? newSlot(), dueMs);
+      if (nowMs >= endMs && latencies.count === sent) resolve();
+    };
+    if (isClosed) while (sent < load.outstanding) send(newSlot(), beginMs);
+    else timer = setInterval(sendDue, 1, load.perSecond);
+  }).finally(() => clearInterval(timer));
+  const seconds = (performance.now() - beginMs) / 1000;
+  const [p50Ms, p99Ms] = [latencies.quantile(0.5), latencies.quantile(0.99)];
+  return { operations: sent, seconds, perSecond: sent / seconds, p50Ms, p99Ms, longestPauseMs };
 }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
 import type { CommittedEntry, RaftNode } from "@rhea/raft";
-import { Latencies } from "./raft/latencies.js";
+import { Latencies } from "./latencies.js";
 import type { LoadAnswer, LoadRequest, MemberCalls, MemberMessage, MemberRequest } from "./raft/member-calls.js";
 import { openHost, type MemberHost } from "./raft/member-host.js";
 

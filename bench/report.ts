@@ -20,7 +20,8 @@ export function judge({ measured, goal, better }: Figure): Verdict {
   return ratio >= 1 ? "met" : ratio >= 0.5 ? "half" : "missed";
 }
 
-function number(value: number): string {
+/** Three digits or all before the point, with commas. */
+export function number(value: number): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 10 ? 2 : value < 100 ? 1 : 0 });
 }
 
@@ -43,10 +44,14 @@ export function sayMachine(what: string): void {
   say(`${what}; ${cpus().length} cores, Node ${process.version}`);
 }
 
+/** Ends the process for a wrong flag. */
+export function refuse(flag: string, given: string, expected: string): never {
+  process.stderr.write(`--${flag}: ${given} given, expected ${expected}\n`);
+  process.exit(2);
+}
+
 /** Reads a flag's value; ends the process if it is wrong. */
 export function wholeNumber(flag: string, given: string): number {
   const value = Number(given);
-  if (Number.isSafeInteger(value) && value >= 1) return value;
-  process.stderr.write(`--${flag}: ${given} given, expected a whole number of at least 1\n`);
-  process.exit(2);
+  return Number.isSafeInteger(value) && value >= 1 ? value : refuse(flag, given, "a whole number of at least 1");
 }

@@ -4,6 +4,9 @@
  */
 const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),
+  matrix: () => import("./matrix.js"),
+  failover: () => import("./failover.js"),
+  soak: () => import("./soak.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),
   "raft-idle": () => import("./raft-idle.js"),

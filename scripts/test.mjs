@@ -27,6 +27,7 @@ const failures = [];
 const OTHERS = new Map([
   ["scripts", "scripts/**/*.test.mjs"],
   ["images", "images/*.test.mjs"],
+  ["bench", "bench/**/*.test.ts"],
   ["e2e", "e2e/**/*.test.ts"],
 ]);
 

@@ -1,6 +1,6 @@
-/** Latencies of many operations in little memory: counts per bucket, buckets a few percent wide. */
+/** Latencies of many operations in little memory: counts per bucket, buckets half a percent wide. */
 
-const BUCKETS_PER_DOUBLING = 16;
+const BUCKETS_PER_DOUBLING = 128;
 const SMALLEST_MS = 0.001;
 
 /** A histogram of times in ms. */

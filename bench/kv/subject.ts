@@ -1,0 +1,98 @@
+/** The cluster under test: PD and three stores as real processes, and a client. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
+import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
+import { runLoad, type Load, type Operation } from "../load.js";
+import { residentBytes, withCpu } from "../processes.js";
+import { say } from "../report.js";
+
+export const STORES = 3;
+
+export interface Subject {
+  readonly client: RheaClient;
+  /** The servers by name, as first started; empty where they are not known. */
+  readonly pids: ReadonlyMap<string, number>;
+  readonly stores: ReadonlyMap<string, number>;
+}
+
+export interface LocalSubject extends Subject {
+  readonly cluster: LocalCluster;
+  /** From the start of the cluster to the answer to its first put. */
+  readonly firstPutSeconds: number;
+}
+
+/** Also stops on Ctrl-C, which does not reach the operator's processes. */
+async function runThenStop(run: () => Promise<void>, stop: () => Promise<void>): Promise<void> {
+  const onSignal = (signal: NodeJS.Signals) => void stop().finally(() => process.exit(128 + constants.signals[signal]));
+  process.on("SIGINT", onSignal).on("SIGTERM", onSignal);
+  try {
+    await run();
+  } finally {
+    await stop();
+    process.off("SIGINT", onSignal).off("SIGTERM", onSignal);
+  }
+}
+
+/** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */
+export async function withCluster(use: (subject: LocalSubject) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
+  const beginMs = performance.now();
+  const spec = { pd: { replicas: 1 }, stores: { replicas: STORES } } as const;
+  const cluster = await startLocalCluster({
+    dataDir: join(folder, "data"),
+    source: { cluster: { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec } },
+    ports: "free",
+  });
+  let client: RheaClient | undefined;
+  let hasFailed = false;
+  const run = async (): Promise<void> => {
+    try {
+      const { pd } = await cluster.until("PD has an address", 30_000, (status) => status.pd.length > 0);
+      client = await connect({ pd, timeoutMs: 30_000 });
+      await client.put("bench/first", "1");
+      const firstPutSeconds = (performance.now() - beginMs) / 1000;
+      const { processes } = await cluster.ready(60_000);
+      const pidsOf = (rows: typeof processes) => new Map(rows.map(({ name, pid = 0 }) => [name, pid]));
+      const stores = pidsOf(processes.filter(({ role }) => role === "store"));
+      await use({ client, pids: pidsOf(processes), stores, cluster, firstPutSeconds });
+    } catch (error) {
+      hasFailed = true;
+      for (const line of [...cluster.status().problems, `the logs stay below ${folder}`]) say(`    ${line}`);
+      throw error;
+    } finally {
+      await client?.close();
+    }
+  };
+  await runThenStop(run, async () => {
+    await cluster.stop();
+    if (!hasFailed) rmSync(folder, { recursive: true, force: true });
+  });
+}
+
+/** The same under mutual TLS, which the local operator does not offer. */
+export async function withTlsCluster(use: (subject: Subject) => Promise<void>): Promise<void> {
+  const cluster = new TlsCluster();
+  const run = async (): Promise<void> => {
+    const client = await cluster.open();
+    const pids = new Map([...cluster.processes].map(([name, { pid }]) => [name, pid]));
+    await use({ client, pids, stores: new Map([...pids].filter(([name]) => name !== PD)) });
+  };
+  let closing: Promise<void> | undefined;
+  await runThenStop(run, () => (closing ??= cluster.close()));
+}
+
+/** Runs a load and adds the CPU per operation, of the servers and this process. */
+export async function measure({ pids }: Subject, load: Load, operation: Operation) {
+  const { result, used } = await withCpu(new Map([...pids, ["client", process.pid]]), () => runLoad(load, operation));
+  const cpuUsByProcess = [...used].map(([name, us]) => [name, us / result.operations] as const);
+  return { ...result, cpuUsByProcess, cpuUs: cpuUsByProcess.reduce((sum, [, us]) => sum + us, 0) };
+}
+
+/** The resident memory of all stores together. */
+export function storesMiB({ stores }: Subject): number {
+  return [...stores.values()].reduce((sum, pid) => sum + (residentBytes(pid) ?? NaN), 0) / 2 ** 20;
+}

@@ -1,0 +1,42 @@
+/** `npm run bench -- soak [--minutes N | --seconds N]`: memory and pauses under full put load. */
+import { parseArgs } from "node:util";
+import { storesMiB, withCluster } from "./kv/subject.js";
+import { prepareWorkload } from "./kv/workload.js";
+import { runLoad } from "./load.js";
+import { number, row, say, sayMachine, wholeNumber } from "./report.js";
+
+const OUTSTANDING = 256;
+
+const { values: flags } = parseArgs({
+  options: { minutes: { type: "string", default: "10" }, seconds: { type: "string" } },
+});
+const seconds =
+  flags.seconds === undefined ? 60 * wholeNumber("minutes", flags.minutes) : wholeNumber("seconds", flags.seconds);
+
+/** The mean of the second (1) or last (2) third. */
+function meanOfThird(samples: readonly number[], third: number): number {
+  const part = samples.slice((samples.length * third) / 3, (samples.length * (third + 1)) / 3);
+  return part.reduce((sum, each) => sum + each, 0) / part.length;
+}
+
+sayMachine(`soak: ${seconds} s of puts, ${OUTSTANDING} at a time`);
+await withCluster(async (subject) => {
+  const { put } = await prepareWorkload(subject.client);
+  const samplesMiB: number[] = [];
+  // Every second, and at least ten times per third.
+  const sampler = setInterval(() => samplesMiB.push(storesMiB(subject)), Math.min(1, seconds / 30) * 1000).unref();
+  let pauseMs = 0;
+  for (let done = 0; done < seconds; done += 60) {
+    const load = { outstanding: OUTSTANDING, seconds: Math.min(60, seconds - done) };
+    const { perSecond, longestPauseMs } = await runLoad(load, put);
+    pauseMs = Math.max(pauseMs, longestPauseMs);
+    const figures = `${number(perSecond)}/s, ${number(storesMiB(subject))} MiB, longest pause ${number(longestPauseMs)} ms`;
+    say(`    minute ${done / 60 + 1}: ${figures}`);
+  }
+  clearInterval(sampler);
+  const change = Math.abs(meanOfThird(samplesMiB, 2) / meanOfThird(samplesMiB, 1) - 1) * 100;
+  const peakMiB = samplesMiB.reduce((most, each) => Math.max(most, each), 0);
+  row({ name: "change of memory, second to last third", unit: "%", measured: change, goal: 10, better: "less" });
+  row({ name: "longest pause", unit: "ms", measured: pauseMs, goal: 50, better: "less" });
+  row({ name: "peak memory of three stores", unit: "MiB", measured: peakMiB, goal: 400, better: "less" });
+});

@@ -1,6 +1,6 @@
 /** Real store engines whose regions a test arranges as PD would. Every call lets time pass until it has taken effect, mostly none. */
 import assert from "node:assert/strict";
-import { fromLatin1, silentLogger, toLatin1 } from "@rhea/common";
+import { fromLatin1, silentLogger, toLatin1, type Disk } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, type RegionRouteInit } from "@rhea/proto";
 import {
   descriptorToProto,
@@ -19,6 +19,8 @@ export const engineAddressOf = (storeId: number): string => `engine-${storeId}:7
 
 export class Stores {
   readonly ids: readonly number[];
+  /** Makes the disk of each store that starts. */
+  makeDisk = (): Disk => new TestDisk();
   readonly #time: VirtualTime;
   readonly #net: TestNet;
   readonly #engines: StoreEngine[] = [];
@@ -131,7 +133,7 @@ export class Stores {
 
   async #open(storeId: number, initialRegions: readonly InitialRegion[]): Promise<void> {
     const { clock, scheduler } = this.#time;
-    const [disk, rng, net] = [new TestDisk(), createRandom(storeId), this.#net.of(engineAddressOf(storeId))];
+    const [disk, rng, net] = [this.makeDisk(), createRandom(storeId), this.#net.of(engineAddressOf(storeId))];
     const engine = await openStoreEngine({
       env: { clock, scheduler, rng, disk, net, logger: silentLogger },
       clusterId: 1,

@@ -1,0 +1,110 @@
+/** A client that talks straight to three stores, and a count of all that the four of them ask of their environment. */
+import { promiseHooks } from "node:v8";
+import { createClient } from "@rhea/client";
+import type { DiskFile, Scheduler } from "@rhea/common";
+import { createRandom, settle, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
+import { Front, PD } from "./front.js";
+import { addressOf, engineAddressOf, Stores } from "./stores.js";
+
+const DELAY_MS = 0.1;
+/** What follows an answer so soon belongs to its operation: the slower follower's part, and word of the commit. */
+const AFTERMATH_MS = 1;
+
+const NO_WORK = {
+  messages: 0,
+  netBytes: 0,
+  turns: 0,
+  timers: 0,
+  promises: 0,
+  writes: 0,
+  diskBytes: 0,
+  fsyncs: 0,
+  batches: 0,
+};
+
+/** `batches`: those of the key-value engines; their writes and fsyncs count too. */
+export type Work = typeof NO_WORK;
+
+class CountedDisk extends TestDisk {
+  readonly #work: Work;
+
+  constructor(work: Work) {
+    super();
+    this.#work = work;
+  }
+
+  override async open(...how: Parameters<TestDisk["open"]>): Promise<DiskFile> {
+    const file = await super.open(...how);
+    return {
+      ...file,
+      write: (offset, chunks) => {
+        this.#work.writes++;
+        for (const { length } of chunks) this.#work.diskBytes += length;
+        return file.write(offset, chunks);
+      },
+      datasync: () => {
+        this.#work.fsyncs++;
+        // The engine syncs its journal once for each batch.
+        if (how[0].startsWith("kv/")) this.#work.batches++;
+        return file.datasync();
+      },
+    };
+  }
+}
+
+function countCalls(scheduler: Scheduler, work: Work): void {
+  const real = { ...scheduler };
+  scheduler.setTimer = (delayMs, run) => {
+    work.timers++;
+    return real.setTimer(delayMs, run);
+  };
+  scheduler.nextTurn = (run) => {
+    work.turns++;
+    real.nextTurn(run);
+  };
+}
+
+/** Runs `operation` to its end and a little further. The promises that it takes to move time do not count. */
+async function measure(time: VirtualTime, work: Work, operation: () => Promise<unknown>): Promise<Work> {
+  await settle();
+  Object.assign(work, NO_WORK);
+  const stop = promiseHooks.onInit(() => work.promises++) as () => void;
+  try {
+    await settle();
+    const perStep = work.promises;
+    let endMs = time.nowMs + 10_000;
+    const end = (): void => void (endMs = time.nowMs + AFTERMATH_MS);
+    const outcome = operation().finally(end);
+    do {
+      await settle();
+      work.promises -= perStep;
+    } while (time.runNext(endMs));
+    const counted = { ...work, promises: work.promises - perStep };
+    await time.finish(outcome, 0);
+    return counted;
+  } finally {
+    stop();
+  }
+}
+
+/** `borders`: between the regions. `count` tells the work of an operation. */
+export async function makeCountedWorld(borders: readonly string[]) {
+  const [time, work] = [new VirtualTime(), { ...NO_WORK }];
+  countCalls(time.scheduler, work);
+  const network = new TestNet(time, DELAY_MS);
+  const stores = new Stores(time, network, 3);
+  stores.makeDisk = () => new CountedDisk(work);
+  await new Front(time, network, stores).start(PD);
+  await stores.start(borders);
+  network.sim.intercept = (_path, _from, _to, bytes) => {
+    work.messages++;
+    work.netBytes += bytes.length;
+    return bytes;
+  };
+  const direct = new Map(stores.ids.map((id) => [addressOf(id), engineAddressOf(id)]));
+  const own = network.of("client");
+  const net = { ...own, connect: (address: string) => own.connect(direct.get(address) ?? address) };
+  const { clock, scheduler } = time;
+  const client = createClient({ pd: [addressOf(PD)] }, { net, clock, scheduler, rng: createRandom(7) });
+  return { time, client, count: (operation: () => Promise<unknown>) => measure(time, work, operation) };
+}

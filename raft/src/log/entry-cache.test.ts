@@ -52,4 +52,21 @@ describe("EntryCache", () => {
     }
     assert.equal(idle.get(1), undefined);
   });
+
+  it("lets go of released appends long before its bytes are used up", () => {
+    const cache = new EntryCache(1e9);
+    let forgotten = 0;
+    const tail = new CachedTail();
+    const release = tail.dropThrough.bind(tail);
+    // The cache tells a tail of each append that it takes off its list.
+    tail.dropThrough = (index) => {
+      forgotten++;
+      release(index);
+    };
+    for (let index = 1; index <= 5000; index++) {
+      cache.put(tail, run(index, index));
+      release(index - 1);
+    }
+    assert.deepEqual([forgotten, tail.get(4999), tail.get(5000)?.index], [4998, undefined, 5000]);
+  });
 });

@@ -71,4 +71,20 @@ describe("WriteAheadLog", () => {
       message: /0001\.wal offset \d+: entry 2 of group 7/,
     });
   });
+
+  it("reads released entries from frames and files, and keeps the rest in memory", async () => {
+    const { log } = await newTestLog();
+    const written = log.append([created(7), entries(7, 1, 3)]);
+    const group = log.group(7) ?? assert.fail();
+    const cached = group.entries(1, 4, 1e6);
+    group.release?.(2);
+    assert.deepEqual(group.entries(1, 4, 1e6), cached);
+    await written;
+    const read = group.entries(1, 4, 1e6);
+    assert.deepEqual(read, cached);
+    assert.deepEqual(
+      read.map((one) => cached.includes(one)),
+      [false, false, true],
+    );
+  });
 });

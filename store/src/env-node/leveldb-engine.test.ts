@@ -4,6 +4,7 @@ import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { describeKvEngine } from "../kv/engine-suite.js";
+import type { KvEngine } from "../kv/engine.js";
 import { openLevelKv } from "./leveldb-engine.js";
 
 describeKvEngine("leveldb", (directory) => openLevelKv({ directory }));
@@ -50,5 +51,63 @@ describe("leveldb engine", () => {
     const engine = await openLevelKv({ directory });
     await assert.rejects(openLevelKv({ directory }), { name: "RheaError", code: "LOCKED" });
     await engine.close();
+  });
+
+  describe("with rows that were read", () => {
+    let engine: KvEngine;
+    const read = (key = "a") => engine.get(key)?.toString();
+
+    function write(rows: Record<string, string | undefined>): Promise<void> {
+      const batch = engine.batch();
+      for (const [key, value] of Object.entries(rows)) {
+        if (value === undefined) batch.delete(key);
+        else batch.put(key, Buffer.from(value));
+      }
+      return engine.write(batch);
+    }
+
+    beforeEach(async () => {
+      engine = await openLevelKv({ directory: inFolder() });
+      await write({ a: "old" });
+      assert.equal(read(), "old");
+    });
+    afterEach(() => engine.close());
+
+    it("answers from memory", () => assert.equal(engine.get("a"), engine.get("a")));
+
+    for (const [what, change, expected] of [
+      ["a put", () => write({ a: "new" }), "new"],
+      ["a put that is too large to keep", () => write({ a: "x".repeat(20_000) }), "x".repeat(20_000)],
+      ["a delete", () => write({ a: undefined }), undefined],
+      ["a range was cleared", () => engine.clearRange("a", "b"), undefined],
+    ] as const) {
+      it(`shows no old row after ${what}, though it was read meanwhile`, async () => {
+        const changed = change();
+        read();
+        await changed;
+        assert.equal(read(), expected);
+      });
+    }
+
+    it("keeps no row until the last of two writes has ended", async () => {
+      const writes = [write({ b: "1" }), write({ c: "1" })];
+      await Promise.race(writes);
+      assert.notEqual(engine.get("b") ?? engine.get("c"), engine.get("b") ?? engine.get("c"));
+      await Promise.all(writes);
+    });
+
+    it("tells keys of one length apart, short and long, within one batch", async () => {
+      const keys = [1, 63, 64, 65].flatMap((length) => ["\x00", "\xff"].map((last) => last.padStart(length, "k")));
+      await write(Object.fromEntries(keys.map((key) => [key, key])));
+      assert.deepEqual(
+        keys.map((key) => read(key)),
+        keys,
+      );
+    });
+
+    it("refuses them once it is closed, like all others", async () => {
+      await engine.close();
+      for (const key of ["b", "a"]) assert.throws(() => read(key), { name: "RheaError" }, key);
+    });
   });
 });

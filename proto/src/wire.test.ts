@@ -144,6 +144,15 @@ describe("the generated codecs, against those of protobufjs", () => {
           }
   });
 
+  it("refuse unknown groups from the same depth on, in a command and in its entries", () => {
+    const type = schema.lookupType("Command");
+    for (let depth = 98; depth <= 103; depth++) {
+      const groups = Buffer.concat([Buffer.alloc(depth, 15 * 8 + 3), Buffer.alloc(depth, 15 * 8 + 4)]);
+      assertDecodedAlike(type, groups);
+      assertDecodedAlike(type, protobuf.Writer.create().uint32(82).bytes(groups).finish());
+    }
+  });
+
   it("write a double of -0 alike", () => {
     const type = TYPES.find(({ fields }) => "drainedRatio" in fields) ?? assert.fail();
     assertEncodedAlike(type, { drainedRatio: -0 });

@@ -19,10 +19,10 @@ const ENUM = { wire: VARINT, zero: "0", method: "int32" };
 
 /** Undefined for a field that holds a message. */
 function scalarOf(field) {
-  if (field.resolvedType instanceof protobuf.Type) return undefined;
-  const scalar = field.resolvedType === null ? SCALARS[field.type] : ENUM;
-  const isOdd = field.map && (field.keyType !== "string" || field.type !== "string");
-  if (scalar === undefined || isOdd || (field.partOf !== null && !isOptional(field)))
+  const isMessage = field.resolvedType instanceof protobuf.Type;
+  const scalar = field.resolvedType instanceof protobuf.Enum ? ENUM : SCALARS[field.type];
+  const isOddMap = field.map && (field.keyType !== "string" || field.type !== "string");
+  if ((scalar === undefined && !isMessage) || isOddMap || (field.partOf !== null && !isOptional(field)))
     throw new Error(`${field.fullName}: proto/emit-codecs.mjs has no code for this kind of field yet`);
   return scalar;
 }

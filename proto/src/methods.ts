@@ -30,6 +30,13 @@ export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
   decodeResponse(bytes: Uint8Array): ResMessage;
 }
 
+/** Decoding takes time, and up to a hundred times a message's size in memory. */
+function maxRequestBytes(kind: "unary" | "stream", callers: readonly Role[]): number {
+  // What users may ask outside of their stream has two keys at most; an administrator's longest request lists the users.
+  if (kind === "unary" && callers.includes("client")) return 16 << 10;
+  return callers === ADMINS ? 2 << 20 : 16 << 20;
+}
+
 function method<Req, ReqInit, Res, ResInit>(
   path: string,
   kind: "unary" | "stream",
@@ -43,8 +50,7 @@ function method<Req, ReqInit, Res, ResInit>(
     callers,
     // Raft and membership have a port of their own.
     isForPeers: callers === EQUALS || path.startsWith("/rhea.Cli/"),
-    // Decoding takes time, and what users may ask outside of their stream has two keys at most.
-    maxRequestBytes: kind === "unary" && callers.includes("client") ? 16 << 10 : 16 << 20,
+    maxRequestBytes: maxRequestBytes(kind, callers),
     encodeRequest: (message: ReqInit) => toBytes(request, message),
     decodeRequest: (bytes: Uint8Array) => request.decode(bytes),
     encodeResponse: (message: ResInit) => toBytes(response, message),

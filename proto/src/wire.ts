@@ -1,4 +1,4 @@
-/** The reader and writer of the generated codecs: those of protobufjs, with numbers for 64 bits and short ways for what is in every message. */
+/** The reader and writer of the generated codecs: those of protobufjs, with numbers for 64 bits and fast paths for the commonest fields. */
 import protobuf from "protobufjs/minimal.js";
 
 // gRPC brings `long` along, and protobufjs would decode to its objects.
@@ -54,7 +54,7 @@ export class Reader extends protobuf.BufferReader {
     return new View(this.#memory, this.#offset + pos, end - pos);
   }
 
-  /** A number; not exact from 2^53 on. */
+  /** Returns a number, inexact from 2^53 on. The base class declares a Long, and only `never` fits both. */
   override uint64(): never {
     const { buf, len } = this;
     for (let at = this.pos, value = 0, unit = 1; at < len && unit < SHORT_VARINT; unit *= 128) {

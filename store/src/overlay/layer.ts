@@ -3,14 +3,16 @@
 /** The writes of a layer. `undefined` as a value: deleted. */
 export class Layer {
   readonly writes = new Map<string, Buffer | undefined>();
-  /** Bytes of keys and values, an estimate of what the layer holds in memory. */
+  /** Bytes of the keys and values that it holds now. Markers are kept by this count, so what was overwritten must not be in it. */
   bytes = 0;
   #sortedKeys: string[] | undefined;
 
   put(key: string, value: Buffer | undefined): void {
     this.#sortedKeys = undefined;
+    const { size } = this.writes;
+    const replaced = this.writes.get(key);
     this.writes.set(key, value);
-    this.bytes += key.length + (value?.length ?? 0) + 64;
+    this.bytes += (value?.length ?? 0) - (replaced?.length ?? 0) + (this.writes.size > size ? key.length + 64 : 0);
   }
 
   /** Keys in order, made at the first scan that meets this layer. */
@@ -23,7 +25,6 @@ export class Layer {
 /** Joins layers, oldest first, into one that says the same. */
 export function joinLayers(layers: readonly Layer[]): Layer {
   const joined = new Layer();
-  for (const layer of layers) for (const [key, value] of layer.writes) joined.writes.set(key, value);
-  for (const [key, value] of joined.writes) joined.bytes += key.length + (value?.length ?? 0) + 64;
+  for (const layer of layers) for (const [key, value] of layer.writes) joined.put(key, value);
   return joined;
 }

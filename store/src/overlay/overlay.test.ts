@@ -34,6 +34,14 @@ describe("overlay", () => {
     assert.equal(kv.get("d1")?.toString(), "new");
   });
 
+  it("counts a key that is overwritten once: markers are kept by the bytes that reach the engine", async () => {
+    const overlay = await openOverlay(createFakeKv());
+    overlay.put("dhot", Buffer.alloc(1_000));
+    const once = overlay.bytes;
+    for (const value of [Buffer.alloc(5_000), undefined, undefined, Buffer.alloc(1_000)]) overlay.put("dhot", value);
+    assert.equal(overlay.bytes, once);
+  });
+
   it("gathers all turns that came during a batch into the next one", async () => {
     const kv = createFakeKv();
     const overlay = await openOverlay(kv);

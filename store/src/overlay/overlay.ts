@@ -1,6 +1,6 @@
 /**
  * Results first, engine behind: applied writes are visible here at once and go to the engine in the background, one batch at a time, each
- * gathering the turns of a while. The engine's durable state is therefore always a whole prefix of turns.
+ * with the writes of many turns. The engine's durable state is therefore always a whole prefix of turns.
  */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "../kv/engine.js";
@@ -163,7 +163,7 @@ export class Overlay {
     };
   }
 
-  /** Has the next batch begin at the end of this turn, or as soon after as it can. */
+  /** Has the next batch begin at the next {@link Overlay.endTurn}, or as soon after as it can. */
   hurry(): void {
     this.#isDue = true;
   }

@@ -123,7 +123,7 @@ export interface PdMember {
   readonly isVoter: boolean;
   /** The leader has heard of it within seconds. */
   readonly isHealthy: boolean;
-  /** For how long the present leader has not heard it. Absent: an earlier version does not say. */
+  /** Time since the present leader last heard from it. Absent: an earlier version does not say. */
   readonly silentMs?: number;
 }
 

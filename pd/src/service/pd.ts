@@ -156,7 +156,9 @@ class PdMember implements Pd {
     server.unary(m.SetClusterConfig, (request) => this.#answer((pd) => setClusterConfig(pd, request)));
     server.unary(m.Bootstrap, (request) => this.#answer((pd) => bootstrap(pd, request, clock.wallMs())));
     server.unary(m.AllocId, (request) => this.#answer((pd) => allocId(pd, request)));
-    server.unary(m.PutStore, (request) => this.#judge(() => this.#answer((pd) => putStore(pd, request))));
+    server.unary(m.PutStore, (request) =>
+      this.#withConfirmedRefusal(() => this.#answer((pd) => putStore(pd, request))),
+    );
     bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, clusterId, leading));
     server.unary(m.GetRegion, (request) => this.#answer((pd) => getRegion(pd, request)));
     server.unary(m.ScanRegions, (request) => this.#answer((pd) => scanRegions(pd, request)));
@@ -172,18 +174,20 @@ class PdMember implements Pd {
     server.unary(m.ListOperations, (request) => this.#answer((pd) => listOperations(pd, request)));
     server.unary(m.CancelOperation, (request) => this.#answer((pd) => cancelOperation(pd, request)));
     server.unary(m.RebuildRecords, (request) => this.#answerAlways((pd) => rebuildRecords(pd, request)));
-    server.unary(m.AddMember, (request) => this.#judge(() => this.#answerAlways((pd) => addMember(pd, request))));
+    server.unary(m.AddMember, (request) =>
+      this.#withConfirmedRefusal(() => this.#answerAlways((pd) => addMember(pd, request))),
+    );
     server.unary(m.GetMembers, () => this.#answerAlways((pd) => getMembers(pd)));
     server.unary(m.RemoveMember, (request) => this.#answerAlways((pd) => removeMember(pd, request)));
     server.unary(m.TransferPdLeader, (request) => this.#answerAlways((pd) => transferPdLeader(pd, request)));
     server.unary(m.AnnounceMember, (request) => {
       const place = { book, leading: this.#leading, onElder: (address: string) => (this.#elder = address) };
-      return this.#judge(() => announceMember(place, request));
+      return this.#withConfirmedRefusal(() => announceMember(place, request));
     });
   }
 
   /** Refusing an identity ends its process. A leader that was deposed unawares does not know who came and went since, so it checks that it still leads. */
-  async #judge<T>(admit: () => T | Promise<T>): Promise<T> {
+  async #withConfirmedRefusal<T>(admit: () => T | Promise<T>): Promise<T> {
     const { metadata } = this.#options;
     const leading = this.#leading;
     try {

@@ -56,11 +56,11 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   return true;
 }
 
-/** Sends appends to all other peers; with `onlyNews`, an empty one only to those that lack the commit of an urgent entry. */
-export function broadcastAppend(r: Peer, onlyNews = false): void {
+/** Sends appends to all other peers. After a commit, an empty one goes only to peers that have not heard of an urgent entry's. */
+export function broadcastAppend(r: Peer, isForCommit = false): void {
   const sent: Sent = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
   for (const pr of r.tracker.members)
-    if (pr.id !== r.id) maybeSendAppend(r, pr, !onlyNews || pr.sentCommit < r.urgentIndex, sent);
+    if (pr.id !== r.id) maybeSendAppend(r, pr, !isForCommit || pr.sentCommit < r.urgentIndex, sent);
 }
 
 /** Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of them. */

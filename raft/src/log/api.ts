@@ -110,7 +110,7 @@ export interface GroupLog {
   entries(lo: number, hi: number, maxBytes: number): Entry[];
   /** Whether one of the live entries [lo, hi) is a membership change; reads no file. */
   hasConfChange(lo: number, hi: number): boolean;
-  /** Says that entries up to `index` will hardly be read again: they may leave the cache. */
+  /** Says that entries up to `index` are unlikely to be read again: they may leave the cache. */
   release?(index: number): void;
 }
 

@@ -65,7 +65,7 @@ interface Chunk {
 }
 
 /**
- * Bounds the memory of all tails together: keeps the last `maxBytes` that were appended, of whatever group.
+ * Bounds the memory of all tails together: keeps at most the last `maxBytes` that were appended, of whatever group.
  * A window over appends, not a count of what is held: so it stays short when groups are truncated quickly.
  */
 export class EntryCache {

@@ -139,7 +139,7 @@ export interface RaftHostOptions {
    * up, or its disk does not answer, it asks a quorum. The same in all processes of a cluster.
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;
-  /** Called once per turn after all groups have applied: the place to start one engine batch and to send replies. */
+  /** Called once per turn after all groups have applied: the place to send replies, and to see whether an engine batch is due. */
   onTurnApplied?(): void;
   /** May create the group (synchronously; the message is then delivered). */
   onUnknownPeer?(message: UnknownPeerMessage): void;

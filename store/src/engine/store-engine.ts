@@ -32,7 +32,7 @@ import { createRegionHandle, execute } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { listHeldPeers, sumLoads, type HeldPeer, type LoadTotals } from "./summaries.js";
 import type { TurnQueue } from "./turn-queue.js";
-import { Waves } from "./waves.js";
+import { Waves } from "../region/waves.js";
 
 /** What {@link StoreEngineCore} is built from. */
 export interface EngineParts {

@@ -68,11 +68,11 @@ async function refuseOrphanedTables(directory: string): Promise<void> {
 }
 
 /** One buffer for each length of a short key. */
-const LENT = Array.from({ length: 64 }, (_, length) => Buffer.allocUnsafeSlow(length));
+const SCRATCH_KEYS = Array.from({ length: 64 }, (_, length) => Buffer.allocUnsafeSlow(length));
 
 /** The bytes of a key until the next call, for LevelDB's calls that are done with it when they return. */
-function lent(key: string): Buffer {
-  const bytes = LENT[key.length];
+function scratchKey(key: string): Buffer {
+  const bytes = SCRATCH_KEYS[key.length];
   if (bytes === undefined) return fromLatin1(key);
   for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);
   return bytes;
@@ -88,12 +88,12 @@ class LevelBatch implements KvBatch {
 
   put(key: string, value: Uint8Array): void {
     this.keys.push(key);
-    this.chained.put(lent(key), asBuffer(value));
+    this.chained.put(scratchKey(key), asBuffer(value));
   }
 
   delete(key: string): void {
     this.keys.push(key);
-    this.chained.del(lent(key));
+    this.chained.del(scratchKey(key));
   }
 }
 
@@ -115,7 +115,7 @@ class LevelKv implements KvEngine {
   get(key: string): Buffer | undefined {
     const known = this.#rows.get(key);
     if (known !== undefined) return known;
-    const value = this.#read(() => this.#db.getSync(lent(key)));
+    const value = this.#read(() => this.#db.getSync(scratchKey(key)));
     if (value !== undefined && this.#writes === 0) this.#rows.put(key, value);
     return value;
   }

@@ -20,7 +20,7 @@ import { startStore, type RunningStore } from "../process/start-store.js";
 import { createPages } from "../status/pages.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
-import { keepHeapSmall } from "./idle-collector.js";
+import { keepHeapSmall } from "./small-heap.js";
 import { openLevelKv } from "./leveldb-engine.js";
 
 /** A store that was told that its disk is an older image. */

@@ -6,7 +6,7 @@ import { EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rh
 const FIRST_VERSION = 1;
 const LEVELLED_VERSION = 2;
 
-/** Encodes what one region accepted in one turn. `featureLevel`: the level in force, by which every replica judges the entry. */
+/** Encodes what one region accepted for one entry. `featureLevel`: the level in force, by which every replica judges the entry. */
 export function encodeEntry(payload: EntryPayloadInit): Buffer {
   const version = (payload.featureLevel ?? 1) > 1 ? LEVELLED_VERSION : FIRST_VERSION;
   return asBuffer(toBytes(EntryPayload, payload, version));

@@ -1,7 +1,7 @@
-/** From accepted commands to raft entries: one entry per region and turn. */
+/** From accepted commands to raft entries: one entry per region and wave. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
-import type { TurnTask } from "../engine/turn-queue.js";
+import type { WaveTask } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
@@ -25,10 +25,10 @@ const BACKLOG = 16_384;
 const RANGE_WEIGHT = BACKLOG / 4;
 
 /**
- * Commands of one region that wait for the end of the turn. A split or a membership change may be applied before that end: what was checked
+ * Commands of one region that wait for the next wave. A split or a membership change may be applied before it: what was checked
  * for one epoch goes into the log under that epoch and no other, so that every replica can judge it.
  */
-export class ProposalQueue implements TurnTask {
+export class ProposalQueue implements WaveTask {
   readonly #region: RegionView;
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
@@ -50,7 +50,7 @@ export class ProposalQueue implements TurnTask {
     }
     const present = this.#region.descriptor.epoch;
     if (this.#checkedFor !== present) {
-      this.runTurn();
+      this.runWave();
       this.#checkedFor = present;
     }
     const { user = 0 } = pending;
@@ -60,8 +60,8 @@ export class ProposalQueue implements TurnTask {
     if (this.#pending.length === 1) this.#region.context.writeWaves.schedule(this);
   }
 
-  /** Proposes what the turn brought. */
-  runTurn(): void {
+  /** Proposes what has gathered. */
+  runWave(): void {
     const all = this.#pending;
     this.#pending = [];
     if (this.#checkedFor.version !== this.#region.descriptor.epoch.version) {

@@ -1,8 +1,8 @@
-/** Reads of one region: one ReadIndex for all that came in a turn, then range and version are checked again and the state is read. */
+/** Reads of one region: one ReadIndex for all of a wave, then range and version are checked again and the state is read. */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer, eachInSlices } from "../engine/pacer.js";
-import type { TurnTask } from "../engine/turn-queue.js";
+import type { WaveTask } from "./waves.js";
 import type { Epoch, KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
@@ -29,8 +29,8 @@ const SLOW_PAGE_MS = 250;
 /** A multi-get reads no further key after so many bytes: clients then ask for half of the keys at a time. */
 const MAX_MULTI_GET_BYTES = 1 << 20;
 
-/** Reads that wait for the end of the turn. */
-export class ReadQueue implements TurnTask {
+/** Reads that wait for the next wave. */
+export class ReadQueue implements WaveTask {
   readonly #region: RegionView;
   #pending: PendingRead[] = [];
 
@@ -48,8 +48,9 @@ export class ReadQueue implements TurnTask {
     if (this.#pending.length === 1) this.#region.context.readWaves.schedule(this);
   }
 
-  runTurn(): void {
+  runWave(): void {
     const all = this.#pending;
+    if (all.length === 0) return;
     this.#pending = [];
     const wave = this.#region.context.readWaves.beginRound(all.length);
     const fail = (error: unknown): void => {

@@ -297,7 +297,7 @@ export class Region implements RegionView, OverlayParticipant {
     }
   }
 
-  /** Answers all that waits for the end of the turn. */
+  /** Answers all that waits for the next wave. */
   failPending(error: RheaError): void {
     this.proposals.failAll(error);
     this.reads.failAll(error);

@@ -1,7 +1,7 @@
 /** Where the outcome of an operation goes: a client's stream, or a promise of the process's own. */
 import type { RheaError } from "@rhea/common";
 import type { Command, ReadResultInit } from "@rhea/proto";
-import type { Wave } from "../engine/waves.js";
+import type { Wave } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 
 /** Takes outcomes; exactly one call per operation. `id` is the caller's own. */

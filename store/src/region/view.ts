@@ -3,7 +3,7 @@ import type { RheaError } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../engine/api.js";
 import type { RangeHolder } from "../engine/range-index.js";
-import type { Waves } from "../engine/waves.js";
+import type { Waves } from "./waves.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";

@@ -152,7 +152,7 @@ export class SessionTable {
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
-    session.results.set(command.seq, isKept ? textOf(result) : undefined);
+    session.results.set(command.seq, isKept ? resultToLatin1(result) : undefined);
     if (isKept) session.resultBytes += result.length;
     const earned = Math.max(0, credit) + (isKept ? CREDIT.times * result.length : 0);
     session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
@@ -296,7 +296,7 @@ function idOf(clientId: Uint8Array): string {
 }
 
 /** For the few bytes of most results this takes a fraction of the time of a call into Node. */
-function textOf(result: Uint8Array): string {
+function resultToLatin1(result: Uint8Array): string {
   if (result.length > 8) return toLatin1(result);
   const codes: number[] = [];
   for (let i = 0; i < result.length; i++) codes.push(result[i] ?? 0);

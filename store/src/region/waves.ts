@@ -1,14 +1,18 @@
 /**
- * Paces what a busy store hands to raft. A round of raft costs as much as dozens of operations, so while one wave of them is under way, the next one
- * gathers. It waits no longer than the one before is thought to take of the processors: where a slow network or disk makes a round long, or a region is
- * in trouble, waves overlap. A few operations never wait.
+ * Paces what a busy store hands to raft. A round of raft costs as much as dozens of operations, so the next wave gathers while one is under way.
+ * The wait is limited to the estimated CPU time of the wave in flight: waves overlap if the network or a disk is slow, or a region is in trouble.
+ * Nothing waits behind a single round of a few operations.
  */
 import type { Scheduler, TimerHandle } from "@rhea/common";
-import type { TurnTask } from "./turn-queue.js";
 
 const COST_MS = { round: 0.5, operation: 0.05 } as const;
-/** Timers know no shorter wait. */
+/** Timers cannot wait less than 1 ms. */
 const WAIT_MS = { least: 1, most: 10 } as const;
+
+/** Work that is done once per wave. */
+export interface WaveTask {
+  runWave(): void;
+}
 
 /** The rounds that began in one turn. */
 export interface Wave {
@@ -18,7 +22,7 @@ export interface Wave {
 
 export class Waves {
   readonly #scheduler: Scheduler;
-  #tasks = new Set<TurnTask>();
+  #tasks = new Set<WaveTask>();
   #isScheduled = false;
   #wave = this.#newWave();
   /** Of the newest wave. */
@@ -32,7 +36,7 @@ export class Waves {
   }
 
   /** Runs the task with the next wave, once however often it is asked for; at the end of this turn at the earliest. */
-  schedule(task: TurnTask): void {
+  schedule(task: WaveTask): void {
     this.#tasks.add(task);
     if (this.#timer === undefined) this.#runSoon();
   }
@@ -71,7 +75,7 @@ export class Waves {
     this.#isScheduled = false;
     this.#wave = this.#newWave();
     this.#rounds = this.#costMs = 0;
-    for (const task of tasks) task.runTurn();
+    for (const task of tasks) task.runWave();
     if (this.#rounds === 0 || this.#costMs < WAIT_MS.least || this.#isScheduled) return;
     this.#timer = this.#scheduler.setTimer(Math.min(Math.floor(this.#costMs), WAIT_MS.most), () => this.#release());
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { idleCollector } from "./idle-collector.js";
+import { idleCollector } from "./small-heap.js";
 
 describe("the idle collector", () => {
   it("collects when the process has grown and is idle, once more five looks later, and then rests", async () => {

@@ -15,7 +15,7 @@ describe("waves", () => {
     const task = {
       ranAt: [] as number[],
       wave: undefined as Wave | undefined,
-      runTurn: (): void => {
+      runWave: (): void => {
         task.ranAt.push(time.nowMs);
         task.wave = waves.beginRound(operations);
       },
@@ -65,7 +65,7 @@ describe("waves", () => {
   });
 
   it("do not wait for a round that ended in the turn in which it began", async () => {
-    waves.schedule({ runTurn: () => waves.beginRound(500).endRound() });
+    waves.schedule({ runWave: () => waves.beginRound(500).endRound() });
     await time.settle();
     const next = ask(1);
     await time.settle();

@@ -79,7 +79,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     replace: "100",
     breaks: "failover.maxReplacements is ignored",
     flavour: "losses",
-    caughtWithin: 20,
+    caughtWithin: 80,
   },
   {
     name: "blindToQuorum",

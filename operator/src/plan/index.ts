@@ -23,4 +23,4 @@ export type {
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-facts.js";
 export { describeBlocked } from "./conditions.js";
-export { JUST_ASKED_MS } from "./pd-members.js";
+export { JUST_ASKED_MS } from "./member-facts.js";

@@ -1,7 +1,9 @@
-import type { MemberRecord, ProcessState } from "./observed.js";
+import type { MemberRecord, PdView, ProcessState } from "./observed.js";
 
 /** A process may take this long to be heard by PD before it counts as silent. */
 export const START_GRACE_MS = 20_000;
+/** An answer of PD younger than this was asked for at this look, or at the one before. */
+export const JUST_ASKED_MS = 1_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;
 
@@ -33,6 +35,21 @@ export function hostLossOf({ host }: MemberRecord): string | undefined {
 export function failureOf({ process }: MemberRecord, deadAfterMs: number, now: number): string | undefined {
   if (!("failingSinceMs" in process) || now - process.failingSinceMs < deadAfterMs) return undefined;
   return `it has been failing for more than ${seconds(deadAfterMs)}`;
+}
+
+/** Whether a process had certainly ended, or had not begun, when PD was asked. */
+export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number): boolean {
+  switch (process.kind) {
+    case "exited":
+      return process.atMs <= now - ageMs;
+    case "pending":
+      return process.sinceMs <= now - ageMs;
+    case "stopped":
+      return ageMs < JUST_ASKED_MS; // it was seen to be stopped at this look, and PD was asked at this look
+    case "running":
+    case "stopping":
+      return false;
+  }
 }
 
 /** Says in words why a process does not run. */

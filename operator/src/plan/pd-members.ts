@@ -1,12 +1,9 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
 import { isGone, pdQuorum, type JudgedPd } from "./judge-pd.js";
-import { describeEnd, hostLossOf } from "./member-facts.js";
-import type { PdRecord, PdView, ProcessState } from "./observed.js";
+import { JUST_ASKED_MS, describeEnd, hadEnded, hostLossOf } from "./member-facts.js";
+import type { PdRecord, PdView } from "./observed.js";
 import { isVolumeGoing } from "./volumes.js";
-
-/** An answer of PD younger than this was asked for at this look, or at the one before. */
-export const JUST_ASKED_MS = 1_000;
 
 /**
  * Keeps PD at `pd.replicas` members, one change at a time. A member whose disk is lost, or that is lost with its host, is taken out while a quorum
@@ -166,21 +163,6 @@ function shrink({ desired, now }: Context, view: PdView, members: readonly Judge
     proof: `without it ${after.text}`,
     undo: "raise pd.replicas: a new one joins",
   });
-}
-
-/** Whether a process had certainly ended, or had not begun, when PD was asked. */
-function hadEnded(process: ProcessState, { ageMs }: PdView, now: number): boolean {
-  switch (process.kind) {
-    case "exited":
-      return process.atMs <= now - ageMs;
-    case "pending":
-      return process.sinceMs <= now - ageMs;
-    case "stopped":
-      return ageMs < JUST_ASKED_MS; // it was seen to be stopped at this look, and PD was asked at this look
-    case "running":
-    case "stopping":
-      return false;
-  }
 }
 
 /** Takes out members that PD counts and that are nowhere any more: one that joined while it was being deleted. */

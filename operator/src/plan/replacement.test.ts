@@ -45,6 +45,14 @@ describe("plan of replacement", () => {
     assert.deepEqual(seenWith(true), ["remove demo-store-3 from the cluster"]);
   });
 
+  it("deletes a tombstone's data only by a view from after its end: on a wiped volume it may have registered anew", () => {
+    const stores = [record(0), record(1), record(2), record(3, { process: { kind: "stopped" } })];
+    const known = [pdStore(0), pdStore(1), pdStore(2), pdStore(3, { state: "tombstone", regionCount: 0 })];
+    const seenAt = (ageMs: number) =>
+      actionsOf(observed({ nextOrdinal: 4, stores, view: view({ stores: known, ageMs }) }));
+    assert.deepEqual([3_900, 0].map(seenAt), [[], ["delete the data of demo-store-3"]]);
+  });
+
   for (const [what, heartbeatMsAgo, failingMs, isDead] of [
     ["both are over the limit", 300_000, 300_000, true],
     ["PD heard it a little later", 299_800, 300_000, false],

@@ -1,6 +1,6 @@
 import { NOTHING, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
-import { hostLossOf, seconds } from "./member-facts.js";
+import { hadEnded, hostLossOf, seconds } from "./member-facts.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
 import { REPORT_FRESH_MS, isFresh, quorumOf } from "./region-quorum.js";
 import { compareOrders, isRegistered, type RegisteredStore } from "./victim.js";
@@ -29,7 +29,9 @@ export function planReplacement(context: Context): PlanPart {
         reason: `dead (${verdict.kind === "dead" ? verdict.why : ""}), and not replaced: failover.maxReplacements is ${context.desired.maxReplacements}`,
       })),
     },
-    ...context.stores.filter(({ verdict }) => verdict.kind === "removed").map(deleteRemoved),
+    ...context.stores
+      .filter(({ verdict }) => verdict.kind === "removed")
+      .map((store) => deleteRemoved(store, view, context.now)),
   );
 }
 
@@ -223,10 +225,11 @@ export function keepUnknown({ record, pd }: JudgedStore): PlanPart {
   return { actions: [], blocked: [{ object: name, reason }] };
 }
 
-function deleteRemoved({ record, pd }: JudgedStore): PlanPart {
+/** On a wiped volume a tombstone's process registers as a new store, so only an answer of PD from after its end counts. */
+function deleteRemoved({ record, pd }: JudgedStore, view: PdView, now: number): PlanPart {
   const { process } = record;
-  if (process.kind === "running") return NOTHING;
-  if (process.kind === "stopping" && hostLossOf(record) === undefined) return NOTHING; // on a lost host it would stop for ever
+  const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined; // on a lost host it would stop for ever
+  if (!isStuck && !hadEnded(process, view, now)) return NOTHING;
   return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }
 

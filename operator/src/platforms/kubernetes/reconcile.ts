@@ -69,6 +69,7 @@ export async function reconcileCluster(
   const decided = plan(observed, objects.desired, times.nowMs);
   if (decided.mode === "Reconcile" && (await findHiddenClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };
+  if (await isSuspendOutdated(deps, objects, decided, object)) return { requeueAfterMs: BUSY_MS };
   const pass: Pass = { deps, memory, times, objects, observed, plan: decided, writer };
   let outcome: Outcome;
   try {
@@ -81,6 +82,18 @@ export async function reconcileCluster(
   const isSettled =
     decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
+}
+
+/** A watch can be silent for minutes. Other actions keep the cluster serving, but `suspend` does not, so the API server must confirm it. */
+async function isSuspendOutdated(
+  { kube }: PlatformDeps,
+  { desired, identity: { namespace, name } }: ClusterObjects,
+  { mode, actions }: Pass["plan"],
+  cached: RheaClusterObject,
+): Promise<boolean> {
+  if (!desired.suspend || mode !== "Reconcile" || actions.length === 0) return false;
+  const live = await kube.find(CLUSTERS, { namespace, name });
+  return live?.metadata?.generation !== cached.metadata?.generation;
 }
 
 /** The writer of what is kept before the actions, whose time begins now. */

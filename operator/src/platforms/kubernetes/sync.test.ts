@@ -196,6 +196,16 @@ describe("objects that follow from the spec", () => {
     assert.ok(fixture.writes.includes("delete pods demo-store-0"));
   });
 
+  it("stop nothing for a `suspend` that only the cache still has", async () => {
+    const fixture = await makeWithStore({ tls: { enabled: false }, suspend: true });
+    const find = async (...[resource, key]: Parameters<KubeClient["find"]>) => {
+      const object = await fixture.kube.find(resource, key);
+      return resource.plural === "rheaclusters" ? { ...object, metadata: { generation: 99 } } : object;
+    };
+    await pass(fixture, { ...fixture.kube, find } as KubeClient);
+    assert.ok(!fixture.writes.includes("delete pods demo-store-0"));
+  });
+
   it("know every ordinal before leaders are moved off a store for a restart, but not for a node that is drained", async () => {
     for (const isCordoned of [false, true]) {
       const fixture = await makeServing();

@@ -13,6 +13,8 @@ import type { World } from "./world.js";
  * it must know at once.
  */
 const KNOWLEDGE_MS = 45_000;
+/** The same for what PD itself knows: its answers may be 5 s old, and a call takes its time. PD refuses such a removal, and such a drain waits for room. */
+const VIEW_MS = 10_000;
 
 export class Invariants {
   readonly #world: World;
@@ -22,6 +24,9 @@ export class Invariants {
   readonly #sinceMs = new Map<string, number>();
   /** The processes that the operator has stopped, by name, until another one of that name serves. */
   readonly #stopped = new Map<string, Serving>();
+  /** When each store was last up in PD's records, and since when those have each peer; by id. */
+  readonly #upMs = new Map<number, number>();
+  readonly #peerSinceMs = new Map<number, number>();
   /** Specs that were replaced, and when. */
   readonly #earlierSpecs: { readonly spec: RheaClusterSpec; readonly untilMs: number }[] = [];
 
@@ -78,6 +83,18 @@ export class Invariants {
       if (this.#stopped.get(serving.name) !== serving) this.#stopped.delete(serving.name);
     }
     for (const name of this.#sinceMs.keys()) if (!alive.some((each) => each.name === name)) this.#sinceMs.delete(name);
+    for (const { storeId, lifecycle } of census.stores) if (lifecycle === "up") this.#upMs.set(storeId, queue.nowMs);
+    for (const { peerId } of this.#regions.flatMap(({ peers }) => peers))
+      if (!this.#peerSinceMs.has(peerId)) this.#peerSinceMs.set(peerId, queue.nowMs);
+  }
+
+  /** As PD's leader has them. */
+  get #regions() {
+    return this.#world.census.leader?.cluster.regions.scan("", "", Infinity) ?? [];
+  }
+
+  #isNews(atMs = -Infinity): boolean {
+    return this.#world.queue.nowMs - atMs <= VIEW_MS;
   }
 
   /** Whether the operator may take a member for alive. */
@@ -162,12 +179,17 @@ export class Invariants {
     const others = stores.filter((store) => store.name !== name && store.lifecycle === "up");
     switch (method) {
       case "drainStore": {
-        const left = others.filter((store) => this.#seemsAlive(store.name)).length;
+        const justDrained = census.allStores.filter(
+          ({ storeId, drainOrigin }) =>
+            storeId !== subject && drainOrigin === "user" && this.#isNews(this.#upMs.get(storeId)),
+        );
+        const left = [...new Set([...others, ...justDrained])].filter((store) => this.#seemsAlive(store.name)).length;
         return left < (spec.regions?.replicas ?? 3) ? `drains ${name}, which leaves ${left} stores` : undefined;
       }
       case "removeStore": {
-        const regions = leader?.cluster.regions.scan("", "", Infinity) ?? [];
-        const held = regions.find(({ peers }) => peers.some(({ storeId }) => storeId === subject));
+        const held = this.#regions.find(({ peers }) =>
+          peers.some(({ storeId, peerId }) => storeId === subject && !this.#isNews(this.#peerSinceMs.get(peerId))),
+        );
         return held && `gives up ${name}, which has a peer of region ${held.regionId}`;
       }
       case "evictLeaders":

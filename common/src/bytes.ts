@@ -18,11 +18,6 @@ export function fromLatin1(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-/** Compares as unsigned bytes: negative, 0 or positive. */
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  return Buffer.compare(a, b);
-}
-
 /** Whether key (Latin-1) lies in [start, end); an empty end is the end of the keyspace. */
 export function isInRange(key: string, start: string, end: string): boolean {
   return key >= start && (end === "" || key < end);

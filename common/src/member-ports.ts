@@ -11,6 +11,11 @@ const GUARDED_LEVEL = 3;
 
 /** The keys of configuration that stores and PD have alike. */
 export const MEMBER_CONFIG = {
+  advertiseAddress: {
+    type: "string",
+    format: "address",
+    doc: "host:port to advertise; default: the listen address",
+  },
   raftAddress: {
     type: "string",
     format: "address",

@@ -21,11 +21,6 @@ export const PD_CONFIG = {
     format: "address",
     doc: "host:port to listen on; port 0 picks a free one",
   },
-  advertiseAddress: {
-    type: "string",
-    format: "address",
-    doc: "host:port to advertise; default: the listen address",
-  },
   statusAddress: {
     type: "string",
     default: "127.0.0.1:7401",

@@ -2,7 +2,7 @@
  * The newest life of every other process that this one has met, on disk: an older image of a disk is known by it even where everybody has
  * restarted. docs/design/0009-lives.md says what rests on it.
  */
-import { RheaError, compareBytes, readWholeFile, replaceFile, type Disk } from "@rhea/common";
+import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
 import { sealJson, unsealJson } from "./sealed-json.js";
 
@@ -140,7 +140,9 @@ export class LifeBook {
   /** Whether no newer life of a store was met than this one, which was. */
   isNewest(storeId: number, { incarnation, bootNonce }: Life): boolean {
     const known = this.#newest.get(storeId);
-    return known === undefined || (known.incarnation === incarnation && compareBytes(known.bootNonce, bootNonce) === 0);
+    return (
+      known === undefined || (known.incarnation === incarnation && Buffer.compare(known.bootNonce, bootNonce) === 0)
+    );
   }
 
   /** Resolves when the newest life of a store is durable; undefined if it is. Stays open if the disk fails. */

@@ -1,5 +1,5 @@
 /** Where the stores are, as PD said last; kept on disk so that a restart with PD down finds its peers. */
-import { compareBytes, type Disk, type Logger } from "@rhea/common";
+import { type Disk, type Logger } from "@rhea/common";
 import { Store, StoreState, type StoreInit } from "@rhea/proto";
 import { SavedWord } from "./saved-word.js";
 
@@ -62,7 +62,7 @@ export class AddressBook {
   hear(stores: readonly Store[]): void {
     const known = stores.flatMap(({ storeId, uuid, address, raftAddress, statusAddress }) => {
       const before = this.#stores.get(storeId);
-      const isKnown = before !== undefined && compareBytes(before.uuid, uuid) === 0;
+      const isKnown = before !== undefined && Buffer.compare(before.uuid, uuid) === 0;
       return isKnown ? [{ ...before, address, raftAddress, statusAddress }] : [];
     });
     for (const store of stores) if (!this.#stores.has(store.storeId)) this.#rumours.set(store.storeId, store);

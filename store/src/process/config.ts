@@ -26,11 +26,6 @@ export const STORE_CONFIG = {
     format: "address",
     doc: "host:port to listen on for clients; port 0 picks a free one",
   },
-  advertiseAddress: {
-    type: "string",
-    format: "address",
-    doc: "host:port to advertise; default: the listen address",
-  },
   statusAddress: {
     type: "string",
     default: "127.0.0.1:7411",

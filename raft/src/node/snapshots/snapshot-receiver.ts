@@ -1,7 +1,6 @@
 /** Receives snapshots into staging: every chunk checked, every file synced, then handed to the group, which makes the install durable. */
 import { createHash } from "node:crypto";
 import {
-  compareBytes,
   crc32,
   RheaError,
   type DiskFile,
@@ -214,7 +213,7 @@ class Reception {
   async seal(totalHash: Uint8Array): Promise<InstalledSnapshot> {
     const { staging, name, saved, sizes } = this.#parts;
     const isComplete = sizes.every((size, i) => size === this.#written[i]);
-    if (!isComplete || compareBytes(this.#hash.digest(), totalHash) !== 0) {
+    if (!isComplete || Buffer.compare(this.#hash.digest(), totalHash) !== 0) {
       throw new RheaError("CORRUPTION", `a snapshot of ${this.#total} bytes is incomplete or damaged`);
     }
     for (const file of this.#files) {

@@ -1,4 +1,4 @@
-import { NOTHING, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
+import { NOTHING, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
 import { hadEnded, hostLossOf, seconds } from "./member-facts.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
@@ -17,18 +17,15 @@ export function planReplacement(context: Context): PlanPart {
   const { view } = context;
   if (view === undefined) return NOTHING;
   const { taken, left } = deadStores(context);
+  const limit = `and not replaced: failover.maxReplacements is ${context.desired.maxReplacements}`;
   return joinParts(
     // Also of those that wait for their turn: a restarted store waits for their word until PD has them as lost.
     ...[...taken, ...(context.desired.maxReplacements === 0 ? [] : left)].map((store) => reportLoss(store)),
     replacePeers(context, view, taken),
     ...taken.map((store) => retire(store, context, view)),
-    {
-      actions: [],
-      blocked: left.map(({ record, verdict }) => ({
-        object: record.name,
-        reason: `dead (${verdict.kind === "dead" ? verdict.why : ""}), and not replaced: failover.maxReplacements is ${context.desired.maxReplacements}`,
-      })),
-    },
+    ...left.map(({ record, verdict }) =>
+      blocked(record.name, `dead (${"why" in verdict ? verdict.why : ""}), ${limit}`),
+    ),
     ...context.stores
       .filter(({ verdict }) => verdict.kind === "removed")
       .map((store) => deleteRemoved(store, view, context.now)),
@@ -74,24 +71,19 @@ function holdsNothing({ pd }: JudgedStore): boolean {
 
 function reportLoss({ record, pd, verdict }: JudgedStore): PlanPart {
   if (verdict.kind !== "dead" || !verdict.isDiskLost || pd === undefined || pd.diskLost) return NOTHING;
-  return {
-    actions: [
-      {
-        kind: "reportDiskLost",
-        name: record.name,
-        storeId: pd.storeId,
-        reason: verdict.why,
-        proof: "a store without its identity has lost its votes and must never serve under this id again",
-        undo: "none: the id is never reused",
-      },
-    ],
-    blocked: [],
-  };
+  return act({
+    kind: "reportDiskLost",
+    name: record.name,
+    storeId: pd.storeId,
+    reason: verdict.why,
+    proof: "a store without its identity has lost its votes and must never serve under this id again",
+    undo: "none: the id is never reused",
+  });
 }
 
 function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore[]): PlanPart {
   const actions: Action[] = [];
-  const blocked: Blocked[] = [];
+  const held: Blocked[] = [];
   const fromIds = new Map(dead.flatMap(({ pd, record }) => (pd === undefined ? [] : [[pd.storeId, record.name]])));
   const running = view.operations.filter(({ isRunning }) => isRunning);
   let budget = context.desired.operationLimit - running.filter(isReplacement).length;
@@ -105,13 +97,13 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
     const fromName = fromIds.get(lost.storeId) ?? "";
     const unsafe = refuse(context, view, region);
     if (unsafe !== undefined) {
-      blocked.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
+      held.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
       continue;
     }
     const target = targetFor(context, region, planned);
     if (target === undefined) {
       const live = context.stores.filter(({ verdict }) => verdict.kind === "live").length;
-      blocked.push({
+      held.push({
         object,
         reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it`,
       });
@@ -132,7 +124,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
       undo: "cancel the operation; a peer that was added is removed as surplus",
     });
   }
-  return { actions, blocked };
+  return { actions, blocked: held };
 }
 
 function recentlyFailed(view: PdView, { regionId }: PdRegion): boolean {
@@ -200,20 +192,15 @@ function retire(store: JudgedStore, context: Context, view: PdView): PlanPart {
   if (verdict.isDiskLost && !pd.diskLost) return NOTHING;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
   if (left > 0 || pd.regionCount > 0) return NOTHING;
-  return {
-    actions: [
-      {
-        kind: "removeStore",
-        name: record.name,
-        storeId: pd.storeId,
-        force: true,
-        reason: `dead: ${verdict.why}`,
-        proof: `0 of ${view.regions.length} regions have a peer on it`,
-        undo: "none: it has been replaced",
-      },
-    ],
-    blocked: [],
-  };
+  return act({
+    kind: "removeStore",
+    name: record.name,
+    storeId: pd.storeId,
+    force: true,
+    reason: `dead: ${verdict.why}`,
+    proof: `0 of ${view.regions.length} regions have a peer on it`,
+    undo: "none: it has been replaced",
+  });
 }
 
 /** Says what to do with a store that PD does not know, and whose disk may hold data all the same: it was restored, perhaps. */
@@ -222,7 +209,7 @@ export function keepUnknown({ record, pd }: JudgedStore): PlanPart {
   if (pd !== undefined || initialised || isMadeEmpty === true || directory === "missing") return NOTHING;
   const reason =
     "the placement driver does not know it, and its volume was not created by the operator, so it may hold data: let it start, or delete its volume yourself";
-  return { actions: [], blocked: [{ object: name, reason }] };
+  return blocked(name, reason);
 }
 
 /** On a wiped volume a tombstone's process registers as a new store, so only an answer of PD from after its end counts. */
@@ -235,5 +222,5 @@ function deleteRemoved({ record, pd }: JudgedStore, view: PdView, now: number): 
 
 /** The deletion of a store's data. */
 export function deletion(name: string, reason: string, proof: string): PlanPart {
-  return { actions: [{ kind: "deleteStore", name, reason, proof, undo: "none" }], blocked: [] };
+  return act({ kind: "deleteStore", name, reason, proof, undo: "none" });
 }

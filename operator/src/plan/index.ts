@@ -23,4 +23,5 @@ export type {
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-facts.js";
 export { describeBlocked } from "./conditions.js";
+export { hasLeft } from "./judge.js";
 export { JUST_ASKED_MS } from "./member-facts.js";

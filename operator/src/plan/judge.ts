@@ -143,6 +143,11 @@ export function neverRegistered({ record, pd }: JudgedStore, { view, now }: Cont
   return process.kind === "pending" && process.sinceMs <= now - view.ageMs;
 }
 
+/** Whether the store of this name has left. A tombstone alone does not say so: on a wiped volume its process may have registered anew. */
+export function hasLeft(view: PdView | undefined, name: string): boolean {
+  return view !== undefined && pdStoreOf(view, name)?.state === "tombstone";
+}
+
 /** PD's entry for a name: of several, the one that is not a tombstone, else the newest. */
 function pdStoreOf(view: PdView, name: string): PdStore | undefined {
   const named = view.stores.filter((store) => store.name === name);

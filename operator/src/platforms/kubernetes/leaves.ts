@@ -1,6 +1,6 @@
 import { callerUri } from "@rhea/common";
 import type { WantedLeaf } from "../../certificates/index.js";
-import type { Action, Observed } from "../../plan/index.js";
+import { hasLeft, type Action, type Observed } from "../../plan/index.js";
 import {
   clientSecretName,
   memberHost,
@@ -26,7 +26,7 @@ export function wantedLeaves(
   hasSecret: (name: string) => boolean,
 ): readonly WantedLeaf[] {
   const gone = new Set([
-    ...(view?.stores ?? []).filter(({ state }) => state === "tombstone").map(({ name }) => name),
+    ...stores.map(({ name }) => name).filter((name) => hasLeft(view, name)),
     ...actions.flatMap((action) => (action.kind === "deletePd" || action.kind === "deleteStore" ? [action.name] : [])),
   ]);
   const added = (kind: Action["kind"]) =>

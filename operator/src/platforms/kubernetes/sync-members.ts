@@ -1,7 +1,7 @@
 /** Keeps what belongs to single members: records, labels, owners and sizes of volumes. Writes only what differs. */
 import { quantityBytes } from "../../api/quantity.js";
 import { RESOURCES, type PersistentVolumeClaim, type StorageClass } from "../../kube/index.js";
-import type { Blocked, MemberRecord, Observed } from "../../plan/index.js";
+import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
   INITIALISED_ANNOTATION,
   INITIAL_STATE_ANNOTATION,
@@ -40,9 +40,8 @@ export async function syncMembers(
   for (const component of ["pd", "store"] as const) {
     const records = component === "pd" ? observed.pds : observed.stores;
     for (const { name, ordinal, initialised } of records) {
-      const isRemoved = observed.view?.stores.some((store) => store.name === name && store.state === "tombstone");
       const record = buildRheaStore(objects.identity, name, ordinal);
-      if (component === "store" && isRemoved !== true)
+      if (component === "store" && !hasLeft(observed.view, name))
         others.push(...(await attempt(name, () => keep(caches.rheastores.store, STORES, record, writer))));
       others.push(...(await attempt(name, () => syncPod(objects, component, { name, initialised }, writer))));
       for (const { volume, demand } of volumesOf(objects, component, name)) {

@@ -11,11 +11,12 @@ import {
   type Resource,
 } from "../../kube/index.js";
 import type { Observed, StoreRecord } from "../../plan/index.js";
-import { pdStore, record } from "../../plan/testing/plan-fixture.js";
+import { pdStore, record, view as pdView } from "../../plan/testing/plan-fixture.js";
 import { Expectations } from "../../runtime/index.js";
 import { INTENT_ANNOTATION, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
+import { wantedLeaves } from "./leaves.js";
 import { findHiddenClaims } from "./missing-claims.js";
 import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { reconcileCluster } from "./reconcile.js";
@@ -399,6 +400,16 @@ describe("objects of members", () => {
     assert.deepEqual([sizeOf(fixture, "demo-store-0"), sizeOf(fixture, "demo-store-1")], ["10Gi", "20Gi"]);
     const blocked = status?.blocked?.map(({ object, reason }) => `${object}: ${reason}`);
     assert.ok(blocked?.includes("demo-store-0: KUBE_FORBIDDEN: exceeded quota"), blocked?.join("\n"));
+  });
+
+  it("keep record and certificate for a store that has registered anew under its tombstone's name", async () => {
+    const [fixture, tombstone] = [makeFixture(), pdStore(0, { state: "tombstone", storeId: 1 })];
+    for (const stores of [[tombstone], [tombstone, pdStore(0)]]) {
+      const seen = observed({ stores: [record(0)], view: pdView({ stores }) });
+      await syncMembers(fixture.caches, fixture.objects(), seen, fixture.writer);
+      const hasLeaf = wantedLeaves(fixture.objects(), seen, [], () => false).some(({ name }) => /store-0/.test(name));
+      assert.deepEqual([fixture.get(STORES, "demo-store-0") !== undefined, hasLeaf], Array(2).fill(stores.length > 1));
+    }
   });
 
   it("are not lost because somebody took the labels off a volume", async () => {

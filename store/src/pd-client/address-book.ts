@@ -1,5 +1,5 @@
 /** Where the stores are, as PD said last; kept on disk so that a restart with PD down finds its peers. */
-import { type Disk, type Logger } from "@rhea/common";
+import type { Disk, Logger } from "@rhea/common";
 import { Store, StoreState, type StoreInit } from "@rhea/proto";
 import { SavedWord } from "./saved-word.js";
 

@@ -76,7 +76,7 @@ export class Waves {
     this.#wave = this.#newWave();
     this.#rounds = this.#costMs = 0;
     for (const task of tasks) task.runWave();
-    if (this.#rounds === 0 || this.#costMs < WAIT_MS.least || this.#isScheduled) return;
+    if (this.#rounds === 0 || this.#costMs < WAIT_MS.least || this.#tasks.size > 0) return;
     this.#timer = this.#scheduler.setTimer(Math.min(Math.floor(this.#costMs), WAIT_MS.most), () => this.#release());
   }
 }

@@ -8,9 +8,21 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** One list of char codes for each length at which they make a string faster than a call into Node. */
+const CODES = Array.from({ length: 48 }, (_, length) => Array.from({ length }, () => 0));
+
 /** Turns bytes into a Latin-1 string: one char per byte, `<` on the strings equals unsigned byte order. */
 export function toLatin1(bytes: Uint8Array): string {
-  return asBuffer(bytes).toString("latin1");
+  return prefixedLatin1("", bytes);
+}
+
+/** `prefix + toLatin1(bytes)`, in one piece where it is short: a Map would first have to copy a joined string. */
+export function prefixedLatin1(prefix: string, bytes: Uint8Array): string {
+  const codes = CODES[prefix.length + bytes.length];
+  if (codes === undefined) return prefix + asBuffer(bytes).toString("latin1");
+  for (let i = 0; i < prefix.length; i++) codes[i] = prefix.charCodeAt(i);
+  for (let i = 0; i < bytes.length; i++) codes[prefix.length + i] = bytes[i] ?? 0;
+  return String.fromCharCode(...codes);
 }
 
 /** Turns a Latin-1 string back into bytes. */

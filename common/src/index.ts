@@ -14,7 +14,7 @@ export {
   isUnknownCall,
 } from "./errors.js";
 export type { ErrorCode, ErrorDetails, RegionDetail } from "./errors.js";
-export { EMPTY_BYTES, asBuffer, assertSafeUint, fromLatin1, isInRange, toLatin1 } from "./bytes.js";
+export { EMPTY_BYTES, asBuffer, assertSafeUint, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "./bytes.js";
 export { crc32, crc32OfLatin1 } from "./crc32.js";
 export { SAME_ROLE, callerUri, requireOwnName } from "./caller.js";
 export type { Caller } from "./caller.js";

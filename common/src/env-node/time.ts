@@ -1,5 +1,6 @@
 /** Time, timers and randomness of Node. */
 import { randomBytes, randomInt } from "node:crypto";
+import { performance } from "node:perf_hooks";
 import type { Clock, Rng, Scheduler } from "../env.js";
 
 /** The process's clock. */

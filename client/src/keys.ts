@@ -20,8 +20,20 @@ export function ownBytes<T>(input: T): T | Buffer {
   return input instanceof Uint8Array ? Buffer.from(input) : input;
 }
 
+/** Up to this length a loop encodes faster than a call into Node. */
+const SHORT_TEXT = 48;
+
+/** Undefined for other text. */
+function asciiBytes(text: string): Buffer | undefined {
+  const bytes = Buffer.allocUnsafe(text.length);
+  for (let i = 0; i < text.length; i++) if ((bytes[i] = text.charCodeAt(i)) > 127) return undefined;
+  return bytes;
+}
+
 function toBytes(input: Key | Value, what: string): Buffer {
   if (typeof input === "string") {
+    const ascii = input.length <= SHORT_TEXT ? asciiBytes(input) : undefined;
+    if (ascii !== undefined) return ascii;
     // Halves of surrogate pairs would all become U+FFFD: different strings, the same bytes.
     if (input.isWellFormed()) return Buffer.from(input);
     throw new RheaError("INVALID_ARGUMENT", `${what}: half of a surrogate pair, which UTF-8 cannot encode: pass bytes`);

@@ -1,5 +1,5 @@
 /** Calls on one key. Each costs one promise: no timer, no closure beyond the seal, nothing awaited in between. */
-import { RheaError } from "@rhea/common";
+import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions, ReadOptions } from "../options.js";
@@ -101,7 +101,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
         expect: expect === undefined ? undefined : encodeValue(expect, "expect"),
         step,
       };
-      const routeKey = bytes.toString("latin1");
+      const routeKey = toLatin1(bytes);
       submit(kit, new Operation({ name, routeKey, seal, context, decode, resolve, reject }), options);
     });
 
@@ -114,7 +114,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
   ): Promise<T> =>
     new Promise((resolve, reject) => {
       const bytes = encodeKey(key);
-      const routeKey = bytes.toString("latin1");
+      const routeKey = toLatin1(bytes);
       const stale = options?.readOnlySafe === false;
       const request = { kind, key: bytes, stale };
       submit(kit, new Operation({ name, routeKey, read: request, isStale: stale, decode, resolve, reject }), options);

@@ -85,6 +85,8 @@ export class Operation {
   readonly reject: (error: RheaError) => void;
 
   state: OperationState = "idle";
+  /** Names it while the sender has it. */
+  serial = 0;
   /** An encoded Command, encoded once: all attempts send the same bytes. */
   command: Uint8Array | undefined = undefined;
   identity: WriteIdentity | undefined = undefined;

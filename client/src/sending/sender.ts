@@ -12,6 +12,7 @@ import type { Router } from "../routing/router.js";
 import { toRoute, type Route } from "../routing/route.js";
 import type { Carrier, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
+import { PassingMap } from "./passing-map.js";
 import { Sessions } from "./session.js";
 import { StoreConnection, type ConnectionStats } from "./store-connection.js";
 import { describeFailure, noteFailure } from "./trail.js";
@@ -50,7 +51,9 @@ export class Sender {
   readonly #cluster: KnownCluster;
   readonly #connections = new Map<number, StoreConnection>();
   readonly #past: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
-  readonly #outstanding = new Set<Operation>();
+  /** By {@link Operation.serial}. */
+  readonly #outstanding = new PassingMap<number, Operation>();
+  #serials = 0;
   readonly #searches = new LeaderSearches({
     submit: (search) => {
       if (this.#closedWith === undefined) this.#start(search);
@@ -97,7 +100,7 @@ export class Sender {
     operation.timeoutMs = timeoutMs;
     operation.deadlineMs = now + timeoutMs;
     if (signal !== undefined) this.#watch(operation, signal);
-    this.#start(operation);
+    this.#start(operation, now);
   }
 
   /**
@@ -147,7 +150,7 @@ export class Sender {
     if (this.#closedWith !== undefined) return;
     this.#closedWith = new RheaError("SHUTTING_DOWN", "the client was closed");
     this.#timer?.cancel();
-    for (const operation of [...this.#outstanding]) {
+    for (const operation of this.#outstanding.values()) {
       this.#detach(operation);
       this.#reject(operation, describeFailure(operation, "SHUTTING_DOWN", "the client was closed"));
     }
@@ -164,11 +167,11 @@ export class Sender {
     signal.addEventListener("abort", operation.onAbort, { once: true });
   }
 
-  #start(operation: Operation): void {
+  #start(operation: Operation, now?: number): void {
     operation.attemptTimeoutMs = this.#options.attemptTimeoutMs;
-    this.#outstanding.add(operation);
+    this.#outstanding.set((operation.serial = ++this.#serials), operation);
     this.#arm();
-    this.#attempt(operation);
+    this.#attempt(operation, now);
   }
 
   #arm(): void {
@@ -190,7 +193,9 @@ export class Sender {
       this.#armFor(1);
       return;
     }
-    for (const operation of this.#outstanding) {
+    for (const operation of this.#outstanding.values()) {
+      // One before it may have ended it.
+      if (this.#outstanding.get(operation.serial) !== operation) continue;
       if (now >= operation.deadlineMs) this.#expire(operation, now);
       else if (operation.state === "waiting") {
         if (now >= operation.wakeAtMs) this.#wake(operation);
@@ -259,7 +264,7 @@ export class Sender {
     const answeredFor = search.route?.regionId ?? regionId;
     const isSame = this.#router.leaderOf(answeredFor) === silent.storeId;
     if (isSame && answeredFor !== regionId) return;
-    for (const operation of [...this.#outstanding]) {
+    for (const operation of this.#outstanding.values()) {
       if (operation.connection !== silent || operation.route?.regionId !== regionId || operation.isStale) continue;
       if (isSame && !(operation.isWrite && operation.state === "sent" && operation.sentAtMs < search.startedMs))
         continue;
@@ -283,7 +288,7 @@ export class Sender {
     operation.connection?.abandon(operation);
   }
 
-  #attempt(operation: Operation): void {
+  #attempt(operation: Operation, now = this.#env.clock.monotonicMs()): void {
     const route = this.#router.get(operation.routeKey);
     if (route === undefined) {
       this.#lookUp(operation);
@@ -299,8 +304,7 @@ export class Sender {
     }
     if (operation.command === undefined && operation.seal !== undefined && !this.#seal(operation, operation.seal))
       return;
-    const connection = this.#choose(operation, route);
-    const now = this.#env.clock.monotonicMs();
+    const connection = this.#choose(operation, route, now);
     if (connection === undefined || now < connection.restsUntilMs) {
       // Nobody who can be reached leads it. It may be somewhere else by now: ask, and go on trying here.
       this.#router.refresh(operation.routeKey, route);
@@ -309,7 +313,7 @@ export class Sender {
       return;
     }
     if (operation.attempts++ > 0) this.#retries++;
-    connection.enqueue(operation);
+    connection.enqueue(operation, now);
   }
 
   #seal(operation: Operation, seal: (operation: Operation) => void): boolean {
@@ -341,7 +345,7 @@ export class Sender {
   }
 
   #handBack(operation: Operation, span: NonNullable<Operation["span"]>): void {
-    this.#outstanding.delete(operation);
+    this.#outstanding.delete(operation.serial);
     this.#unwatch(operation);
     operation.state = "idle";
     span.divide(operation);
@@ -351,8 +355,7 @@ export class Sender {
    * Picks the store for an attempt: a fresh hint; the known leader; any voter that has not failed in this round; what is left. A store that
    * hangs costs a whole attempt, so it is asked only when nobody else could be.
    */
-  #choose(operation: Operation, route: Route): StoreConnection | undefined {
-    const now = this.#env.clock.monotonicMs();
+  #choose(operation: Operation, route: Route, now: number): StoreConnection | undefined {
     const { tried, hint } = operation;
     operation.hint = 0;
     const hinted = hint === 0 ? undefined : this.#usable(operation, hint);
@@ -539,7 +542,7 @@ export class Sender {
   }
 
   #settle(operation: Operation): void {
-    this.#outstanding.delete(operation);
+    this.#outstanding.delete(operation.serial);
     operation.state = "done";
     this.#unwatch(operation);
     const { identity } = operation;

@@ -22,6 +22,7 @@ import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
 import type { Carrier, Operation } from "./operation.js";
+import { PassingMap } from "./passing-map.js";
 
 /** The protocol that this client speaks on the stream. */
 const PROTOCOL_VERSION = 1;
@@ -96,7 +97,7 @@ export class StoreConnection implements Carrier {
   #queue: Operation[] = [];
   /** The request id under which each queued operation joined: an operation that left meanwhile has another one. */
   #queuedIds: number[] = [];
-  readonly #inflight = new Map<number, Operation>();
+  #inflight = new PassingMap<number, Operation>();
   /** When a sign of life was asked for that has not come yet; undefined: none is owed. */
   #pingedMs: number | undefined;
   #atPing = NO_TRAFFIC;
@@ -122,11 +123,11 @@ export class StoreConnection implements Carrier {
   }
 
   /** Queues one attempt; it leaves at the end of the turn. */
-  enqueue(operation: Operation): void {
+  enqueue(operation: Operation, now: number): void {
     operation.connection = this;
     operation.requestId = this.#nextId++;
     operation.state = "queued";
-    operation.sentAtMs = this.#options.clock.monotonicMs();
+    operation.sentAtMs = now;
     operation.checkAtMs = operation.sentAtMs + operation.attemptTimeoutMs / 2;
     this.#queue.push(operation);
     this.#queuedIds.push(operation.requestId);
@@ -209,8 +210,8 @@ export class StoreConnection implements Carrier {
   }
 
   #loseAll(error: RheaError): void {
-    const lost = [...this.#inflight.values()];
-    this.#inflight.clear();
+    const lost = this.#inflight.values();
+    this.#inflight = new PassingMap();
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);
     for (const operation of queued) this.#lose(operation, error, false);

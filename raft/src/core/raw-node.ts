@@ -230,7 +230,7 @@ export class RawNode {
     const hardState: HardState = { term: r.term, vote: r.vote, commit: r.log.committed };
     const previous = this.#previousHardState;
     const entries = unstable.nextEntries();
-    const base: Omit<Ready, "messages"> = {
+    const ready = {
       softState: this.#hasNewSoftState() ? { lead: r.lead, state: r.state } : undefined,
       hardState: this.#hasNewHardState() ? hardState : undefined,
       readStates: r.readStates.length === 0 ? NO_READS : r.readStates,
@@ -238,10 +238,11 @@ export class RawNode {
       snapshot: unstable.nextSnapshot(),
       committedEntries: r.log.nextCommitted(!this.#async),
       mustSync: entries.length > 0 || hardState.vote !== previous.vote || hardState.term !== previous.term,
+      messages: NO_MESSAGES,
     };
-    const messages = this.#outgoing(base);
-    this.#accept(base);
-    return { ...base, messages };
+    ready.messages = this.#outgoing(ready);
+    this.#accept(ready);
+    return ready;
   }
 
   /** Reports that everything the last `ready()` handed out is done. */

@@ -13,18 +13,18 @@ const CONTEXT_BYTES = 8;
 
 /** Encodes a read's sequence as the context of a heartbeat. */
 export function encodeReadSequence(sequence: number): Uint8Array {
+  // No DataView: it would make V8 allocate these bytes outside of its heap.
   const out = new Uint8Array(CONTEXT_BYTES);
-  const view = new DataView(out.buffer);
-  view.setUint32(0, Math.floor(sequence / 2 ** 32));
-  view.setUint32(4, sequence % 2 ** 32);
+  for (let at = CONTEXT_BYTES - 1, rest = sequence; rest > 0; rest = Math.floor(rest / 256)) out[at--] = rest % 256;
   return out;
 }
 
 /** Decodes the context of a heartbeat or its answer; 0 when it carries no read. */
 export function decodeReadSequence(context: Uint8Array | undefined): number {
   if (context?.length !== CONTEXT_BYTES) return 0;
-  const view = new DataView(context.buffer, context.byteOffset, CONTEXT_BYTES);
-  return view.getUint32(0) * 2 ** 32 + view.getUint32(4);
+  let sequence = 0;
+  for (let at = 0; at < CONTEXT_BYTES; at++) sequence = sequence * 256 + (context[at] ?? 0);
+  return sequence;
 }
 
 /**

@@ -3,7 +3,7 @@
  * proves leadership by a heartbeat round), gets an index, and is done when that index is applied here.
  */
 import { deferred, type Deferred, type RheaError } from "@rhea/common";
-import type { RawNode } from "../../core/index.js";
+import { encodeReadSequence, type RawNode } from "../../core/index.js";
 
 interface Round {
   readonly number: number;
@@ -70,9 +70,9 @@ export class ReadRounds {
 
   /** Takes an answer in: it serves the round named and all asked before it. */
   confirm(context: Uint8Array, index: number): void {
-    if (context.length !== PREFIX_BYTES + 8 || this.#prefix.compare(context, 0, PREFIX_BYTES) !== 0) return;
-    const view = new DataView(context.buffer, context.byteOffset, context.length);
-    const number = view.getUint32(PREFIX_BYTES) * 2 ** 32 + view.getUint32(PREFIX_BYTES + 4);
+    if (context.length !== PREFIX_BYTES + 8 || this.#prefix.some((byte, at) => byte !== context[at])) return;
+    let number = 0;
+    for (let at = PREFIX_BYTES; at < context.length; at++) number = number * 256 + (context[at] ?? 0);
     let count = 0;
     for (const round of this.#asked) {
       if (round.number > number) break;
@@ -112,10 +112,9 @@ export class ReadRounds {
   }
 
   #context(number: number): Uint8Array {
-    const out = Buffer.alloc(PREFIX_BYTES + 8);
-    this.#prefix.copy(out, 0, 0, PREFIX_BYTES);
-    out.writeUInt32BE(Math.floor(number / 2 ** 32), PREFIX_BYTES);
-    out.writeUInt32BE(number % 2 ** 32, PREFIX_BYTES + 4);
+    const out = Buffer.allocUnsafe(PREFIX_BYTES + 8);
+    out.set(this.#prefix);
+    out.set(encodeReadSequence(number), PREFIX_BYTES);
     return out;
   }
 }

@@ -1,4 +1,5 @@
 /** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
+import type { Clock } from "@rhea/common";
 import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { inSlices } from "../kv/engine.js";
@@ -9,6 +10,8 @@ import { createPacer } from "./pacer.js";
 /** Samples kept of one walk; beyond it every second one is dropped and the spacing doubles. */
 const MAX_SAMPLES = 512;
 const SLICE_ROWS = 512;
+/** A small region that is overwritten all the time is always due. So a walk is followed by a rest of so many times its length, in which only urgent ones are made. */
+const REST = { times: 100, mostMs: 20_000 } as const;
 
 /** What a walk found. */
 export interface Measurement {
@@ -74,18 +77,27 @@ export class SizeMeter {
   /** Above this PD splits a region; undefined before PD has said. */
   limit: Extent | undefined;
   #isRunning = false;
+  #restsUntilMs = 0;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Measures those of `regions` that are led here (only they report) and due, unless a round is under way. Errors go to the region's next reader. */
   async run(regions: Iterable<Region>): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {
+      const isResting = this.#clock.monotonicMs() < this.#restsUntilMs;
       for (const region of [...regions]) {
-        if (!region.isLeader || !region.load.isDue(this.limit)) continue;
+        if (!region.isLeader || !region.load.isDue(this.limit, isResting)) continue;
         if (region.exclusive !== undefined) continue;
         const { version } = region.descriptor.epoch;
         const before = { ...region.load.total };
+        const beganMs = this.#clock.monotonicMs();
         const { bytes, keys } = await measureRegion(region);
+        this.#restAfter(beganMs);
         if (region.descriptor.epoch.version !== version) continue;
         region.load.measured({ bytes, keys }, before);
         region.context.onChanged(region);
@@ -93,5 +105,11 @@ export class SizeMeter {
     } finally {
       this.#isRunning = false;
     }
+  }
+
+  #restAfter(beganMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    const untilMs = Math.max(nowMs, this.#restsUntilMs) + REST.times * (nowMs - beganMs);
+    this.#restsUntilMs = Math.min(untilMs, nowMs + REST.mostMs);
   }
 }

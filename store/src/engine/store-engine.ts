@@ -66,7 +66,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #givenUp: GivenUp;
   readonly #ends: PeerEnds;
   readonly counters = new EngineCounters();
-  readonly meter = new SizeMeter();
+  readonly meter: SizeMeter;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
   readonly #addKvService: (server: RpcServer) => void;
@@ -117,6 +117,7 @@ export class StoreEngineCore implements StoreEngine {
       onChanged: (space) => this.host.setDiskSpace(space),
     });
     this.#fixedStates = new FixedStates(options.env);
+    this.meter = new SizeMeter(options.env.clock);
     this.#addKvService = createKvService(this, options, parts.replies);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({

@@ -54,6 +54,7 @@ describe("overlay: writes that gather", () => {
 
   const REASONS: Record<string, () => unknown> = {
     "2 MiB": () => write("d2", 2 << 20),
+    "640 keys": () => Array.from({ length: 639 }, (_, i) => write(`e${i}`)),
     "a flush": () => overlay.flush(),
     "a call to hurry": () => overlay.hurry(),
     "a scan": () => overlay.iterate({ start: "d", end: "e" }).close(),

@@ -35,8 +35,8 @@ export interface OverlayOptions {
   readonly onFailed: (error: RheaError) => void;
 }
 
-/** A batch of this size does not wait for more. */
-const BATCH_BYTES = 2 << 20;
+/** A batch of this size does not wait for more. The replicas all write theirs at about the same time, and callers feel that. */
+const BATCH = { bytes: 2 << 20, keys: 640 } as const;
 
 /** Waiting layers are joined beyond this many, so that a lookup stays short while the disk is slow. */
 const MAX_WAITING_LAYERS = 8;
@@ -170,7 +170,7 @@ export class Overlay {
 
   /** Starts a batch if one is due and none is being written, else sees to it that one will be. */
   endTurn(): void {
-    const isLarge = this.bytes >= Math.min(BATCH_BYTES, this.#maxBytes / 2);
+    const isLarge = this.#current.writes.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
     if (this.#isDue || isLarge || this.#batchMs === 0) this.#startBatch();
     else if (this.#timer === undefined && this.#hasWork()) {
       this.#timer = this.#scheduler.setTimer(this.#batchMs, () => {

@@ -36,7 +36,7 @@ describe("PdClient", () => {
       internal: () => internal,
       featureLevel: 1,
       hasHistory: () => true,
-      meter: new SizeMeter(),
+      meter: new SizeMeter(env.clock),
       heldPeers: () => [{ regionId: 1, peerId: 1, confVer: 1 }],
     };
     const sent: StoreToPd[] = [];

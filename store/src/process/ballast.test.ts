@@ -45,6 +45,23 @@ describe("the room that a store holds for its next start", () => {
     await large.close();
   });
 
+  for (const [totalBytes, expected] of [
+    [2 ** 40, [1, 2, 8]],
+    [160 * MIB, [8, 8, 8]],
+  ] as const) {
+    it(`grows ${expected[0] === 1 ? "piece by piece on a roomy" : "at once on a small"} volume`, async () => {
+      disk.space = async () => ({ freeBytes: totalBytes - heldBytes(), totalBytes });
+      const env = createVirtualEnv({ disk });
+      const subject = new Ballast({ env, directory: "data", reserveBytes: 16 * MIB });
+      await subject.during(() => Promise.resolve());
+      for (const [i, ms] of [10_000, 1_000, 20_000].entries()) {
+        await env.time.advance(ms);
+        assert.equal(heldBytes() / MIB, expected[i]);
+      }
+      await subject.close();
+    });
+  }
+
   it("is not made without a reserve", async () => {
     await ballast(0).grow();
     assert.equal(heldBytes(), 0);

@@ -11,6 +11,10 @@ const VOLUME_RATIO = 1 / 16;
 const MAX_BYTES = 128 << 20;
 /** Written and made durable piece by piece, so that the log's own syncs do not wait long. */
 const PIECE_BYTES = 1 << 20;
+/** Between the pieces of a serving store. All at once they would take a second of its time, and hold up its log. */
+const PAUSE_MS = 1_000;
+/** With less free space than this there is no time for pauses. */
+const ROOMY_BYTES = 8 * 2 ** 30;
 /** From a start to the first look, and between two looks. */
 const LOOK_INTERVAL_MS = 10_000;
 
@@ -27,7 +31,7 @@ export class Ballast {
   readonly #options: BallastOptions;
   readonly #path: string;
   #timer: TimerHandle | undefined;
-  #growing: Promise<void> | undefined;
+  #growing: Promise<boolean> | undefined;
   #isClosed = false;
 
   constructor(options: BallastOptions) {
@@ -50,11 +54,11 @@ export class Ballast {
     return opened;
   }
 
-  /** Holds as much as it should, but never more than it leaves free. */
-  grow(): Promise<void> {
+  /** Holds as much as it should, but never more than it leaves free; on a roomy volume it adds `mostBytes` at most. Says whether it wants more. */
+  grow(mostBytes = Infinity): Promise<boolean> {
     // A failure is no reason to stop: what could be written is held, and the next look tries again.
-    return (this.#growing ??= this.#grow()
-      .catch(() => undefined)
+    return (this.#growing ??= this.#grow(mostBytes)
+      .catch(() => false)
       .finally(() => (this.#growing = undefined)));
   }
 
@@ -65,18 +69,19 @@ export class Ballast {
     await this.#growing;
   }
 
-  async #grow(): Promise<void> {
+  async #grow(mostBytes: number): Promise<boolean> {
     const { env, directory, reserveBytes } = this.#options;
     const { disk } = env;
-    if (reserveBytes === 0) return;
+    if (reserveBytes === 0) return false;
     let size = (await disk.stat(this.#path))?.size ?? 0;
     const { freeBytes, totalBytes } = await disk.space(directory);
     const wanted = Math.floor(Math.min(MAX_BYTES, reserveBytes / 2, totalBytes * VOLUME_RATIO, (size + freeBytes) / 2));
-    if (size >= wanted) return;
+    if (size >= wanted) return false;
+    const until = freeBytes > ROOMY_BYTES ? Math.min(wanted, size + mostBytes) : wanted;
     const piece = env.rng.bytes(PIECE_BYTES); // zeros would take no room on a volume that compresses
     const file = await disk.open(this.#path, { create: true });
     try {
-      while (size < wanted && !this.#isClosed) {
+      while (size < until && !this.#isClosed) {
         const part = piece.subarray(0, wanted - size);
         await file.write(size, [part]);
         await file.datasync();
@@ -85,12 +90,13 @@ export class Ballast {
     } finally {
       await file.close();
     }
+    return size < wanted;
   }
 
-  #growLater(): void {
-    this.#timer = this.#options.env.scheduler.setTimer(LOOK_INTERVAL_MS, () => {
-      void this.grow().then(() => {
-        if (!this.#isClosed) this.#growLater();
+  #growLater(delayMs = LOOK_INTERVAL_MS): void {
+    this.#timer = this.#options.env.scheduler.setTimer(delayMs, () => {
+      void this.grow(PIECE_BYTES).then((wantsMore) => {
+        if (!this.#isClosed) this.#growLater(wantsMore ? PAUSE_MS : LOOK_INTERVAL_MS);
       });
     });
   }

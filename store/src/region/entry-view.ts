@@ -35,15 +35,16 @@ export class EntryView {
    */
   readAhead(
     env: StoreEnvironment,
-    [first, ...others]: readonly (Command | undefined)[],
+    commands: readonly (Command | undefined)[],
     entryBytes: number,
     onPause: (workedMs: number) => void,
   ): Promise<void> | undefined {
+    if (commands.every((command) => command === undefined || viewedKeys(command).length === 0)) return undefined;
+    const [first, ...others] = commands;
     const ofOthers = new Set<string>();
     for (const command of others) if (command !== undefined) for (const key of viewedKeys(command)) ofOthers.add(key);
     const viewed = first === undefined ? [] : viewedKeys(first);
     const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
-    if (ofFirst.length + ofOthers.size === 0) return undefined;
     let [firstBytes, bytes] = [0, 0];
     const read = (key: string, at: number): void => {
       // The first command is never refused. Its comparisons end at the first value that differs, so at the latest when they are longer than the entry.
@@ -80,7 +81,7 @@ export class EntryView {
 
   /** Says that a command has written the key. */
   forget(key: string): void {
-    this.#known.delete(key);
+    if (this.#known.size > 0) this.#known.delete(key);
   }
 
   #read(key: string): Buffer | undefined {

@@ -20,6 +20,7 @@ const MEASURES = ["bytes", "keys"] as const;
 const RECHECK_RATIO = 1 / 16;
 /** Below this many changed bytes a region is not measured again. */
 const MEASURE_MIN_BYTES = 1 << 20;
+const UNKNOWN = Infinity;
 
 /** One region's counters and size estimate. */
 export class RegionLoad {
@@ -47,9 +48,10 @@ export class RegionLoad {
     return Math.max(0, this.#keys);
   }
 
-  /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. */
-  isDue(limit: Extent | undefined): boolean {
-    if (this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
+  /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. `isUrgent`: writes alone are no reason. */
+  isDue(limit: Extent | undefined, isUrgent = false): boolean {
+    if (this.#changedBytes === UNKNOWN) return true;
+    if (!isUrgent && this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
     if (limit === undefined) return false;
     const estimate = { bytes: this.#size, keys: this.#keys };
     const found = this.#found;
@@ -98,7 +100,7 @@ export class RegionLoad {
 
   /** Forgets what is known of the size: the next look measures. */
   invalidate(): void {
-    this.#changedBytes = Number.MAX_SAFE_INTEGER;
+    this.#changedBytes = UNKNOWN;
     this.#found = NOTHING;
   }
 

@@ -1,5 +1,5 @@
 /** Reads of one region: one ReadIndex for all of a wave, then range and version are checked again and the state is read. */
-import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer, eachInSlices } from "../engine/pacer.js";
 import type { WaveTask } from "./waves.js";
@@ -8,6 +8,7 @@ import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
+import { owns } from "./commands/command-range.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import type { ReplySink } from "./reply-sink.js";
@@ -53,7 +54,7 @@ export class ReadQueue implements WaveTask {
     if (all.length === 0) return;
     this.#pending = [];
     const wave = this.#region.context.readWaves.beginRound(all.length);
-    const fail = (error: unknown): void => {
+    const failWave = (error: unknown): void => {
       wave.endRound();
       const answer = peerError(this.#region, RheaError.from(error));
       for (const { id, sink } of all) sink.error(id, answer);
@@ -65,9 +66,9 @@ export class ReadQueue implements WaveTask {
         .then(() => {
           for (const pending of all) serve(this.#region, pending);
           wave.endRound();
-        }, fail);
+        }, failWave);
     } catch (error) {
-      fail(error);
+      failWave(error);
     }
   }
 
@@ -88,24 +89,31 @@ function serve(region: RegionView, pending: PendingRead): void {
 }
 
 function serveNow(region: RegionView, pending: PendingRead): Promise<void> | undefined {
-  const { id, sink } = pending;
-  const fail = (error: unknown): void => {
-    const answer = RheaError.from(error);
-    if (answer.code === "CORRUPTION") region.reportFault(answer);
-    sink.error(id, answer);
-  };
   if (region.exclusive !== undefined) {
-    region.exclusive.then(() => serve(region, pending), fail);
+    region.exclusive.then(serve.bind(undefined, region, pending), fail.bind(undefined, region, pending));
     return undefined;
   }
   try {
     const result = executeRead(region, pending);
-    if (result instanceof Promise) return result.then((page) => sink.read(id, page), fail);
-    sink.read(id, result);
+    if (result instanceof Promise) return answerLater(region, pending, result);
+    pending.sink.read(pending.id, result);
   } catch (error) {
-    fail(error);
+    fail(region, pending, error);
   }
   return undefined;
+}
+
+function answerLater(region: RegionView, pending: PendingRead, result: Promise<ReadResultInit>): Promise<void> {
+  return result.then(
+    (page) => pending.sink.read(pending.id, page),
+    (error: unknown) => fail(region, pending, error),
+  );
+}
+
+function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {
+  const answer = RheaError.from(error);
+  if (answer.code === "CORRUPTION") region.reportFault(answer);
+  sink.error(id, answer);
 }
 
 function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
@@ -149,15 +157,14 @@ function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): Re
 
 /** Reads one value as applied here. Throws KEY_NOT_IN_REGION, CORRUPTION. */
 export function readValue(region: RegionView, namespace: string, key: Uint8Array): Buffer | undefined {
-  return valueAt(region.context.overlay, namespace + ownKey(region, key));
+  return valueAt(region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)));
 }
 
-/** The key as Latin-1. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
-function ownKey(region: RegionView, key: Uint8Array): string {
+/** Returns the key. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
+function ownKey(region: RegionView, key: Uint8Array): Uint8Array {
   checkKey(key);
-  const userKey = toLatin1(key);
-  if (!isInRange(userKey, region.descriptor.start, region.descriptor.end)) throw keyError(region, userKey);
-  return userKey;
+  if (!owns(region.descriptor, key)) throw keyError(region, toLatin1(key));
+  return key;
 }
 
 function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string): Buffer | undefined {
@@ -169,7 +176,7 @@ function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string): Buffer | un
 function multiGet(region: RegionView, read: Read, sink: ReplySink): ReadResultInit | Promise<ReadResultInit> {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
   const { overlay, env } = region.context;
-  const keys = read.keys.map((key) => ownKey(region, key)).sort();
+  const keys = read.keys.map((key) => toLatin1(ownKey(region, key))).sort();
   const entries: KeyValueInit[] = [];
   let bytes = 0;
   let pinned: ReturnType<typeof overlay.pin> | undefined;

@@ -7,9 +7,9 @@ import type { Epoch } from "../format/descriptor.js";
 /** Takes outcomes; exactly one call per operation. `id` is the caller's own. */
 export interface ReplySink {
   /** `result`: an encoded CommandResult. */
-  command(id: number, result: Uint8Array): void;
-  read(id: number, result: ReadResultInit): void;
-  error(id: number, error: RheaError): void;
+  readonly command: (id: number, result: Uint8Array) => void;
+  readonly read: (id: number, result: ReadResultInit) => void;
+  readonly error: (id: number, error: RheaError) => void;
   /** Before the outcome: the operation has read so many bytes of values, however short its answer is. */
   onValuesRead?(bytes: number): void;
   /** Before the outcome: its reads or deletions have just taken so long, which their sizes do not show. */

@@ -45,7 +45,7 @@ interface Store {
 interface CountingSink extends ReplySink {
   count(change: 1 | -1): void;
   /** The message holds so many bytes more. */
-  grow?(bytes: number): void;
+  readonly grow: ((bytes: number) => void) | undefined;
 }
 
 export class ClientStream implements Worker {
@@ -69,6 +69,11 @@ export class ClientStream implements Worker {
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
   readonly #wake = (): void => this.#store.turns.offer(this);
+  #isWakeDue = false;
+  readonly #wakeAsDue = (): void => {
+    this.#isWakeDue = false;
+    this.#wake();
+  };
   readonly #onValuesRead = (bytes: number): void => {
     if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
   };
@@ -261,31 +266,31 @@ export class ClientStream implements Worker {
       this.#share.openBytes += more;
     };
     grow(bytes);
-    const sink = this.#sinkFor((change) => {
+    const count = (change: 1 | -1): void => {
       this.#sink.count(change);
       if ((open += change) > 0) return;
       grow(-held);
       onDone?.();
-    });
-    return { ...sink, grow };
+    };
+    return this.#sinkFor(count, grow);
   }
 
-  #sinkFor(count: CountingSink["count"]): CountingSink {
-    const sink: CountingSink = {
-      ...afterEachAnswer(this.#answers, () => {
-        count(-1);
-        if (this.#open === 0 && this.#heavyAtMs === undefined && this.#state === "open")
-          this.#share.light.set(this, this.#store.options.env.clock.monotonicMs());
-      }),
-      count,
-      onValuesRead: this.#onValuesRead,
-      onSlowWork: this.#onSlowWork,
-      whenReady: (read) => {
-        if (this.#state === "closed") count(-1);
-        else this.#reads.push({ read, sink });
-        this.#wake();
-      },
+  #sinkFor(count: CountingSink["count"], grow?: CountingSink["grow"]): CountingSink {
+    const { command, read, error } = afterEachAnswer(this.#answers, () => {
+      count(-1);
+      if (this.#open === 0 && this.#heavyAtMs === undefined && this.#state === "open")
+        this.#share.light.set(this, this.#store.options.env.clock.monotonicMs());
+    });
+    const whenReady = (ready: ReadyRead): void => {
+      if (this.#state === "closed") count(-1);
+      else this.#reads.push({ read: ready, sink });
+      // Reads become ready by the wave: one wake serves them all.
+      if (this.#isWakeDue) return;
+      this.#isWakeDue = true;
+      void Promise.resolve().then(this.#wakeAsDue);
     };
+    const [onValuesRead, onSlowWork] = [this.#onValuesRead, this.#onSlowWork];
+    const sink: CountingSink = { command, read, error, count, grow, onValuesRead, onSlowWork, whenReady };
     return sink;
   }
 

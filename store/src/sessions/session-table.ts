@@ -138,8 +138,7 @@ export class SessionTable {
    * `stamp`: region time at its entry.
    */
   record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, stamp: number): boolean {
-    if (featureLevel >= SESSIONS_EXPIRE) this.#headOf(0, stamp);
-    const isBounded = this.#heads.has(0);
+    const isBounded = (featureLevel >= SESSIONS_EXPIRE ? this.#headOf(0, stamp) : this.#heads.get(0)) !== undefined;
     const clientId = idOf(command.clientId);
     const session =
       this.#sessions.get(clientId) ??
@@ -147,19 +146,20 @@ export class SessionTable {
     if (session.user !== 0 && session.user !== user) this.#handOver(session, user, stamp);
     const before = weigh(session);
     raiseFloor(session, command.lowestOutstanding);
-    const credit = session.credit + CREDIT.command - (this.#dirty.has(clientId) ? 0 : storedBytes(session));
+    const wasDirty = this.#dirty.has(clientId);
+    const credit = session.credit + CREDIT.command - (wasDirty ? 0 : storedBytes(session));
     if (credit < 0) this.overdrawnBytes -= credit;
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
-    session.results.set(command.seq, isKept ? resultToLatin1(result) : undefined);
+    session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
     if (isKept) session.resultBytes += result.length;
     const earned = Math.max(0, credit) + (isKept ? CREDIT.times * result.length : 0);
     session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
     if (session.resultBytes > OLD_CLIENT_BYTES)
       dropOldestResults(session, featureLevel < 2 ? 0 : OLD_SMALL_RESULT_BYTES);
     this.#count(session, weigh(session) - before);
-    this.#dirty.add(clientId);
+    if (!wasDirty) this.#dirty.add(clientId);
     if (!isBounded) return isKept;
     this.#use(clientId, session, stamp);
     if (this.#bytes > TABLE_BYTES) this.#makeRoom(stamp);
@@ -293,14 +293,6 @@ function idOf(clientId: Uint8Array): string {
   let isSame = clientId.length === lastId.length;
   for (let i = 0; isSame && i < clientId.length; i++) isSame = clientId[i] === lastId.charCodeAt(i);
   return isSame ? lastId : (lastId = toLatin1(clientId));
-}
-
-/** For the few bytes of most results this takes a fraction of the time of a call into Node. */
-function resultToLatin1(result: Uint8Array): string {
-  if (result.length > 8) return toLatin1(result);
-  const codes: number[] = [];
-  for (let i = 0; i < result.length; i++) codes.push(result[i] ?? 0);
-  return String.fromCharCode(...codes);
 }
 
 const weigh = (session: Session): number => SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;

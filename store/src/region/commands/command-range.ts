@@ -29,7 +29,8 @@ export function touchedKeys(command: Command): string[] {
   return entries.length > 0 ? entries.map(({ key }) => toLatin1(key)) : [toLatin1(command.key)];
 }
 
-function owns({ start, end }: KeyRange, key: Uint8Array): boolean {
+/** Whether the key lies in the range. */
+export function owns({ start, end }: KeyRange, key: Uint8Array): boolean {
   return (start === "" || compare(key, start) >= 0) && (end === "" || compare(key, end) < 0);
 }
 

@@ -1,5 +1,5 @@
 /** One row for each kind of command. A kind without a row does not compile. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, LIMITS, maxKeysOf, type Command } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
@@ -36,8 +36,8 @@ export interface CommandRule {
 const NO_KEYS: readonly string[] = [];
 const NO_VALUE = Buffer.alloc(0);
 const nothing = (): readonly string[] => NO_KEYS;
-const dataKey = ({ key }: { readonly key: Uint8Array }): string => DATA + toLatin1(key);
-const sequenceKey = ({ key }: Command): string => SEQUENCES + toLatin1(key);
+const dataKey = ({ key }: { readonly key: Uint8Array }): string => prefixedLatin1(DATA, key);
+const sequenceKey = ({ key }: Command): string => prefixedLatin1(SEQUENCES, key);
 const put = (item: Pick<Command, "key" | "value">): Change => ({ key: dataKey(item), value: item.value ?? NO_VALUE });
 const remove = (item: { readonly key: Uint8Array }): Change => ({ key: dataKey(item), value: undefined });
 

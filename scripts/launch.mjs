@@ -30,6 +30,7 @@ export async function launch(main, { threads } = {}) {
     stdio: "inherit",
     env: {
       GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
+      NODE_OPTIONS: "--max-semi-space-size=8",
       UV_THREADPOOL_SIZE: String(threads),
       ...process.env,
     },

@@ -6,7 +6,7 @@ describe("a member's environment", () => {
   for (const [file, names] of [
     ["images/Dockerfile", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
     ["images/build.mjs", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
-    ["scripts/launch.mjs", ["GLIBC_TUNABLES"]],
+    ["scripts/launch.mjs", ["GLIBC_TUNABLES", "NODE_OPTIONS"]],
   ] as const) {
     it(`is the same in ${file}, which cannot import it`, () => {
       const text = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");

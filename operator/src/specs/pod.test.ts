@@ -136,6 +136,7 @@ const STORE_POD = {
             name: "GLIBC_TUNABLES",
             value: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
           },
+          { name: "NODE_OPTIONS", value: "--max-semi-space-size=8" },
         ],
         ports: [
           { name: "grpc", containerPort: 7410, protocol: "TCP" },

@@ -52,5 +52,6 @@ function makeKey(file: string): void {
 /** The environment of this process, without settings of Rhea's own: a process gets those from its file alone. */
 function childEnvironment(): Record<string, string | undefined> {
   const inherited = Object.entries(process.env).filter(([key]) => !key.startsWith("RHEA_"));
-  return { ...Object.fromEntries(inherited), ...MEMBER_ENVIRONMENT };
+  const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} ${process.env["NODE_OPTIONS"] ?? ""}`.trim();
+  return { ...Object.fromEntries(inherited), ...MEMBER_ENVIRONMENT, NODE_OPTIONS };
 }

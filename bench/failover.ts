@@ -10,8 +10,7 @@ import { runLoad, type Operation } from "./load.js";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const PUTS_PER_SECOND = 100;
-/** The operator waits up to 30 s before it restarts a store that keeps dying. */
-const LIMIT_MS = 120_000;
+const LIMIT_SECONDS = 60;
 /** Load before a kill, at random up to twice that: so that kills fall anywhere between two heartbeats. */
 const REST_MS = 500;
 
@@ -37,41 +36,26 @@ async function killLeader({ client, cluster }: LocalSubject, put: Operation) {
   const kill = async () => {
     await sleep((1 + Math.random()) * REST_MS);
     const name = await until("the region has a leader", () => leaderName(client.admin));
-    const pid = cluster.status().processes.find((each) => each.name === name)?.pid;
     cluster.kill(name, "SIGKILL");
     killedMs = performance.now();
-    return { name, pid };
+    return name;
   };
-  const load = runLoad({ perSecond: PUTS_PER_SECOND, seconds: LIMIT_MS / 1000, signal: stop.signal }, { call });
-  const [killed] = await Promise.all([kill(), load]).finally(() => stop.abort());
-  return { ...killed, ms: answeredMs - killedMs };
-}
-
-async function untilCaughtUp({ client, cluster }: LocalSubject, name: string, oldPid: number | undefined) {
-  await cluster.until(`${name} is back`, LIMIT_MS, ({ isReady, processes }) => {
-    return isReady && processes.some((each) => each.name === name && each.pid !== undefined && each.pid !== oldPid);
-  });
-  const backMs = performance.now();
-  const hasCaughtUp = async (): Promise<boolean> => {
-    const sinceMs = performance.now() - backMs;
-    const [health] = (await client.admin.regions({ withHealth: true })).health;
-    // An older report may not know of the kill.
-    return health !== undefined && health.fullyReplicated && health.reportedMsAgo < sinceMs;
-  };
-  await until(`${name} has caught up`, hasCaughtUp, LIMIT_MS);
+  const load = runLoad({ perSecond: PUTS_PER_SECOND, seconds: LIMIT_SECONDS, signal: stop.signal }, { call });
+  const [name] = await Promise.all([kill(), load]).finally(() => stop.abort());
+  return { name, ms: answeredMs - killedMs };
 }
 
 sayMachine(`failover: one region, ${PUTS_PER_SECOND} puts/s, ${kills} kills`);
-await withCluster(async (subject) => {
-  const { put } = await prepareWorkload(subject.client);
-  const times: number[] = [];
-  while (times.length < kills) {
-    const { name, pid, ms } = await killLeader(subject, put);
+const times: number[] = [];
+// A new cluster each time: the operator waits ever longer before it restarts a store that keeps dying.
+while (times.length < kills) {
+  await withCluster(async (subject) => {
+    const { put } = await prepareWorkload(subject.client, { keys: 1_000 });
+    const { name, ms } = await killLeader(subject, put);
     times.push(ms);
     say(`    kill ${times.length}, ${name}: ${number(ms)} ms`);
-    await untilCaughtUp(subject, name, pid);
-  }
-  const name = "leader killed to next put";
-  row({ name: `${name}, median`, unit: "ms", measured: median(times), goal: 500, better: "less" });
-  row({ name: `${name}, worst of ${kills}`, unit: "ms", measured: Math.max(...times), goal: 1_500, better: "less" });
-});
+  });
+}
+const name = "leader killed to next put";
+row({ name: `${name}, median`, unit: "ms", measured: median(times), goal: 500, better: "less" });
+row({ name: `${name}, worst of ${kills}`, unit: "ms", measured: Math.max(...times), goal: 1_500, better: "less" });

@@ -23,5 +23,9 @@ if (run === undefined) {
 } else {
   // What is left are the benchmark's own flags.
   if (name === given) process.argv.splice(2, 1);
-  await run();
+  await run().catch((error: unknown) => {
+    if (!(error instanceof Error && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS"))) throw error;
+    process.stderr.write(`${name}: ${error.message.split(". ")[0] ?? ""}; bench/README.md lists the flags\n`);
+    process.exitCode = 2;
+  });
 }

@@ -9,20 +9,37 @@ const CRC_AT = 1;
 const FLAGS_AT = 5;
 const REVISION_AT = 6;
 const HEADER_BYTES = 14;
+const EXPIRY_BYTES = 8;
 const FLAG_EXPIRY = 1;
 const KNOWN_FLAGS = FLAG_EXPIRY;
 const TWO_32 = 0x1_0000_0000;
 
-/** Wraps a value that was written by the region's `revision`-th write under the engine key `key`. */
-export function encodeEnvelope(key: string, value: Uint8Array, revision: number): Buffer {
-  const envelope = Buffer.allocUnsafe(HEADER_BYTES + value.length);
+/**
+ * Wraps a value that was written by the region's `revision`-th write under the engine key `key`. From region time `expiresAt` on it counts as
+ * absent.
+ */
+export function encodeEnvelope(key: string, value: Uint8Array, revision: number, expiresAt = Infinity): Buffer {
+  const expires = expiresAt !== Infinity;
+  const valueAt = expires ? HEADER_BYTES + EXPIRY_BYTES : HEADER_BYTES;
+  const envelope = Buffer.allocUnsafe(valueAt + value.length);
   envelope[0] = VERSION;
-  envelope[FLAGS_AT] = 0;
-  envelope.writeUInt32LE(revision % TWO_32, REVISION_AT);
-  envelope.writeUInt32LE(Math.floor(revision / TWO_32), REVISION_AT + 4);
-  envelope.set(value, HEADER_BYTES);
+  envelope[FLAGS_AT] = expires ? FLAG_EXPIRY : 0;
+  writeU64(envelope, revision, REVISION_AT);
+  if (expires) writeU64(envelope, expiresAt, HEADER_BYTES);
+  envelope.set(value, valueAt);
   envelope.writeUInt32LE(crc32(envelope, crc32OfLatin1(key), FLAGS_AT), CRC_AT);
   return envelope;
+}
+
+function writeU64(bytes: Buffer, value: number, at: number): void {
+  bytes.writeUInt32LE(value % TWO_32, at);
+  bytes.writeUInt32LE(Math.floor(value / TWO_32), at + 4);
+}
+
+/** The region time from which a value counts as absent; Infinity: never. Only for an envelope that {@link decodeEnvelope} has taken. */
+export function expiryOf(envelope: Buffer): number {
+  if (((envelope[FLAGS_AT] ?? 0) & FLAG_EXPIRY) === 0) return Infinity;
+  return envelope.readUInt32LE(HEADER_BYTES) + envelope.readUInt32LE(HEADER_BYTES + 4) * TWO_32;
 }
 
 /** Unwraps; the value shares memory with the envelope. Throws CORRUPTION on a bad checksum, VERSION_UNSUPPORTED on an unknown form. */
@@ -38,7 +55,7 @@ export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
   if ((flags & ~KNOWN_FLAGS) !== 0) {
     throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: flags ${flags} are not supported`);
   }
-  return envelope.subarray((flags & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + 8);
+  return envelope.subarray((flags & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + EXPIRY_BYTES);
 }
 
 /** These errors go to logs and status pages, where no key may show. */

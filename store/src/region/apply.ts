@@ -130,7 +130,7 @@ function withView(
   const { overlay, env } = region.context;
   const [first] = applications;
   const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
-  const view = new EntryView(overlay, first?.featureLevel ?? 1);
+  const view = new EntryView(overlay, first?.featureLevel ?? 1, region.time.stamp);
   const reading = view.readAhead(env, commands, entry.data.length, (ms) => first?.pending?.sink.onSlowWork?.(ms));
   if (reading === undefined) return then(view);
   return reading.then(() => (region.state === "destroyed" ? abandon([entry], 0, gone(region)) : then(view)));
@@ -181,19 +181,19 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
 }
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
-  const { result, changes } = decideAndCount(view, application);
+  const { result, changes } = decideAndCount(region, view, application);
   view.noteReturned(result.value?.length ?? 0);
   if (changes.length > 0) region.revision++;
-  for (const { key, value } of changes) {
+  for (const { key, value, expiresAt } of changes) {
     view.forget(key);
-    write(region, key, value && encodeEnvelope(key, value, region.revision));
+    write(region, key, value && encodeEnvelope(key, value, region.revision, expiresAt));
   }
   finish(region, application, result);
 }
 
-function decideAndCount(view: EntryView, { command, pending }: Application): Decision {
+function decideAndCount(region: Region, view: EntryView, { command, pending }: Application): Decision {
   const before = view.viewedBytes;
-  const decision = decide(view.get, command);
+  const decision = decide(view.get, command, { stamp: region.time.stamp, revision: region.revision + 1 });
   pending?.sink.onValuesRead?.(view.viewedBytes - before);
   return decision;
 }
@@ -216,11 +216,11 @@ async function applyInSteps(
   view: EntryView,
 ): Promise<void> {
   const { env } = region.context;
-  const { result, changes } = decideAndCount(view, application);
+  const { result, changes } = decideAndCount(region, view, application);
   const rows: (readonly [string, Buffer | undefined])[] = [];
-  for (const { key, value } of changes) {
+  for (const { key, value, expiresAt } of changes) {
     if (rows.length % ENTRY_KEYS === 0) await ownTurn(env.scheduler);
-    rows.push([key, value && encodeEnvelope(key, value, region.revision + 1)]);
+    rows.push([key, value && encodeEnvelope(key, value, region.revision + 1, expiresAt)]);
   }
   await ownTurn(env.scheduler);
   if (region.state === "destroyed") {

@@ -2,7 +2,7 @@
 import type { Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../engine/api.js";
 import { eachInSlices } from "../engine/pacer.js";
-import { decodeEnvelope } from "../format/value-envelope.js";
+import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
@@ -18,13 +18,16 @@ export class EntryView {
   viewedBytes = 0;
   readonly #overlay: Overlay;
   readonly #maxBytes: number;
+  readonly #stamp: number;
   /** Values that were read and not written since, by engine key. */
   readonly #known = new Map<string, Buffer | undefined>();
   /** Keys for which the bound left no room. */
   readonly #unread = new Set<string>();
   #returnedBytes = 0;
 
-  constructor(overlay: Overlay, featureLevel: number) {
+  /** `stamp`: region time at the entry. */
+  constructor(overlay: Overlay, featureLevel: number, stamp: number) {
+    this.#stamp = stamp;
     this.#overlay = overlay;
     this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
   }
@@ -86,6 +89,8 @@ export class EntryView {
 
   #read(key: string): Buffer | undefined {
     const envelope = this.#overlay.get(key);
-    return envelope === undefined ? undefined : decodeEnvelope(key, envelope);
+    if (envelope === undefined) return undefined;
+    const value = decodeEnvelope(key, envelope);
+    return expiryOf(envelope) > this.#stamp ? value : undefined;
   }
 }

@@ -18,7 +18,7 @@ describe("grants", () => {
       fc.property(grants, commands, (given, asked) => {
         if (!mayWrite(reachOf(given), asked)) return;
         const viewed: string[] = [];
-        const { changes } = decide((each) => void viewed.push(each), asked);
+        const { changes } = decide((each) => void viewed.push(each), asked, { stamp: 1, revision: 1 });
         for (const touched of [...viewed, ...changes.map((change) => change.key)])
           assert.ok(given.some(({ prefix, access }) => access === "write" && touched.startsWith(prefix, 1)));
       }),

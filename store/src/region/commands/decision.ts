@@ -2,13 +2,23 @@
 import { toLatin1 } from "@rhea/common";
 import type { CommandResultInit } from "@rhea/proto";
 
-/** Reads the value under an engine key as it is before the command; throws CORRUPTION on a bad checksum. */
+/** Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad checksum. */
 export type View = (key: string) => Buffer | undefined;
+
+/** When a command is applied; the same on every replica. */
+export interface Moment {
+  /** Region time. */
+  readonly stamp: number;
+  /** The region's revision after the command, if that changes anything. */
+  readonly revision: number;
+}
 
 /** A write: engine key and new value, undefined to delete. */
 export interface Change {
   readonly key: string;
   readonly value: Uint8Array | undefined;
+  /** Region time from which the value counts as absent; default: never. */
+  readonly expiresAt?: number | undefined;
 }
 
 export interface Decision {

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { checkCommand, decide, ruleOf, standsAlone } from "./table.js";
 
+const MOMENT = { stamp: 1_000, revision: 7 };
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
 /** Runs a command over a state and shows result and state after it. */
@@ -11,7 +12,7 @@ function run(
   init: CommandInit,
 ): { applied: boolean; value: string | undefined; after: Record<string, string> } {
   const view = (key: string): Buffer | undefined => (state[key] === undefined ? undefined : bytes(state[key]));
-  const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()));
+  const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()), MOMENT);
   const map = new Map(Object.entries(state));
   for (const { key, value } of changes) {
     if (value === undefined) map.delete(key);
@@ -136,7 +137,7 @@ describe("commands", () => {
     const take = (step: number) => {
       const view = (at: string): Buffer | undefined => (state[at] === undefined ? undefined : bytes(state[at]));
       const init = { kind: CommandKind.CMD_GET_SEQUENCE, key, step };
-      const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()));
+      const { result, changes } = decide(view, Command.decode(Command.encode(init).finish()), MOMENT);
       for (const change of changes) state[change.key] = Buffer.from(change.value ?? []).toString("latin1");
       return [result.sequenceStart, result.sequenceEnd];
     };
@@ -174,7 +175,7 @@ describe("commands", () => {
           assert.ok(views(command).includes(read), `kind ${command.kind} reads ${read}`);
           return stored;
         };
-        const { changes } = decide(view, command);
+        const { changes } = decide(view, command, MOMENT);
         assert.ok(grows || changes.every(({ value }) => value === undefined), `kind ${command.kind} writes`);
       }),
       { numRuns: 1_000 },

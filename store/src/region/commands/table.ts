@@ -12,6 +12,7 @@ import {
   takeSequence,
   type Change,
   type Decision,
+  type Moment,
   type View,
 } from "./decision.js";
 
@@ -30,7 +31,7 @@ export interface CommandRule {
   /** The engine keys that `decide` reads. */
   readonly views: (command: Command) => readonly string[];
   /** Its result and changes. `alone`: it takes long or ends the epoch, so it gets an entry of its own, and `apply.ts` carries it out. */
-  readonly decide: ((view: View, command: Command) => Decision) | "alone";
+  readonly decide: ((view: View, command: Command, moment: Moment) => Decision) | "alone";
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -218,7 +219,7 @@ export function requireDecidable(command: Command): void {
 }
 
 /** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that stands alone. */
-export function decide(view: View, command: Command): Decision {
+export function decide(view: View, command: Command, moment: Moment): Decision {
   const rule = ruleOf(command);
-  return rule.decide === "alone" ? refuseKind(command) : rule.decide(view, command);
+  return rule.decide === "alone" ? refuseKind(command) : rule.decide(view, command, moment);
 }

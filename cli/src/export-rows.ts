@@ -22,9 +22,13 @@ export async function exportRows(stdout: Writable, slices: AsyncIterable<readonl
   );
 }
 
-function lineOf({ key, value, next }: KeptRow): Readonly<Record<string, unknown>> | undefined {
+function lineOf({ key, value, next, ttlMs }: KeptRow): Readonly<Record<string, unknown>> | undefined {
   if (value !== null)
-    return { ...jsonBytes("key", Buffer.from(key), false), ...jsonBytes("value", Buffer.from(value), false) };
+    return {
+      ...jsonBytes("key", Buffer.from(key), false),
+      ...jsonBytes("value", Buffer.from(value), false),
+      ...(ttlMs > 0 && { ttlMs }),
+    };
   if (next !== null) return { ...jsonBytes("sequence", Buffer.from(key), false), next };
   return undefined;
 }

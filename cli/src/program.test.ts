@@ -115,6 +115,28 @@ describe("rheactl", () => {
     assert.deepEqual([code, out, err], [0, "1\n", ""]);
   });
 
+  it("passes a TTL on from put, append, and from scan through import, and tells what is left", async () => {
+    const writes: unknown[] = [];
+    const note: RheaClient["put"] = async (key, _value, options) =>
+      void writes.push(`${String(key)} ${options?.ttlMs}`);
+    connected = {
+      ...fakeClient(values),
+      put: note,
+      merge: (key, value, options) => note(`+${String(key)}`, value, options),
+      ttl: async (key) => ({ a: 70, b: Infinity })[String(key)],
+      async *iterator() {
+        yield { key: Buffer.from("c"), value: Buffer.from("1"), ttlMs: 9 };
+      },
+    };
+    await rheactl(["put", "a", "1", "--ttl", "2m"]);
+    await rheactl(["append", "b", "1", "--ttl", "5ms"]);
+    await rheactl(["import"], (await rheactl(["scan", "-o", "json"])).out);
+    for (const wrong of ["60", "0s", "1.5s"]) assert.equal((await rheactl(["put", "a", "1", "--ttl", wrong])).code, 2);
+    assert.deepEqual(writes, ["a 120000", "+b 5", "c 9"]);
+    const [a, b, c] = [await rheactl(["ttl", "a"]), await rheactl(["ttl", "b"]), await rheactl(["ttl", "c"])];
+    assert.deepEqual([a.out, b.out, c.code], ["70ms\n", "never\n", 1]);
+  });
+
   it("takes a value from standard input and shows bytes in base64", async () => {
     await rheactl(["put", "a", "--file", "-"], "line 1\nline 2");
     assert.equal((await rheactl(["get", "a", "--base64"])).out, "bGluZSAxCmxpbmUgMg==\n");
@@ -321,9 +343,9 @@ describe("rheactl", () => {
       ],
       async *rows() {
         yield [
-          { key: Buffer.from("b"), value: Buffer.from("1"), next: null },
-          { key: Buffer.from("c"), value: null, next: null },
-          { key: Buffer.from("s"), value: null, next: 8 },
+          { key: Buffer.from("b"), value: Buffer.from("1"), next: null, ttlMs: 70 },
+          { key: Buffer.from("c"), value: null, next: null, ttlMs: 0 },
+          { key: Buffer.from("s"), value: null, next: 8, ttlMs: 0 },
         ];
       },
       close: () => undefined,
@@ -341,7 +363,7 @@ describe("rheactl", () => {
       /^two +3 +7 +b +4\.2 +2\.0 KiB +1970-01-01T00:00:00Z +in 5 min +it was removed/m,
     );
     const { code, out, err } = await rheactl(["kept", "export", "x:1", "3"]);
-    assert.deepEqual([code, out], [6, '{"key":"b","value":"1"}\n{"sequence":"s","next":8}\n']);
+    assert.deepEqual([code, out], [6, '{"key":"b","value":"1","ttlMs":70}\n{"sequence":"s","next":8}\n']);
     assert.match(err, /1 rows are damaged and were skipped: c/);
     assert.deepEqual(addresses, ["two:1", "x:1"]);
     assert.equal((await rheactl(["kept", "drop", "nobody", "3"])).code, 1);

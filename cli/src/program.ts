@@ -7,7 +7,7 @@ import { createProgram, fail, outputOption, runProgram } from "./command-line.js
 import { cancelDrain, cancelOperation, drain, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { optionalNumber, wholeNumber, type CommandContext } from "./commands/context.js";
-import { del, get, put, scan, seq } from "./commands/data.js";
+import { append, del, get, put, scan, seq, ttl } from "./commands/data.js";
 import { endWait } from "./commands/end-wait.js";
 import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
@@ -94,7 +94,16 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--file <path>", "read the value from a file; - is standard input")
     .option("--base64", "the value is given in base64")
     .option("--if-absent", "fail with ALREADY_EXISTS if the key has a value")
+    .option("--ttl <time>", "expire after this time, such as 30s or 7d; default: never")
     .action(run(put));
+  program
+    .command("append <key> [value]")
+    .description("append a comma and a value to the key's value, or write it if the key is absent")
+    .option("--file <path>", "read the value from a file; - is standard input")
+    .option("--base64", "the value is given in base64")
+    .option("--ttl <time>", "expire after this time, such as 30s or 7d; default: as before")
+    .action(run(append));
+  program.command("ttl <key>").description("print the time until a key expires, or never").action(run(ttl));
   program
     .command("get <key>")
     .description("print a value and a newline; exit code 1 if the key is absent")

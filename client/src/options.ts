@@ -1,5 +1,6 @@
 /** The options of a client: what callers may leave out, and what is in force. */
 import { RheaError } from "@rhea/common";
+import { LIMITS } from "@rhea/proto";
 
 /** How to reach a cluster and how to behave. Of `pd` and `stores` at least one names an address. */
 export interface ConnectOptions {
@@ -53,6 +54,14 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface WriteOptions extends CallOptions {
+  /**
+   * The written values expire after so many ms: a whole number, at most ten years. Never sooner; later by as long as their region was down.
+   * Default: they never expire, whatever the key had before; `merge` alone keeps that.
+   */
+  readonly ttlMs?: number | undefined;
+}
+
 export interface ReadOptions extends CallOptions {
   /** Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age. */
   readonly readOnlySafe?: boolean | undefined;
@@ -94,6 +103,11 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
     maxInflightPerStore: whole(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),
     maxOutstanding: whole(options.maxOutstanding, "maxOutstanding", 65_536, 1, 1_048_576),
   });
+}
+
+/** The TTL of a write, undefined for none. Throws INVALID_ARGUMENT. */
+export function ttlOf(options: WriteOptions | undefined): number | undefined {
+  return options?.ttlMs === undefined ? undefined : whole(options.ttlMs, "ttlMs", 0, 1, LIMITS.ttlMs);
 }
 
 /** The time for a call. Throws INVALID_ARGUMENT. */

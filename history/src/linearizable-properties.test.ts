@@ -7,13 +7,14 @@ import type { Operation } from "./record.js";
 type RegisterOperation = Operation<RegisterOp, RegisterResult>;
 
 const valueArb = fc.constantFrom("1", "2", "3");
-const heldArb = fc.option(valueArb, { nil: null });
+const heldArb = fc.option(fc.constantFrom("1", "2", "3", "1,2", "2,1"), { nil: null });
 
 const opArb = (keys: readonly string[]): fc.Arbitrary<RegisterOp> => {
   const key = fc.constantFrom(...keys);
   return fc.oneof(
     fc.record({ kind: fc.constant("get" as const), key }),
     fc.record({ kind: fc.constant("put" as const), key, value: valueArb }),
+    fc.record({ kind: fc.constant("merge" as const), key, value: valueArb }),
     fc.record({ kind: fc.constant("delete" as const), key }),
     fc.record({ kind: fc.constant("getAndPut" as const), key, value: valueArb }),
     fc.record({ kind: fc.constant("putIfAbsent" as const), key, value: valueArb }),
@@ -35,6 +36,9 @@ function answersOf(ops: readonly RegisterOp[]): RegisterResult[] {
         return before;
       case "put":
         set(op.value);
+        return null;
+      case "merge":
+        set([before, op.value].filter((part) => part !== null).join());
         return null;
       case "delete":
         set(null);

@@ -23,6 +23,7 @@ export declare const CommandKind: {
   readonly CMD_KEEP_LEASE: 14;
   readonly CMD_UNLOCK: 15;
   readonly CMD_EXECUTE: 16;
+  readonly CMD_COMPARE_AND_WRITE_ALL: 17;
   readonly CMD_SPLIT: 32;
   readonly CMD_MERGE_PREPARE: 33;
   readonly CMD_MERGE_COMMIT: 34;
@@ -31,17 +32,22 @@ export declare const CommandKind: {
   readonly CMD_VERIFY: 37;
   readonly CMD_QUARANTINE: 38;
   readonly CMD_EXPIRE_SESSIONS: 39;
+  readonly CMD_SWEEP: 40;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
   key: Uint8Array;
   value: Uint8Array;
   expect: Uint8Array | null;
+  remove: boolean;
+  ttlMs: number;
 }
 export interface KeyValueInit {
   readonly key?: Uint8Array | undefined;
   readonly value?: Uint8Array | undefined;
   readonly expect?: Uint8Array | null | undefined;
+  readonly remove?: boolean | undefined;
+  readonly ttlMs?: number | undefined;
 }
 export declare const KeyValue: MessageCodec<KeyValue, KeyValueInit>;
 export interface Command {
@@ -92,6 +98,19 @@ export interface SplitCommandInit {
   readonly childPeerIds?: readonly number[] | undefined;
 }
 export declare const SplitCommand: MessageCodec<SplitCommand, SplitCommandInit>;
+export interface Sweep {
+  begins: boolean;
+  rows: Uint8Array[];
+  ends: number;
+  earliest: number;
+}
+export interface SweepInit {
+  readonly begins?: boolean | undefined;
+  readonly rows?: readonly Uint8Array[] | undefined;
+  readonly ends?: number | undefined;
+  readonly earliest?: number | undefined;
+}
+export declare const Sweep: MessageCodec<Sweep, SweepInit>;
 export interface VerifyCommand {
   comparisonId: number;
 }
@@ -161,6 +180,7 @@ export declare const ReadKind: {
   readonly READ_SCAN: 4;
   readonly READ_REVERSE_SCAN: 5;
   readonly READ_LATEST_SEQUENCE: 6;
+  readonly READ_TTL: 8;
 };
 export type ReadKind = (typeof ReadKind)[keyof typeof ReadKind];
 export interface Read {
@@ -234,6 +254,8 @@ export interface ReadResult {
   entries: KeyValue[];
   more: boolean;
   sequence: number;
+  ttlMs: number;
+  lastKey: Uint8Array | null;
 }
 export interface ReadResultInit {
   readonly value?: Uint8Array | null | undefined;
@@ -241,6 +263,8 @@ export interface ReadResultInit {
   readonly entries?: readonly KeyValueInit[] | undefined;
   readonly more?: boolean | undefined;
   readonly sequence?: number | undefined;
+  readonly ttlMs?: number | undefined;
+  readonly lastKey?: Uint8Array | null | undefined;
 }
 export declare const ReadResult: MessageCodec<ReadResult, ReadResultInit>;
 export interface KvResult {
@@ -384,11 +408,13 @@ export interface KeptRow {
   key: Uint8Array;
   value: Uint8Array | null;
   next: number | null;
+  ttlMs: number;
 }
 export interface KeptRowInit {
   readonly key?: Uint8Array | undefined;
   readonly value?: Uint8Array | null | undefined;
   readonly next?: number | null | undefined;
+  readonly ttlMs?: number | undefined;
 }
 export declare const KeptRow: MessageCodec<KeptRow, KeptRowInit>;
 export interface RegionEpoch {

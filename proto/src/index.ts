@@ -7,6 +7,7 @@ export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
 export { LIMITS, maxKeysOf } from "./limits.js";
+export { decodeLoggedCommand } from "./logged-command.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";

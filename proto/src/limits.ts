@@ -11,11 +11,14 @@ export const LIMITS = {
   writtenKeys: 16_384,
   /** Keys that one command compares, or one read asks for. Clients divide a longer `multiGet` by themselves. */
   readKeys: 1_024,
+  /** The time to live of a write: ten years. */
+  ttlMs: 3_650 * 86_400_000,
   /** Commands that a session has open, counted from its lowest outstanding one. */
   sessionWindow: 4_096,
 } as const;
 
 /** The most keys that one command of a kind may list. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
-  return kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys;
+  const compares = kind === CommandKind.CMD_COMPARE_AND_PUT_ALL || kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL;
+  return compares ? LIMITS.readKeys : LIMITS.writtenKeys;
 }

@@ -1,4 +1,4 @@
-/** Commands on keys: put, get, del, scan, seq. */
+/** Commands on keys: put, append, get, ttl, del, scan, seq. */
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
@@ -10,23 +10,41 @@ export interface BytesOptions {
   readonly base64?: boolean;
 }
 
+interface WriteOptions extends BytesOptions {
+  readonly file?: string;
+  readonly ttl?: string;
+}
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** A unit is a must: other stores take a bare number for seconds, our other flags for ms. */
+function ttlMsOf({ ttl }: WriteOptions): number | undefined {
+  if (ttl === undefined) return undefined;
+  const [, count, unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(ttl) ?? [];
+  const ttlMs = Number(count) * (UNIT_MS[unit] ?? 0);
+  if (ttlMs > 0) return ttlMs;
+  const expected = "a whole number above 0 with a unit, such as 500ms, 30s, 10m, 2h or 7d";
+  throw new RheaError("INVALID_ARGUMENT", `--ttl: ${JSON.stringify(ttl)} given, expected ${expected}`);
+}
+
 async function valueOf(
   context: CommandContext,
+  name: string,
   value: string | undefined,
-  options: BytesOptions & { readonly file?: string },
+  options: WriteOptions,
 ): Promise<Buffer> {
   if (options.file !== undefined) {
-    if (value !== undefined) throw new RheaError("INVALID_ARGUMENT", "put: specify a value or --file, not both");
+    if (value !== undefined) throw new RheaError("INVALID_ARGUMENT", `${name}: specify a value or --file, not both`);
     if (options.file === "-") return buffer(context.cli.stdin);
     try {
       return readFileSync(options.file);
     } catch (cause) {
       const { message } = RheaError.from(cause);
-      throw new RheaError("INVALID_ARGUMENT", `put: --file ${options.file} cannot be read: ${message}`, { cause });
+      throw new RheaError("INVALID_ARGUMENT", `${name}: --file ${options.file} cannot be read: ${message}`, { cause });
     }
   }
   if (value === undefined)
-    throw new RheaError("INVALID_ARGUMENT", "put: no value given: rheactl put KEY VALUE, or --file PATH");
+    throw new RheaError("INVALID_ARGUMENT", `${name}: no value given: rheactl ${name} KEY VALUE, or --file PATH`);
   return fromText(value, options.base64 === true);
 }
 
@@ -35,19 +53,41 @@ export async function put(
   context: CommandContext,
   key: string,
   value: string | undefined,
-  options: BytesOptions & { readonly file?: string; readonly ifAbsent?: boolean },
+  options: WriteOptions & { readonly ifAbsent?: boolean },
 ): Promise<void> {
-  const bytes = await valueOf(context, value, options);
+  const ttlMs = ttlMsOf(options);
+  const bytes = await valueOf(context, "put", value, options);
   const client = await context.client();
   if (options.ifAbsent === true) {
-    const previous = await client.putIfAbsent(key, bytes);
+    const previous = await client.putIfAbsent(key, bytes, { ttlMs });
     if (previous !== undefined) {
       throw new RheaError("ALREADY_EXISTS", `key ${JSON.stringify(key)}: it has a value of ${previous.length} bytes`);
     }
   } else {
-    await client.put(key, bytes);
+    await client.put(key, bytes, { ttlMs });
   }
   await printText(context, { key, bytes: bytes.length }, "");
+}
+
+/** `append KEY VALUE`: the client's `merge`. Prints nothing in table form. */
+export async function append(
+  context: CommandContext,
+  key: string,
+  value: string | undefined,
+  options: WriteOptions,
+): Promise<void> {
+  const ttlMs = ttlMsOf(options);
+  const bytes = await valueOf(context, "append", value, options);
+  await (await context.client()).merge(key, bytes, { ttlMs });
+  await printText(context, { key, bytes: bytes.length }, "");
+}
+
+/** `ttl KEY`. Prints the time left as `--ttl` takes it, or `never`; as JSON ms or null. */
+export async function ttl(context: CommandContext, key: string): Promise<void> {
+  const ttlMs = await (await context.client()).ttl(key);
+  if (ttlMs === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
+  if (ttlMs === Infinity) await printText(context, { key, ttlMs: null }, "never\n");
+  else await printText(context, { key, ttlMs }, `${ttlMs}ms\n`);
 }
 
 /** `get KEY`. Prints the value as it is, with a newline. */
@@ -135,10 +175,10 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
     bufSize: 1_000,
   });
   let lines: string[] = [];
-  for await (const { key, value } of entries) {
+  for await (const { key, value, ttlMs } of entries) {
     if (context.output === "json") {
       const shown = jsonBytes("key", key, isBase64);
-      lines.push(JSON.stringify(isKeysOnly ? shown : { ...shown, ...jsonBytes("value", value, isBase64) }));
+      lines.push(JSON.stringify(isKeysOnly ? shown : { ...shown, ...jsonBytes("value", value, isBase64), ttlMs }));
     } else {
       const shown = isBase64 ? key.toString("base64") : keyText(key);
       lines.push(isKeysOnly ? shown : `${shown}\t${isBase64 ? value.toString("base64") : keyText(value)}`);

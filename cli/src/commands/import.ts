@@ -1,6 +1,6 @@
 /**
  * `import`: JSON lines `{"key": ..., "value": ...}` from a file or standard input, many writes at a time. A line `{"sequence": ..., "next": n}` of an
- * export moves a sequence on to `n`, never back.
+ * export moves a sequence on to `n`, never back. A value with `"ttlMs": n` expires `n` ms after it is imported.
  */
 import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
@@ -23,7 +23,8 @@ export interface ImportOptions extends BytesOptions {
 }
 
 type ImportRecord =
-  { readonly key: Buffer; readonly value: Buffer } | { readonly sequence: Buffer; readonly next: number };
+  | { readonly key: Buffer; readonly value: Buffer; readonly ttlMs: number | undefined }
+  | { readonly sequence: Buffer; readonly next: number };
 
 function parseLine(line: string, isBase64: boolean): ImportRecord {
   let parsed: unknown;
@@ -33,11 +34,13 @@ function parseLine(line: string, isBase64: boolean): ImportRecord {
     throw new RheaError("INVALID_ARGUMENT", "it is not JSON", { cause });
   }
   const fields = (typeof parsed === "object" && parsed !== null ? parsed : {}) as Readonly<Record<string, unknown>>;
-  const { next } = fields;
+  const { next, ttlMs } = fields;
   if (typeof next === "number" && Number.isSafeInteger(next) && next >= 0) {
     return { sequence: bytesOf(fields, "sequence", isBase64), next };
   }
-  return { key: bytesOf(fields, "key", isBase64), value: bytesOf(fields, "value", isBase64) };
+  if (ttlMs !== undefined && typeof ttlMs !== "number")
+    throw new RheaError("INVALID_ARGUMENT", `"ttlMs" is not a number`);
+  return { key: bytesOf(fields, "key", isBase64), value: bytesOf(fields, "value", isBase64), ttlMs };
 }
 
 function bytesOf(fields: Readonly<Record<string, unknown>>, name: string, isBase64: boolean): Buffer {
@@ -123,8 +126,9 @@ class Import {
 
   async #write(record: ImportRecord): Promise<void> {
     if ("key" in record) {
-      if (this.#isIfAbsent) await this.#client.putIfAbsent(record.key, record.value);
-      else await this.#client.put(record.key, record.value);
+      const { key, value, ttlMs } = record;
+      if (this.#isIfAbsent) await this.#client.putIfAbsent(key, value, { ttlMs });
+      else await this.#client.put(key, value, { ttlMs });
       return;
     }
     const now = await this.#client.getLatestSequence(record.sequence);

@@ -71,6 +71,7 @@ async function* wireRows(replica: StoppedReplica) {
       key: row.key,
       value: row.kind === "value" ? row.value : null,
       next: row.kind === "sequence" ? row.next : null,
+      ttlMs: row.kind === "value" ? (row.ttlMs ?? 0) : 0,
     }));
   }
 }

@@ -1,26 +1,31 @@
 /** Mixed operations in one call. */
 import { encodeKey, ownBytes, type Key, type Value } from "../keys.js";
-import type { CallOptions, ReadOptions } from "../options.js";
+import type { ReadOptions, WriteOptions } from "../options.js";
 import type { Sequence, SingleKeyCalls } from "./single-key.js";
 
-/** One operation of a batch: a call's name with its arguments. */
+/** One operation of a batch: a call's name with its arguments. Its own `ttlMs` goes before that of the batch. */
 export type BatchOperation =
   | { readonly type: "get"; readonly key: Key }
   | { readonly type: "containsKey"; readonly key: Key }
-  | { readonly type: "put"; readonly key: Key; readonly value: Value }
-  | { readonly type: "putIfAbsent"; readonly key: Key; readonly value: Value }
-  | { readonly type: "getAndPut"; readonly key: Key; readonly value: Value }
+  | { readonly type: "ttl"; readonly key: Key }
+  | {
+      readonly type: "put" | "putIfAbsent" | "getAndPut" | "merge";
+      readonly key: Key;
+      readonly value: Value;
+      readonly ttlMs?: number | undefined;
+    }
   | {
       readonly type: "compareAndPut";
       readonly key: Key;
       readonly expect?: Value | undefined;
       readonly update?: Value | undefined;
+      readonly ttlMs?: number | undefined;
     }
   | { readonly type: "delete"; readonly key: Key }
   | { readonly type: "getSequence"; readonly key: Key; readonly step?: number };
 
 /** What an operation of a batch resolves to. */
-export type BatchValue = Buffer | boolean | Sequence | undefined;
+export type BatchValue = Buffer | boolean | number | Sequence | undefined;
 
 /** The batch call, as RheaClient documents it. */
 export interface BatchCalls {
@@ -31,12 +36,12 @@ export interface BatchCalls {
    */
   batch(
     operations: readonly BatchOperation[],
-    options?: CallOptions & ReadOptions,
+    options?: WriteOptions & ReadOptions,
   ): Promise<PromiseSettledResult<BatchValue>[]>;
 }
 
 function isRead(operation: BatchOperation): boolean {
-  return operation.type === "get" || operation.type === "containsKey";
+  return operation.type === "get" || operation.type === "containsKey" || operation.type === "ttl";
 }
 
 /** The operation with bytes of its own. */
@@ -66,12 +71,22 @@ export function groupBatch(operations: readonly BatchOperation[]): BatchOperatio
   return groups;
 }
 
-function run(calls: SingleKeyCalls, operation: BatchOperation, options: ReadOptions | undefined): Promise<BatchValue> {
+function run(
+  calls: SingleKeyCalls,
+  operation: BatchOperation,
+  ofBatch: (WriteOptions & ReadOptions) | undefined,
+): Promise<BatchValue> {
+  const ttlMs = "ttlMs" in operation ? operation.ttlMs : undefined;
+  const options = ttlMs === undefined ? ofBatch : { ...ofBatch, ttlMs };
   switch (operation.type) {
     case "get":
       return calls.get(operation.key, options);
     case "containsKey":
       return calls.containsKey(operation.key, options);
+    case "ttl":
+      return calls.ttl(operation.key, options);
+    case "merge":
+      return calls.merge(operation.key, operation.value, options).then(() => undefined);
     case "put":
       return calls.put(operation.key, operation.value, options).then(() => undefined);
     case "putIfAbsent":

@@ -62,6 +62,7 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     endKey: body.endKey,
     entries: body.entries,
     step: body.step,
+    ttlMs: body.ttlMs,
   };
   const bytes = toBytes(Command, init);
   if (bytes.length > LIMITS.commandBytes) {

@@ -1,7 +1,8 @@
 /** Calls on lists of keys and on ranges. */
+import { RheaError } from "@rhea/common";
 import { CommandKind, LIMITS, ReadKind, type KeyValueInit, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
-import type { CallOptions, ReadOptions } from "../options.js";
+import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { covers } from "../routing/route.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { commandResult, readResult, sealCommand, submit, type Kit } from "./kit.js";
@@ -15,11 +16,11 @@ export interface PutEntry {
   readonly value: Value;
 }
 
-/** A key, the value it must have (undefined: it must be absent) and the one it gets. */
+/** A key, the value it must have (undefined: it must be absent) and the one it gets (undefined: it is deleted). */
 export interface CompareAndPutEntry {
   readonly key: Key;
   readonly expect?: Value | undefined;
-  readonly update: Value;
+  readonly update: Value | undefined;
 }
 
 /** The calls on several keys, as RheaClient documents them. */
@@ -27,7 +28,7 @@ export interface MultiKeyCalls {
   /** Values in the order of `keys`, undefined where a key is absent. Linearizable per key; no snapshot over all of them. */
   multiGet(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
   /** Writes all entries, atomically per region, not across. Rejects with `PartialWriteError` if any part failed. */
-  putAll(entries: readonly PutEntry[], options?: CallOptions): Promise<void>;
+  putAll(entries: readonly PutEntry[], options?: WriteOptions): Promise<void>;
   /** Deletes all keys, atomically per region, not across. Rejects with `PartialWriteError` if any part failed. */
   deleteAll(keys: readonly Key[], options?: CallOptions): Promise<void>;
   /** Deletes [start, end), atomically per region, not across. An absent bound is the end of the keyspace. */
@@ -38,7 +39,7 @@ export interface MultiKeyCalls {
    */
   compareAndPutAll(
     entries: readonly CompareAndPutEntry[],
-    options?: CallOptions & { readonly perRegion?: boolean },
+    options?: WriteOptions & { readonly perRegion?: boolean },
   ): Promise<boolean>;
 }
 
@@ -102,13 +103,11 @@ async function writeInParts<P extends Piece>(
   return isApplied;
 }
 
-const listOf = (name: string, kind: CommandKind) => ({
+const listOf = (name: string, kind: CommandKind, ttlMs?: number) => ({
   name,
-  command: (part: readonly EntryPiece[]) => ({ kind, entries: part.map(({ entry }) => entry) }),
+  command: (part: readonly EntryPiece[]) => ({ kind, ttlMs, entries: part.map(({ entry }) => entry) }),
 });
-const PUT_ALL = listOf("putAll", CommandKind.CMD_PUT_LIST);
 const DELETE_ALL = listOf("deleteAll", CommandKind.CMD_DELETE_LIST);
-const COMPARE_AND_PUT_ALL = listOf("compareAndPutAll", CommandKind.CMD_COMPARE_AND_PUT_ALL);
 const DELETE_RANGE = {
   name: "deleteRange",
   cut: (_piece: RangePiece, start: string, end: string) => ({ start, end }),
@@ -119,16 +118,30 @@ const DELETE_RANGE = {
   }),
 };
 
+function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
+  const { key, expect, update } = entry;
+  // A misspelt field must not delete a key.
+  if (!("update" in entry))
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `compareAndPutAll: entry ${index} has no update; to delete, set it to undefined`,
+    );
+  const expected = expect === undefined ? undefined : encodeValue(expect, "expect");
+  const change = update === undefined ? { remove: true } : { value: encodeValue(update) };
+  return toPiece({ key: encodeKey(key), expect: expected, ...change }, index);
+}
+
 function compareInOneRegion(
   kit: Kit,
   pieces: readonly EntryPiece[],
+  work: ReturnType<typeof listOf>,
   options: CallOptions | undefined,
 ): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const operation = new Operation({
-      name: COMPARE_AND_PUT_ALL.name,
+      name: work.name,
       routeKey: pieces[0]?.start ?? "",
-      seal: (sealed) => sealCommand(kit, sealed, COMPARE_AND_PUT_ALL.command(pieces)),
+      seal: (sealed) => sealCommand(kit, sealed, work.command(pieces)),
       span: {
         fits: (route) => pieces.every(({ start }) => covers(route, start)),
         divide: (divided) => {
@@ -153,7 +166,7 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       const pieces = entries.map(({ key, value }, index) =>
         toPiece({ key: encodeKey(key), value: encodeValue(value) }, index),
       );
-      await writeInParts(kit, pieces, PUT_ALL, options);
+      await writeInParts(kit, pieces, listOf("putAll", CommandKind.CMD_PUT_LIST, ttlOf(options)), options);
     },
     async deleteAll(keys, options) {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
@@ -163,13 +176,14 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       await writeInParts(kit, [encodeRange(start, end)], DELETE_RANGE, options);
     },
     async compareAndPutAll(entries, options) {
-      const pieces = entries.map(({ key, expect, update }, index) => {
-        const expected = expect === undefined ? undefined : encodeValue(expect, "expect");
-        return toPiece({ key: encodeKey(key), expect: expected, value: encodeValue(update) }, index);
-      });
+      const pieces = entries.map(toComparison);
+      // Only a list that deletes needs stores that know the newer kind.
+      const deletes = entries.some(({ update }) => update === undefined);
+      const kind = deletes ? CommandKind.CMD_COMPARE_AND_WRITE_ALL : CommandKind.CMD_COMPARE_AND_PUT_ALL;
+      const work = listOf("compareAndPutAll", kind, ttlOf(options));
       if (pieces.length === 0) return true;
-      if (options?.perRegion !== true) return compareInOneRegion(kit, pieces, options);
-      return writeInParts(kit, pieces, COMPARE_AND_PUT_ALL, options);
+      if (options?.perRegion !== true) return compareInOneRegion(kit, pieces, work, options);
+      return writeInParts(kit, pieces, work, options);
     },
   };
 }

@@ -12,6 +12,8 @@ export interface Entry {
   readonly key: Buffer;
   /** Empty where the scan asked for keys only. */
   readonly value: Buffer;
+  /** The ms until it expires; absent if it never does. */
+  readonly ttlMs?: number;
 }
 
 /** What to scan: [start, end); an absent bound is the end of the keyspace on that side. */
@@ -95,10 +97,14 @@ function restAfter(request: PageRequest, route: Route, last: Buffer | undefined)
 function decodePage(result: KvResult, operation: Operation): Page {
   const read = readResult(result);
   const request = operation.context as PageRequest;
-  const entries = read.entries.map(({ key, value }) => ({ key: detach(key), value: detach(value) }));
+  const entries = read.entries.map(({ key, value, ttlMs }): Entry =>
+    ttlMs === 0 ? { key: detach(key), value: detach(value) } : { key: detach(key), value: detach(value), ttlMs },
+  );
   const { route } = operation;
   if (route === undefined) throw new RheaError("INTERNAL", "a scan page was answered without a region");
-  const last = read.more ? entries[entries.length - 1]?.key : undefined;
+  // A page may end among expired keys, and even have nothing else.
+  const lastExpired = read.lastKey === null ? undefined : detach(read.lastKey);
+  const last = read.more ? (lastExpired ?? entries[entries.length - 1]?.key) : undefined;
   if (read.more && last === undefined) {
     throw new RheaError("INTERNAL", `region ${route.regionId}: an empty scan page says that there is more`);
   }

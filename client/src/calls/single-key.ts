@@ -2,7 +2,7 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
-import type { CallOptions, ReadOptions } from "../options.js";
+import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { Operation } from "../sending/operation.js";
 import { commandResult, readResult, sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
 
@@ -31,6 +31,11 @@ const decodeValue: Decode<Buffer | undefined> = (result) => {
   return value === null ? undefined : detach(value);
 };
 const decodeExists: Decode<boolean> = (result) => readResult(result).exists;
+const decodeTtl: Decode<number | undefined> = (result) => {
+  const { exists, ttlMs } = readResult(result);
+  if (!exists) return undefined;
+  return ttlMs === 0 ? Infinity : ttlMs;
+};
 const decodeLatest: Decode<number> = (result) => readResult(result).sequence;
 
 /** What a write is made of, as the caller gave it. */
@@ -47,11 +52,18 @@ export interface SingleKeyCalls {
   /** Returns the value, undefined if the key is absent. */
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
   containsKey(key: Key, options?: ReadOptions): Promise<boolean>;
-  put(key: Key, value: Value, options?: CallOptions): Promise<void>;
+  /** Returns the ms until the key expires, at least 1; Infinity if it never does, undefined if it is absent. */
+  ttl(key: Key, options?: ReadOptions): Promise<number | undefined>;
+  put(key: Key, value: Value, options?: WriteOptions): Promise<void>;
+  /**
+   * Appends "," and `value` to the key's value, or writes `value` if the key is absent. Without `ttlMs` the key keeps its expiry. Rejects with
+   * VALUE_TOO_LARGE, and changes nothing, if the result would be over 6 MiB.
+   */
+  merge(key: Key, value: Value, options?: WriteOptions): Promise<void>;
   /** Writes only if the key is absent. Returns the value that stood there, undefined if the write took place. */
-  putIfAbsent(key: Key, value: Value, options?: CallOptions): Promise<Buffer | undefined>;
+  putIfAbsent(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
   /** Writes and returns the previous value, undefined if there was none. */
-  getAndPut(key: Key, value: Value, options?: CallOptions): Promise<Buffer | undefined>;
+  getAndPut(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
   /**
    * Writes `update` if the value equals `expect`; returns whether it did. `expect` undefined: only if the key is absent. `update`
    * undefined: delete.
@@ -60,7 +72,7 @@ export interface SingleKeyCalls {
     key: Key,
     expect: Value | undefined,
     update: Value | undefined,
-    options?: CallOptions,
+    options?: WriteOptions,
   ): Promise<boolean>;
   /** Deletes the key; fine if it is absent. */
   delete(key: Key, options?: CallOptions): Promise<void>;
@@ -84,7 +96,7 @@ function checkStep(step: number): number {
 export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
   const seal = (operation: Operation): void => sealCommand(kit, operation, operation.context as CommandBody);
 
-  const write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: CallOptions | undefined): Promise<T> =>
+  const write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: WriteOptions | undefined): Promise<T> =>
     new Promise((resolve, reject) => {
       const { name, kind, value, expect, step } = input;
       if (value === undefined && "value" in input && kind !== CommandKind.CMD_COMPARE_AND_PUT) {
@@ -100,6 +112,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
         value: value === undefined ? undefined : encodeValue(value),
         expect: expect === undefined ? undefined : encodeValue(expect, "expect"),
         step,
+        ttlMs: value === undefined ? undefined : ttlOf(options),
       };
       const routeKey = toLatin1(bytes);
       submit(kit, new Operation({ name, routeKey, seal, context, decode, resolve, reject }), options);
@@ -124,6 +137,9 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
     get: (key, options) => read("get", ReadKind.READ_GET, key, decodeValue, options),
     containsKey: (key, options) => read("containsKey", ReadKind.READ_CONTAINS_KEY, key, decodeExists, options),
     put: (key, value, options) => write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, decodeNothing, options),
+    ttl: (key, options) => read("ttl", ReadKind.READ_TTL, key, decodeTtl, options),
+    merge: (key, value, options) =>
+      write(key, { name: "merge", kind: CommandKind.CMD_MERGE, value }, decodeNothing, options),
     putIfAbsent: (key, value, options) =>
       write(key, { name: "putIfAbsent", kind: CommandKind.CMD_PUT_IF_ABSENT, value }, decodePrevious, options),
     getAndPut: (key, value, options) =>

@@ -4,6 +4,8 @@ import type { Model, Step } from "../model.js";
 export type RegisterOp =
   | { readonly kind: "get"; readonly key: string }
   | { readonly kind: "put"; readonly key: string; readonly value: string }
+  /** Appends "," and `value`, or writes `value` where there is nothing. */
+  | { readonly kind: "merge"; readonly key: string; readonly value: string }
   | { readonly kind: "delete"; readonly key: string }
   | { readonly kind: "getAndPut"; readonly key: string; readonly value: string }
   | { readonly kind: "putIfAbsent"; readonly key: string; readonly value: string }
@@ -17,13 +19,13 @@ export type RegisterOp =
 
 /**
  * What the operation answered: `get`, `getAndPut` and `putIfAbsent` the value held before (null: absent), `cas` whether it was applied,
- * `put` and `delete` always null.
+ * `put`, `merge` and `delete` always null.
  */
 export type RegisterResult = string | boolean | null;
 
 type Held = string | null;
 
-/** Models put, get, delete, getAndPut, putIfAbsent and compare-and-put on independent keys. */
+/** Models put, merge, get, delete, getAndPut, putIfAbsent and compare-and-put on independent keys. */
 export const registerModel: Model<RegisterOp, RegisterResult, Held> = {
   name: "register",
   keyOf: (op) => op.key,
@@ -49,6 +51,7 @@ export const registerModel: Model<RegisterOp, RegisterResult, Held> = {
       case "delete":
         return `${op.kind} -> ${answer}`;
       case "put":
+      case "merge":
       case "getAndPut":
       case "putIfAbsent":
         return `${op.kind} ${show(op.value)} -> ${answer}`;
@@ -65,6 +68,8 @@ function run(held: Held, op: RegisterOp): { result: RegisterResult; state: Held 
       return { result: held, state: held };
     case "put":
       return { result: null, state: op.value };
+    case "merge":
+      return { result: null, state: held === null ? op.value : `${held},${op.value}` };
     case "delete":
       return { result: null, state: null };
     case "getAndPut":
@@ -90,6 +95,7 @@ interface Bytes {
 export interface RegisterCalls {
   get(key: string): Promise<Bytes | undefined>;
   put(key: string, value: string): Promise<void>;
+  merge(key: string, value: string): Promise<void>;
   delete(key: string): Promise<void>;
   getAndPut(key: string, value: string): Promise<Bytes | undefined>;
   putIfAbsent(key: string, value: string): Promise<Bytes | undefined>;
@@ -103,6 +109,9 @@ export async function runRegisterOp(client: RegisterCalls, op: RegisterOp): Prom
       return (await client.get(op.key))?.toString() ?? null;
     case "put":
       await client.put(op.key, op.value);
+      return null;
+    case "merge":
+      await client.merge(op.key, op.value);
       return null;
     case "delete":
       await client.delete(op.key);

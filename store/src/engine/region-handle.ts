@@ -84,12 +84,16 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
   return {
     value: result.value ?? null,
     exists: result.exists ?? false,
-    entries: (result.entries ?? []).map(({ key, value }) => ({
+    entries: (result.entries ?? []).map(({ key, value, ttlMs }) => ({
       key: key ?? Buffer.alloc(0),
       value: value ?? Buffer.alloc(0),
       expect: null,
+      remove: false,
+      ttlMs: ttlMs ?? 0,
     })),
     more: result.more ?? false,
+    lastKey: result.lastKey ?? null,
+    ttlMs: result.ttlMs ?? 0,
     sequence: result.sequence ?? 0,
   };
 }

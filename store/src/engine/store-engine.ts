@@ -2,6 +2,7 @@
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { CommandKind, PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
+import { Sweeper } from "../expiry/sweeper.js";
 import { raftPeersOf, type RegionDescriptor } from "../format/descriptor.js";
 import { regionKey } from "../format/keys.js";
 import { GivenUp } from "../kept/given-up.js";
@@ -67,6 +68,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #ends: PeerEnds;
   readonly counters = new EngineCounters();
   readonly meter: SizeMeter;
+  readonly #sweeper: Sweeper;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
   readonly #addKvService: (server: RpcServer) => void;
@@ -118,6 +120,7 @@ export class StoreEngineCore implements StoreEngine {
     });
     this.#fixedStates = new FixedStates(options.env);
     this.meter = new SizeMeter(options.env.clock);
+    this.#sweeper = new Sweeper(options.env);
     this.#addKvService = createKvService(this, options, parts.replies);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({
@@ -544,6 +547,7 @@ export class StoreEngineCore implements StoreEngine {
       if (this.#isClosing) return;
       Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
       this.#expireSessions();
+      this.#sweeper.tick(this.#regions.values());
       this.#meterLater();
     });
   }

@@ -67,7 +67,8 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
 }
 
 async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<StoppedReplica[]> {
-  const rowsHere = (descriptor: RegionDescriptor) => () => rowsInEngine(kv.snapshot(), descriptor);
+  const rowsHere = (descriptor: RegionDescriptor, stamp: number) => () =>
+    rowsInEngine(kv.snapshot(), descriptor, stamp);
   // A damaged marker must not keep anybody from saving what is left.
   const isWhole = await openTurnMarkers(kv).then(
     ({ check }) => check.kind === "whole",
@@ -83,7 +84,7 @@ async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<Stoppe
       isWhole,
       appliedIndex: applied.index,
       bytes: applied.approximateSize,
-      rows: rowsHere(descriptor),
+      rows: rowsHere(descriptor, applied.stamp),
     }));
   const kept = (await loadKept(kv)).map(({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
     kind: "kept",
@@ -93,7 +94,8 @@ async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<Stoppe
     appliedIndex: applied.index,
     bytes: applied.approximateSize,
     isWhole: isWhole || place !== "engine",
-    rows: place === "engine" ? rowsHere(descriptor) : () => rowsInFiles(nodeDisk, `${keptDirectory}/${id}`),
+    rows:
+      place === "engine" ? rowsHere(descriptor, applied.stamp) : () => rowsInFiles(nodeDisk, `${keptDirectory}/${id}`),
   }));
   return [...regions, ...kept];
 }

@@ -30,6 +30,8 @@ export interface ApplyState {
   readonly stamp: number;
   readonly approximateSize: number;
   readonly approximateKeys: number;
+  /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
+  readonly earliestExpiry?: number | undefined;
 }
 
 export function encodeRegionRecord({ descriptor, ...rest }: RegionRecord): Buffer {
@@ -45,13 +47,14 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
 }
 
 export function encodeApplyState(state: ApplyState): Buffer {
-  const bytes = Buffer.allocUnsafe(48);
+  const bytes = Buffer.allocUnsafe(state.earliestExpiry === undefined ? 48 : 56);
   bytes.writeDoubleLE(state.index, 0);
   bytes.writeDoubleLE(state.term, 8);
   bytes.writeDoubleLE(state.revision, 16);
   bytes.writeDoubleLE(state.stamp, 24);
   bytes.writeDoubleLE(state.approximateSize, 32);
   bytes.writeDoubleLE(state.approximateKeys, 40);
+  if (state.earliestExpiry !== undefined) bytes.writeDoubleLE(state.earliestExpiry, 48);
   return sealed(bytes);
 }
 
@@ -65,6 +68,7 @@ export function decodeApplyState(sealedBytes: Buffer): ApplyState {
     stamp: bytes.readDoubleLE(24),
     approximateSize: bytes.readDoubleLE(32),
     approximateKeys: bytes.readDoubleLE(40),
+    ...(bytes.length > 48 && { earliestExpiry: bytes.readDoubleLE(48) }),
   };
 }
 

@@ -181,7 +181,7 @@ export class KeptData {
       yield* rowsInFiles(this.#options.env.disk, this.#directoryOf(id));
       return;
     }
-    yield* rowsInEngine(this.#options.kv.snapshot(), record.descriptor);
+    yield* rowsInEngine(this.#options.kv.snapshot(), record.descriptor, record.applied.stamp);
   }
 
   /** Ends after the step under way; everything is on record. */

@@ -2,7 +2,7 @@
 import { fromLatin1, readWholeFile, type Disk } from "@rhea/common";
 import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
-import { decodeEnvelope } from "../format/value-envelope.js";
+import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvSnapshot } from "../kv/engine.js";
 import { decodeSequence } from "../region/commands/decision.js";
 import { SNAPSHOT_FILES, decodeManifest } from "../region/snapshot-format.js";
@@ -13,19 +13,20 @@ const SLICE_ROWS = 512;
 const SLICE_BYTES = 4 << 20;
 
 export type KeptRow =
-  | { readonly kind: "value"; readonly key: Buffer; readonly value: Buffer }
+  /** `ttlMs`: the time that it had left at the replica's last entry; absent: it does not expire. */
+  | { readonly kind: "value"; readonly key: Buffer; readonly value: Buffer; readonly ttlMs?: number }
   /** `next`: the number that the sequence would have given next. */
   | { readonly kind: "sequence"; readonly key: Buffer; readonly next: number }
   /** Its checksum does not match: what the row held is lost here. */
   | { readonly kind: "damaged"; readonly key: Buffer };
 
-/** Reads a range's rows from an engine, in slices, and closes `snapshot`. */
-export async function* rowsInEngine(snapshot: KvSnapshot, range: KeyRange): AsyncGenerator<KeptRow[]> {
+/** Reads a range's rows from an engine, in slices, and closes `snapshot`. `stamp`: the replica's region time. */
+export async function* rowsInEngine(snapshot: KvSnapshot, range: KeyRange, stamp: number): AsyncGenerator<KeptRow[]> {
   try {
     for (const namespace of [DATA, SEQUENCES]) {
       const iterator = snapshot.iterate(namespaceRange(namespace, range.start, range.end));
       for await (const rows of inSlices(iterator, SLICE_ROWS)) {
-        for (const slice of cut(rows)) yield slice.flatMap(({ key, value }) => decodeRow(key, value));
+        for (const slice of cut(rows)) yield slice.flatMap(({ key, value }) => decodeRow(key, value, stamp));
       }
     }
   } finally {
@@ -39,7 +40,9 @@ export async function* rowsInFiles(disk: Disk, directory: string): AsyncGenerato
   const file = await disk.open(`${directory}/${SNAPSHOT_FILES.data}`, { create: false });
   try {
     for await (const operations of readRows(manifest, file)) {
-      yield operations.flatMap(({ key, value }) => (value === undefined ? [] : decodeRow(key, value)));
+      yield operations.flatMap(({ key, value }) =>
+        value === undefined ? [] : decodeRow(key, value, manifest.applied.stamp),
+      );
     }
   } finally {
     await file.close();
@@ -61,16 +64,16 @@ function* cut(rows: readonly KvEntry[]): Generator<readonly KvEntry[]> {
   yield rows.slice(first);
 }
 
-/** Sessions and reserved namespaces give nothing. */
-function decodeRow(engineKey: string, envelope: Buffer): KeptRow[] {
+/** Sessions, locks and expired rows give nothing. */
+function decodeRow(engineKey: string, envelope: Buffer, stamp: number): KeptRow[] {
   const namespace = engineKey[0];
   if (namespace !== DATA && namespace !== SEQUENCES) return [];
   const key = fromLatin1(engineKey.slice(1));
   try {
     const value = decodeEnvelope(engineKey, envelope);
-    return [
-      namespace === DATA ? { kind: "value", key, value } : { kind: "sequence", key, next: decodeSequence(value) },
-    ];
+    if (namespace === SEQUENCES) return [{ kind: "sequence", key, next: decodeSequence(value) }];
+    const ttlMs = expiryOf(envelope) - stamp;
+    return ttlMs <= 0 ? [] : [{ kind: "value", key, value, ...(ttlMs !== Infinity && { ttlMs }) }];
   } catch {
     return [{ kind: "damaged", key }];
   }

@@ -64,7 +64,7 @@ function toWire(info: KeptInfo): KeptRangeInit {
 function rowToWire(row: KeptRow): KeptRowInit {
   switch (row.kind) {
     case "value":
-      return { key: row.key, value: row.value };
+      return { key: row.key, value: row.value, ttlMs: row.ttlMs };
     case "sequence":
       return { key: row.key, next: row.next };
     case "damaged":

@@ -1,16 +1,17 @@
 /** Applies committed entries: the only place where a region's replicated state changes by commands. */
-import { LONG_STEP_BYTES, RheaError, ownTurn, toLatin1 } from "@rhea/common";
-import { Command, CommandKind, type CommandResultInit } from "@rhea/proto";
+import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, ownTurn, toLatin1 } from "@rhea/common";
+import { CommandKind, Sweep, decodeLoggedCommand, type Command, type CommandResultInit } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { SLICE_MS, nextTurn } from "../engine/pacer.js";
+import { findExpired } from "../expiry/sweep-step.js";
 import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { DATA, namespaceRange } from "../format/keys.js";
-import { encodeEnvelope } from "../format/value-envelope.js";
+import { encodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
 import { APPLIED, type Decision } from "./commands/decision.js";
-import { decide, requireDecidable, standsAlone, type AloneKind } from "./commands/table.js";
+import { ROWS_EXPIRE, decide, requireDecidable, ruleOf, standsAlone, type AloneKind } from "./commands/table.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, keyError } from "./epoch-errors.js";
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
@@ -151,7 +152,7 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
   }
   const { stamp, version, confVer, featureLevel, commands, user } = decodeEntry(entry.data, entry.index);
   if (featureLevel > context.featureLevel) context.onFeatureLevel(featureLevel);
-  const applications = commands.map((bytes) => judge(featureLevel, Command.decode(bytes), user));
+  const applications = commands.map((bytes) => judge(featureLevel, decodeLoggedCommand(bytes, featureLevel), user));
   return { stamp, epoch: { version, confVer }, applications };
 }
 
@@ -181,8 +182,8 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
 }
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
-  const { result, changes } = decideAndCount(region, view, application);
-  view.noteReturned(result.value?.length ?? 0);
+  const { result, changes, copiedBytes = 0 } = decideAndCount(region, view, application);
+  view.noteReturned((result.value?.length ?? 0) + copiedBytes);
   if (changes.length > 0) region.revision++;
   for (const { key, value, expiresAt } of changes) {
     view.forget(key);
@@ -191,17 +192,34 @@ function applyUserCommand(region: Region, application: Application, view: EntryV
   finish(region, application, result);
 }
 
-function decideAndCount(region: Region, view: EntryView, { command, pending }: Application): Decision {
+function decideAndCount(region: Region, view: EntryView, { command, pending, featureLevel }: Application): Decision {
   const before = view.viewedBytes;
   const decision = decide(view.get, command, { stamp: region.time.stamp, revision: region.revision + 1 });
   pending?.sink.onValuesRead?.(view.viewedBytes - before);
-  return decision;
+  // Builds of earlier levels have logged a TTL without heeding it.
+  return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.stamp);
+}
+
+function withExpiry(decision: Decision, command: Command, view: EntryView, stamp: number): Decision {
+  const { ttlMs } = command;
+  const { ttl } = ruleOf(command);
+  if (ttl === undefined || (ttlMs === 0 && ttl === "clears")) return decision;
+  const changes = decision.changes.map(({ key, value }) => ({
+    key,
+    value,
+    expiresAt: ttlMs === 0 ? view.expiryOf(key) : stamp + ttlMs,
+  }));
+  return { ...decision, changes };
 }
 
 function write(region: Region, key: string, envelope: Buffer | undefined): void {
   region.context.overlay.put(key, envelope);
-  if (envelope === undefined) region.load.delete(key.length);
-  else region.load.put(key.length + envelope.length);
+  if (envelope === undefined) {
+    region.load.delete(key.length);
+    return;
+  }
+  region.load.put(key.length + envelope.length);
+  region.expiries.note(expiryOf(envelope));
 }
 
 function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
@@ -306,6 +324,20 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
   [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entry, application) => {
     const { step, issuedAt } = application.command;
     region.sessions.expire(step, region.time.stamp, issuedAt === 0 ? Infinity : issuedAt);
+    finish(region, application, APPLIED);
+    region.advance(entry.index, entry.term);
+  },
+  [CommandKind.CMD_SWEEP]: async (region, entry, application) => {
+    const step = Sweep.decode(application.command.value ?? EMPTY_BYTES);
+    const { keys, isCutShort } = await findExpired(region.context, step.rows, region.time.stamp);
+    if (region.state === "destroyed") {
+      abandon([entry], 0, gone(region));
+      return;
+    }
+    if (keys.length > 0) region.revision++;
+    for (const key of keys) write(region, key, undefined);
+    if (isCutShort) region.expiries.note(region.time.stamp);
+    region.expiries.follow(step, entry.index);
     finish(region, application, APPLIED);
     region.advance(entry.index, entry.term);
   },

@@ -14,13 +14,15 @@ const MAX_BYTES = 2 << 20;
 const viewedKeys = (command: Command): readonly string[] => ruleOf(command).views(command);
 
 export class EntryView {
-  /** The lengths of all values that `get` has given. */
+  /** The lengths of all values that `get` has given, or found expired. */
   viewedBytes = 0;
   readonly #overlay: Overlay;
   readonly #maxBytes: number;
   readonly #stamp: number;
   /** Values that were read and not written since, by engine key. */
   readonly #known = new Map<string, Buffer | undefined>();
+  /** Of those of them that expire, or have: when, and how long they are. */
+  #expiring: Map<string, { readonly expiresAt: number; readonly bytes: number }> | undefined;
   /** Keys for which the bound left no room. */
   readonly #unread = new Set<string>();
   #returnedBytes = 0;
@@ -53,7 +55,7 @@ export class EntryView {
       // The first command is never refused. Its comparisons end at the first value that differs, so at the latest when they are longer than the entry.
       if (at < ofFirst.length) firstBytes += firstBytes > entryBytes ? 0 : (this.get(key)?.length ?? 0);
       else if (bytes > this.#maxBytes) this.#unread.add(key);
-      else bytes += this.get(key)?.length ?? 0;
+      else bytes += this.get(key)?.length ?? this.#expiredBytes(key);
     };
     return eachInSlices(env, [...ofFirst, ...[...ofOthers].sort()], read, onPause);
   }
@@ -68,16 +70,21 @@ export class EntryView {
   readonly get: View = (key) => {
     if (!this.#known.has(key)) this.#known.set(key, this.#read(key));
     const value = this.#known.get(key);
-    this.viewedBytes += value?.length ?? 0;
+    this.viewedBytes += value?.length ?? this.#expiredBytes(key);
     return value;
   };
+
+  /** When the value expires that `get` has just given; undefined: never, or it gave none. */
+  expiryOf(key: string): number | undefined {
+    return this.#known.get(key) === undefined ? undefined : this.#expiring?.get(key)?.expiresAt;
+  }
 
   /** What was read ahead for a command, which costs time even if it turns out to be a repetition. */
   bytesFor(command: Command): number {
     return viewedKeys(command).reduce((sum, key) => sum + (this.#known.get(key)?.length ?? 0), 0);
   }
 
-  /** Says that a command's result has a value of so many bytes. */
+  /** Says that a command's result has a value of so many bytes, or that it has copied as many. */
   noteReturned(bytes: number): void {
     this.#returnedBytes += bytes;
   }
@@ -85,12 +92,20 @@ export class EntryView {
   /** Says that a command has written the key. */
   forget(key: string): void {
     if (this.#known.size > 0) this.#known.delete(key);
+    this.#expiring?.delete(key);
+  }
+
+  /** A value that counts as absent had to be read all the same. */
+  #expiredBytes(key: string): number {
+    return this.#expiring?.get(key)?.bytes ?? 0;
   }
 
   #read(key: string): Buffer | undefined {
     const envelope = this.#overlay.get(key);
     if (envelope === undefined) return undefined;
     const value = decodeEnvelope(key, envelope);
-    return expiryOf(envelope) > this.#stamp ? value : undefined;
+    const expiresAt = expiryOf(envelope);
+    if (expiresAt !== Infinity) (this.#expiring ??= new Map()).set(key, { expiresAt, bytes: value.length });
+    return expiresAt > this.#stamp ? value : undefined;
   }
 }

@@ -5,7 +5,7 @@ import type { WaveTask } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
-import { checkCommand, ruleOf, standsAlone } from "./commands/table.js";
+import { checkCommand, levelOf, ruleOf, standsAlone } from "./commands/table.js";
 import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
 import { refusalOfFuture } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
@@ -130,7 +130,8 @@ export class ProposalQueue implements WaveTask {
     }
     if (!region.isLeader) return notLeaderError(region);
     const { featureLevel } = region.context;
-    const { level, grows } = ruleOf(command);
+    const { grows } = ruleOf(command);
+    const level = levelOf(command);
     if (level > featureLevel) {
       const why = `the cluster is at ${featureLevel} until all its stores and PD members run a version that speaks it`;
       return new RheaError("VERSION_UNSUPPORTED", `this requires feature level ${level}: ${why}`, {

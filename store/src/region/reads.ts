@@ -2,10 +2,10 @@
 import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer, eachInSlices } from "../engine/pacer.js";
+import { Sight } from "../expiry/sight.js";
 import type { WaveTask } from "./waves.js";
 import type { Epoch, KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
-import { decodeEnvelope } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { owns } from "./commands/command-range.js";
@@ -19,12 +19,16 @@ interface PendingRead {
   readonly sink: ReplySink;
   readonly read: Read;
   readonly epoch: Epoch | undefined;
+  /** Once it has waited for time to pass through the log: the region time at its first attempt. */
+  readonly askedAt?: number;
 }
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
 /** A scan reads small values in slices and holds up others less. They count as this part of their length: in a page of keys only, and then as heavy work. */
 const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
+/** An expired row counts as so many bytes of a page at least, which so ends after some thousands of them. */
+const EXPIRED_ROW_BYTES = 64;
 /** A page that takes so long has met very many deleted keys, or a store that has too much to do: it counts as heavy work, however short it is. */
 const SLOW_PAGE_MS = 250;
 /** A multi-get reads no further key after so many bytes: clients then ask for half of the keys at a time. */
@@ -94,20 +98,29 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
     return undefined;
   }
   try {
-    const result = executeRead(region, pending);
-    if (result instanceof Promise) return answerLater(region, pending, result);
-    pending.sink.read(pending.id, result);
+    const sight = new Sight(region.time, pending.read.stale, pending.askedAt);
+    const result = executeRead(region, pending, sight);
+    if (!(result instanceof Promise)) answerOrWait(region, pending, sight, result);
+    else
+      return result.then(
+        (page) => answerOrWait(region, pending, sight, page),
+        (error: unknown) => fail(region, pending, error),
+      );
   } catch (error) {
     fail(region, pending, error);
   }
   return undefined;
 }
 
-function answerLater(region: RegionView, pending: PendingRead, result: Promise<ReadResultInit>): Promise<void> {
-  return result.then(
-    (page) => pending.sink.read(pending.id, page),
-    (error: unknown) => fail(region, pending, error),
-  );
+/** A result that shows a key past its time is dropped: the read is served again when the log says that the key has expired. */
+function answerOrWait(region: RegionView, pending: PendingRead, sight: Sight, result: ReadResultInit): void {
+  if (sight.expiredBytes > 0) pending.sink.onValuesRead?.(sight.expiredBytes);
+  if (!sight.isBehind) pending.sink.read(pending.id, result);
+  else
+    region.timePush.run().then(
+      () => serve(region, { ...pending, askedAt: sight.askedAt }),
+      (error: unknown) => pending.sink.error(pending.id, peerError(region, RheaError.from(error))),
+    );
 }
 
 function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {
@@ -116,7 +129,11 @@ function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): vo
   sink.error(id, answer);
 }
 
-function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
+function executeRead(
+  region: RegionView,
+  { read, epoch, sink }: PendingRead,
+  sight: Sight,
+): ReadResultInit | Promise<ReadResultInit> {
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isIncomplete) {
@@ -130,25 +147,26 @@ function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): Re
   }
   switch (read.kind) {
     case ReadKind.READ_GET: {
-      const value = readValue(region, DATA, read.key);
+      const value = readValue(region, DATA, read.key, sight);
       sink.onValuesRead?.(value?.length ?? 0);
       region.load.read(1, value?.length ?? 0);
       return { value: value ?? null, exists: value !== undefined };
     }
-    case ReadKind.READ_CONTAINS_KEY: {
-      const value = readValue(region, DATA, read.key);
+    case ReadKind.READ_CONTAINS_KEY:
+    case ReadKind.READ_TTL: {
+      const value = readValue(region, DATA, read.key, sight);
       sink.onValuesRead?.(value?.length ?? 0);
-      return { exists: value !== undefined };
+      return { exists: value !== undefined, ttlMs: sight.ttlMs };
     }
     case ReadKind.READ_MULTI_GET:
-      return multiGet(region, read, sink);
+      return multiGet(region, read, sink, sight);
     case ReadKind.READ_LATEST_SEQUENCE: {
       const value = readValue(region, SEQUENCES, read.key);
       return { exists: value !== undefined, sequence: decodeSequence(value) };
     }
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
-      return scan(region, read, sink);
+      return scan(region, read, sink, sight);
     case ReadKind.READ_NONE:
       break;
   }
@@ -156,8 +174,13 @@ function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): Re
 }
 
 /** Reads one value as applied here. Throws KEY_NOT_IN_REGION, CORRUPTION. */
-export function readValue(region: RegionView, namespace: string, key: Uint8Array): Buffer | undefined {
-  return valueAt(region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)));
+export function readValue(
+  region: RegionView,
+  namespace: string,
+  key: Uint8Array,
+  sight = new Sight(region.time),
+): Buffer | undefined {
+  return valueAt(region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)), sight);
 }
 
 /** Returns the key. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
@@ -167,13 +190,18 @@ function ownKey(region: RegionView, key: Uint8Array): Uint8Array {
   return key;
 }
 
-function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string): Buffer | undefined {
+function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string, sight: Sight): Buffer | undefined {
   const envelope = state.get(engineKey);
-  return envelope === undefined ? undefined : decodeEnvelope(engineKey, envelope);
+  return envelope === undefined ? undefined : sight.open(engineKey, envelope);
 }
 
 /** All values are of the moment of the call, however long it takes. In key order, so that a block of the engine is mostly unpacked once. */
-function multiGet(region: RegionView, read: Read, sink: ReplySink): ReadResultInit | Promise<ReadResultInit> {
+function multiGet(
+  region: RegionView,
+  read: Read,
+  sink: ReplySink,
+  sight: Sight,
+): ReadResultInit | Promise<ReadResultInit> {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
   const { overlay, env } = region.context;
   const keys = read.keys.map((key) => toLatin1(ownKey(region, key))).sort();
@@ -181,14 +209,14 @@ function multiGet(region: RegionView, read: Read, sink: ReplySink): ReadResultIn
   let bytes = 0;
   let pinned: ReturnType<typeof overlay.pin> | undefined;
   const readOne = (key: string): void => {
-    if (bytes > MAX_MULTI_GET_BYTES) {
-      sink.onValuesRead?.(bytes);
+    if (bytes + sight.expiredBytes > MAX_MULTI_GET_BYTES) {
+      sink.onValuesRead?.(bytes + sight.expiredBytes);
       throw new RheaError(
         "BATCH_TOO_LARGE",
         `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
       );
     }
-    const value = valueAt(pinned ?? overlay, DATA + key);
+    const value = valueAt(pinned ?? overlay, DATA + key, sight);
     if (value === undefined) return;
     bytes += value.length + key.length;
     entries.push({ key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value });
@@ -206,7 +234,7 @@ function multiGet(region: RegionView, read: Read, sink: ReplySink): ReadResultIn
 }
 
 /** One page of [start, end) within the region, of one moment. */
-async function scan(region: RegionView, read: Read, sink: ReplySink): Promise<ReadResultInit> {
+async function scan(region: RegionView, read: Read, sink: ReplySink, sight: Sight): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
   const beganMs = env.clock.monotonicMs();
@@ -217,11 +245,12 @@ async function scan(region: RegionView, read: Read, sink: ReplySink): Promise<Re
     maxRows: read.limit === 0 ? limits.scanRows : Math.min(read.limit, limits.scanRows),
     maxBytes: limits.scanBytes,
     keysOnly: read.keysOnly,
+    sight,
   });
   sink.onValuesRead?.(page.workBytes);
   const tookMs = env.clock.monotonicMs() - beganMs;
   if (tookMs >= SLOW_PAGE_MS) sink.onSlowWork?.(tookMs);
-  return { entries: page.rows, more: page.more };
+  return { entries: page.rows, more: page.more, lastKey: page.lastKey };
 }
 
 /** What a page holds at most, and of which range (Latin-1; cut to the region's). */
@@ -230,28 +259,49 @@ export interface PageRequest extends KeyRange {
   readonly maxRows: number;
   readonly maxBytes: number;
   readonly keysOnly: boolean;
+  /** Default: by the applied stamp. */
+  readonly sight?: Sight;
+}
+
+interface Page {
+  readonly rows: { key: Buffer; value: Buffer; ttlMs: number }[];
+  readonly more: boolean;
+  /** With `more`: the expired key at which it ends, if it does. */
+  readonly lastKey?: Buffer | undefined;
+  readonly workBytes: number;
 }
 
 /** Reads a page as applied here at the moment of the call; steps aside while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
-export async function scanPage(
-  region: RegionView,
-  request: PageRequest,
-): Promise<{ rows: { key: Buffer; value: Buffer }[]; more: boolean; workBytes: number }> {
+export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
+  const { sight = new Sight(region.time) } = request;
   const { start, end } = cutToRegion(region, request);
   const iterator = region.context.overlay.iterate({ ...namespaceRange(DATA, start, end), reverse: request.isReverse });
   const { clock, scheduler } = region.context.env;
   const pace = createPacer(clock, scheduler);
-  const rows: { key: Buffer; value: Buffer }[] = [];
+  const rows: Page["rows"] = [];
+  /** The row looked at last, if it had expired. */
+  let expired: string | undefined;
   let [bytes, workBytes] = [0, 0];
   try {
     for (;;) {
-      const slice = await iterator.next(Math.min(request.maxRows - rows.length + 1, SLICE_ROWS));
+      const wanted = expired === undefined ? request.maxRows - rows.length + 1 : SLICE_ROWS;
+      const slice = await iterator.next(Math.min(wanted, SLICE_ROWS));
       if (slice.length === 0) return { rows, workBytes, more: false };
       for (const { key, value } of slice) {
-        if (rows.length >= request.maxRows || (bytes >= request.maxBytes && rows.length > 0))
-          return { rows, workBytes, more: true };
-        const user = decodeEnvelope(key, value);
-        rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? EMPTY_BYTES : user });
+        if (rows.length >= request.maxRows || (bytes >= request.maxBytes && bytes > 0))
+          return {
+            rows,
+            workBytes,
+            more: true,
+            lastKey: expired === undefined ? undefined : fromLatin1(expired.slice(1)),
+          };
+        const user = sight.open(key, value);
+        expired = user === undefined ? key : undefined;
+        if (user === undefined) {
+          bytes += Math.max(EXPIRED_ROW_BYTES, key.length + value.length);
+          continue;
+        }
+        rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? EMPTY_BYTES : user, ttlMs: sight.ttlMs });
         const isSmall = user.length <= SMALL_VALUE.bytes;
         const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
         bytes += rowBytes;

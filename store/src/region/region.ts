@@ -4,6 +4,8 @@ import type { ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import type { RegionState } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
 import type { RangeIndex } from "../engine/range-index.js";
+import { ExpiryHint } from "../expiry/expiry-hint.js";
+import { TimePush } from "../expiry/time-push.js";
 import type { KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
@@ -71,7 +73,9 @@ export class Region implements RegionView, OverlayParticipant {
   readonly proposals: ProposalQueue;
   readonly reads: ReadQueue;
   readonly load: RegionLoad;
+  readonly timePush: TimePush;
   time: RegionTime;
+  expiries: ExpiryHint;
   sessions: SessionTable;
   /** Writes so far; replicated. */
   revision: number;
@@ -117,6 +121,8 @@ export class Region implements RegionView, OverlayParticipant {
     this.unfinished = unfinishedIn(stored);
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
+    this.timePush = new TimePush(this.proposals);
+    this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.membersSinceMs = context.env.clock.monotonicMs();
   }
 
@@ -220,6 +226,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.revision = applied.revision;
     this.time = new RegionTime(this.context.env.clock, applied.stamp);
     this.load.estimate(applied.approximateSize, applied.approximateKeys);
+    this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.sessions = stored.sessions;
     this.#isRecordDirty = false;
     this.#isRecordDurable = true;
@@ -236,6 +243,7 @@ export class Region implements RegionView, OverlayParticipant {
       stamp: this.time.stamp,
       approximateSize: this.load.approximateSize,
       approximateKeys: this.load.approximateKeys,
+      earliestExpiry: this.expiries.earliest,
     };
   }
 

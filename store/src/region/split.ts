@@ -49,6 +49,7 @@ export async function applySplit(
       stamp: parent.time.stamp,
       approximateSize: size,
       approximateKeys: keys,
+      earliestExpiry: parent.expiries.earliest,
     },
     sessions: parent.sessions.copy(),
   };

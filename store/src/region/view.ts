@@ -43,6 +43,7 @@ export interface RegionView extends RangeHolder {
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
   readonly load: RegionLoad;
+  readonly timePush: { run(): Promise<void> };
   readonly sessions: SessionTable;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;

@@ -46,6 +46,12 @@ describe("grants", () => {
     );
   });
 
+  it("tell the TTL only of keys that may be read", () => {
+    const reach = reachOf([{ prefix: "a", access: "read" }]);
+    const may = (each: string) => mayRead(reach, read({ kind: ReadKind.READ_TTL, key: Buffer.from(each) }));
+    assert.deepEqual(["a1", "b1"].map(may), [true, false]);
+  });
+
   it("take a prefix as its UTF-8 bytes", () => {
     const reach = reachOf([{ prefix: "ÿ", access: "read" }]);
     const may = (bytes: Buffer) => mayRead(reach, read({ kind: ReadKind.READ_GET, key: bytes }));

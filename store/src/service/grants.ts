@@ -36,6 +36,7 @@ export function mayRead({ readable }: Reach, read: Read): boolean {
   switch (read.kind) {
     case ReadKind.READ_GET:
     case ReadKind.READ_CONTAINS_KEY:
+    case ReadKind.READ_TTL:
     case ReadKind.READ_LATEST_SEQUENCE:
       return hasKey(readable, read.key);
     case ReadKind.READ_MULTI_GET:

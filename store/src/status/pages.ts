@@ -103,6 +103,7 @@ function describeRegions({ engine }: RunningStore): unknown[] {
       durableIndex: region.durableIndex,
       revision: region.revision,
       sessions: region.sessions.size,
+      earliestExpiry: region.expiries.earliest,
       approximateSize: region.load.approximateSize,
       approximateKeys: region.load.approximateKeys,
     };

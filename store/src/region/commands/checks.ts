@@ -1,6 +1,6 @@
 /** Checks of what a command or read looks like. Each throws the caller's error. */
 import { RheaError } from "@rhea/common";
-import { LIMITS, type Command } from "@rhea/proto";
+import { CommandKind, LIMITS, type Command } from "@rhea/proto";
 
 /** Throws KEY_TOO_LARGE unless the key has 1..4096 bytes. */
 export function checkKey(key: Uint8Array): void {
@@ -27,10 +27,21 @@ export function checkValue(value: Uint8Array | null, kind: string): void {
 
 export function checkEntries(command: Command, kind: string): void {
   if (command.entries.length === 0) throw new RheaError("INVALID_ARGUMENT", `${kind} without entries`);
-  for (const { key, value } of command.entries) {
+  for (const { key, value, remove, ttlMs } of command.entries) {
     checkKey(key);
     checkValue(value, kind);
+    if (ttlMs !== 0) throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has a TTL: set it on the command`);
+    if (remove && command.kind !== CommandKind.CMD_COMPARE_AND_WRITE_ALL)
+      throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has remove, which needs CMD_COMPARE_AND_WRITE_ALL`);
   }
+}
+
+/** Throws INVALID_ARGUMENT for a TTL that is too long, or on a command that writes no value. */
+export function checkTtl({ kind, ttlMs }: Command, isTaken: boolean): void {
+  if (ttlMs === 0) return;
+  if (!isTaken) throw new RheaError("INVALID_ARGUMENT", `a command of kind ${kind} takes no TTL`);
+  if (ttlMs > LIMITS.ttlMs)
+    throw new RheaError("INVALID_ARGUMENT", `a TTL of ${ttlMs} ms; at most ${LIMITS.ttlMs} are allowed`);
 }
 
 /** Throws INVALID_ARGUMENT unless start < end; an empty end is the end of the keyspace. */

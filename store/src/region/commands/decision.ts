@@ -1,6 +1,6 @@
 /** What a command comes to, and the pieces that several kinds share. */
 import { toLatin1 } from "@rhea/common";
-import type { CommandResultInit } from "@rhea/proto";
+import { LIMITS, type CommandResultInit } from "@rhea/proto";
 
 /** Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad checksum. */
 export type View = (key: string) => Buffer | undefined;
@@ -24,6 +24,8 @@ export interface Change {
 export interface Decision {
   readonly result: CommandResultInit;
   readonly changes: readonly Change[];
+  /** Bytes of stored values that it writes anew, which the size of its entry does not show; default 0. */
+  readonly copiedBytes?: number;
 }
 
 /** The result of a command that has nothing more to say; told by identity, so that its encoding can take the short way. */
@@ -49,6 +51,20 @@ export function decodeSequence(value: Buffer | undefined): number {
 export function matches(present: Buffer | undefined, expect: Uint8Array | null): boolean {
   if (present === undefined || expect === null) return present === undefined && expect === null;
   return present.equals(expect);
+}
+
+const SEPARATOR = Buffer.from(",");
+
+/** Appends a comma and `tail` to a value; an absent one becomes `tail`. */
+export function append(view: View, key: string, tail: Uint8Array): Decision {
+  const head = view(key);
+  if (head === undefined) return applied([{ key, value: tail }]);
+  const length = head.length + SEPARATOR.length + tail.length;
+  if (length <= LIMITS.valueBytes)
+    return { ...applied([{ key, value: Buffer.concat([head, SEPARATOR, tail]) }]), copiedBytes: head.length };
+  // Sessions keep results, so limit and wording are replicated state: changing either takes a feature level.
+  const message = `merge: the value would have ${length} bytes; at most ${LIMITS.valueBytes} are allowed: use another key`;
+  return { result: { error: { code: "VALUE_TOO_LARGE", message } }, changes: [] };
 }
 
 /** Gives [n, n + step), less at the end of the numbers: a sequence saturates, it never wraps. */

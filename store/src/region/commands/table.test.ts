@@ -155,10 +155,9 @@ describe("commands", () => {
     check({ kind: CommandKind.CMD_DELETE, key });
     for (const foreign of [{ entries: [{ key }] }, { split: {} }, { verify: {} }, { quarantine: {} }])
       assert.throws(() => check({ kind: CommandKind.CMD_DELETE, key, ...foreign }), { code: "INVALID_ARGUMENT" });
-    for (const later of [{ ttlMs: 1 }, { extension: key }])
-      assert.throws(() => check({ kind: CommandKind.CMD_PUT, key, value: key, ...later }), {
-        code: "VERSION_UNSUPPORTED",
-      });
+    assert.throws(() => check({ kind: CommandKind.CMD_PUT, key, value: key, extension: key }), {
+      code: "VERSION_UNSUPPORTED",
+    });
   });
 
   it("each row says truly which keys it reads, and whether it grows", () => {

@@ -1,11 +1,12 @@
 /** One row for each kind of command. A kind without a row does not compile. */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, LIMITS, maxKeysOf, type Command } from "@rhea/proto";
+import { CommandKind, LIMITS, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
-import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkValue } from "./checks.js";
+import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
 import {
   NOT_APPLIED,
+  append,
   applied,
   inKeyOrder,
   matches,
@@ -15,6 +16,9 @@ import {
   type Moment,
   type View,
 } from "./decision.js";
+
+/** The feature level from which a write may have a TTL. */
+export const ROWS_EXPIRE = 4;
 
 /** What a kind of command means. */
 export interface CommandRule {
@@ -26,6 +30,8 @@ export interface CommandRule {
   readonly keys: "key" | "entries" | "range" | "none";
   /** Whether it can make the store larger: a full disk refuses it. */
   readonly grows: boolean;
+  /** Present: it takes `ttlMs`. Says what becomes of a key's earlier expiry when it has none. */
+  readonly ttl?: "clears" | "keeps";
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
   /** The engine keys that `decide` reads. */
@@ -52,6 +58,7 @@ function refuseKind({ kind }: Command): never {
 }
 
 const WRITES = { level: 1, from: "client", grows: true } as const;
+const PUTS = { ...WRITES, ttl: "clears" } as const;
 const DELETES = { level: 1, from: "client", grows: false, views: nothing } as const;
 const OWN = { from: "store", keys: "none", grows: false, views: nothing, decide: "alone" } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
@@ -64,16 +71,29 @@ const RESERVED: CommandRule = {
   decide: (_, command) => refuseKind(command),
 };
 
+function comparesAll(changeOf: (entry: KeyValue) => Change): CommandRule {
+  return {
+    ...PUTS,
+    keys: "entries",
+    check: (command) => checkEntries(command, "compareAndPutAll"),
+    views: ({ entries }) => entries.map(dataKey),
+    decide: (view, { entries }) =>
+      inKeyOrder(entries).every((entry) => matches(view(dataKey(entry)), entry.expect))
+        ? applied(entries.map(changeOf))
+        : NOT_APPLIED,
+  };
+}
+
 const RULES = {
   [CommandKind.CMD_PUT]: {
-    ...WRITES,
+    ...PUTS,
     keys: "key",
     check: checkPut,
     views: nothing,
     decide: (_, command) => applied([put(command)]),
   },
   [CommandKind.CMD_PUT_IF_ABSENT]: {
-    ...WRITES,
+    ...PUTS,
     keys: "key",
     check: checkPut,
     views: (command) => [dataKey(command)],
@@ -83,7 +103,7 @@ const RULES = {
     },
   },
   [CommandKind.CMD_GET_AND_PUT]: {
-    ...WRITES,
+    ...PUTS,
     keys: "key",
     check: checkPut,
     views: (command) => [dataKey(command)],
@@ -93,7 +113,7 @@ const RULES = {
     }),
   },
   [CommandKind.CMD_COMPARE_AND_PUT]: {
-    ...WRITES,
+    ...PUTS,
     keys: "key",
     check: ({ key, value }) => {
       checkKey(key);
@@ -105,18 +125,26 @@ const RULES = {
       return matches(view(key), command.expect) ? applied([{ key, value: command.value ?? undefined }]) : NOT_APPLIED;
     },
   },
-  [CommandKind.CMD_COMPARE_AND_PUT_ALL]: {
+  [CommandKind.CMD_COMPARE_AND_PUT_ALL]: comparesAll(put),
+  // A kind of its own: an older store would overlook `remove` and write an empty value.
+  [CommandKind.CMD_COMPARE_AND_WRITE_ALL]: {
+    ...comparesAll((entry) => (entry.remove ? remove(entry) : put(entry))),
+    level: 4,
+  },
+  [CommandKind.CMD_MERGE]: {
     ...WRITES,
-    keys: "entries",
-    check: (command) => checkEntries(command, "compareAndPutAll"),
-    views: ({ entries }) => entries.map(dataKey),
-    decide: (view, { entries }) =>
-      inKeyOrder(entries).every((entry) => matches(view(dataKey(entry)), entry.expect))
-        ? applied(entries.map(put))
-        : NOT_APPLIED,
+    level: 4,
+    ttl: "keeps",
+    keys: "key",
+    check: ({ key, value }) => {
+      checkKey(key);
+      checkValue(value, "merge");
+    },
+    views: (command) => [dataKey(command)],
+    decide: (view, command) => append(view, dataKey(command), command.value ?? NO_VALUE),
   },
   [CommandKind.CMD_PUT_LIST]: {
-    ...WRITES,
+    ...PUTS,
     keys: "entries",
     check: (command) => checkEntries(command, "putList"),
     views: nothing,
@@ -168,8 +196,8 @@ const RULES = {
   [CommandKind.CMD_VERIFY]: { ...OWN, level: 2, check: nothing },
   [CommandKind.CMD_QUARANTINE]: { ...OWN, level: 2, check: nothing },
   [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSIONS_EXPIRE, check: nothing },
+  [CommandKind.CMD_SWEEP]: { ...OWN, level: ROWS_EXPIRE, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
-  [CommandKind.CMD_MERGE]: RESERVED,
   [CommandKind.CMD_LOCK]: RESERVED,
   [CommandKind.CMD_KEEP_LEASE]: RESERVED,
   [CommandKind.CMD_UNLOCK]: RESERVED,
@@ -189,6 +217,11 @@ export function ruleOf({ kind }: Command): CommandRule {
   return BY_NUMBER[kind] ?? RESERVED;
 }
 
+/** The feature level that must be in force before the command enters a log. */
+export function levelOf(command: Command): number {
+  return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);
+}
+
 export function standsAlone(command: Command): command is Command & { readonly kind: AloneKind } {
   return ruleOf(command).decide === "alone";
 }
@@ -203,14 +236,15 @@ export function checkCommand(command: Command, bytes: number): void {
   }
   checkKeyCount(command.entries.length, maxKeysOf(command.kind));
   if (command.clientId.length !== 0) checkSession(command);
-  const { check, keys, from } = ruleOf(command);
+  const { check, keys, from, ttl } = ruleOf(command);
   check(command);
   const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
   // They would be kept in memory and in every log, and count against no limit.
   if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields))
     throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
-  if (command.ttlMs !== 0 || command.extension.length > 0)
-    throw new RheaError("VERSION_UNSUPPORTED", "this store knows neither TTLs nor extensions of commands; upgrade it");
+  checkTtl(command, ttl !== undefined);
+  if (command.extension.length > 0)
+    throw new RheaError("VERSION_UNSUPPORTED", "this store knows no extensions of commands; upgrade it");
 }
 
 /** Throws VERSION_UNSUPPORTED where {@link decide} would. */

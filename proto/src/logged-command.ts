@@ -1,0 +1,39 @@
+/** Decodes a command of a log entry, which a build of an earlier feature level may have let in. */
+import { Command } from "../gen/rhea.js";
+import { Reader } from "./wire.js";
+
+/** The highest field numbers that feature level 3 knows: of a command, and of any message in one. */
+const LEVEL_3_FIELDS = { command: 16, inner: 3 } as const;
+/** Protobuf lets no message have this number. */
+const UNUSED_FIELD = 19_000;
+
+/** Skips the fields that level 3 skipped. */
+class Level3Reader extends Reader {
+  #depth = 0;
+
+  override enter(): number {
+    this.#depth++;
+    return super.enter();
+  }
+
+  override leave(len: number): void {
+    this.#depth--;
+    super.leave(len);
+  }
+
+  override tag(): number {
+    const tag = super.tag();
+    const known = this.#depth === 0 ? LEVEL_3_FIELDS.command : LEVEL_3_FIELDS.inner;
+    const wireType = tag & 7;
+    // No field is a group, so a group is skipped anyway; the numbers at its ends must match.
+    return tag >>> 3 <= known || wireType === 3 || wireType === 4 ? tag : UNUSED_FIELD * 8 + wireType;
+  }
+}
+
+/**
+ * An older leader has not looked into fields that came later. What a hostile client put there must not stop the replicas that know them.
+ * `featureLevel`: of the entry. Throws for malformed bytes.
+ */
+export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {
+  return Command.decode(featureLevel > 3 ? bytes : (new Level3Reader(bytes) as unknown as Uint8Array));
+}

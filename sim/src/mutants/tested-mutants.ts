@@ -99,4 +99,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "after a cut of the network, stores wait for TCP's next attempt",
     test: ["common/src/env-node/silence-watch.test.ts", "reset after seven silent looks"],
   },
+  {
+    name: "readsExpireByOwnClock",
+    file: "store/src/expiry/sight.ts",
+    find: "this.#isStale && ",
+    replace: "",
+    breaks: "a read hides a key by time that is in no entry, so that the key is back after a restart",
+    test: ["sim/src/expiry-campaign.test.ts", "come back or stay for good"],
+  },
 ];

@@ -1,7 +1,7 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. New stores ask for the new level's command, the expiry of
- * sessions, from their start on: it is refused while an old store would stop at it, and works afterwards. The old programs come from the repository's
+ * comes into force with the last process and not before, and all replicas are equal in the end. The new level's commands (a TTL, a merge, a list
+ * that deletes) wait while an old store runs, whoever leads, and work afterwards. The old programs come from the repository's
  * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
@@ -10,8 +10,9 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Admin } from "@rhea/client";
+import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
+import { RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
@@ -21,8 +22,6 @@ import { untilHealthy } from "./smoke/scene.js";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const LEVEL_FILE = "proto/src/feature-level.ts";
 const COUNTERS = 60;
-/** For how long new stores remember a client. */
-const SESSION_MS = 3_000;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
 
@@ -49,6 +48,23 @@ function previousLevel(): string | undefined {
   return raised === undefined ? undefined : git("rev-parse", "--verify", "--quiet", `${raised}^1^{commit}`);
 }
 
+/** Calls that need the new level. */
+function novelties(kv: RheaClient, timeoutMs?: number): Promise<unknown>[] {
+  return [
+    kv.put("z/7", "new", { ttlMs: 1_000, timeoutMs }),
+    kv.merge("z/8", "new", { timeoutMs }),
+    kv.compareAndPutAll([{ key: "z/9", expect: "old", update: undefined }], { timeoutMs }),
+  ];
+}
+
+/** None may succeed. False: on a busy machine one ended before any store had answered. */
+async function areRefused(calls: readonly Promise<unknown>[]): Promise<boolean> {
+  const codes = (await Promise.allSettled(calls)).map((outcome) =>
+    outcome.status === "rejected" ? RheaError.from(outcome.reason).code : assert.fail("it was carried out"),
+  );
+  return codes.every((code) => code === "VERSION_UNSUPPORTED");
+}
+
 describe("an upgrade from the feature level before", function () {
   this.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "rhea-upgrade-"));
@@ -56,6 +72,7 @@ describe("an upgrade from the feature level before", function () {
   const old = { pd: join(checkout, "pd/dist/bin/rhea-pd.js"), store: join(checkout, "store/dist/bin/rhea-store.js") };
   const parts = new Map<string, Part>();
   let admin: Admin | undefined;
+  let visitor: RheaClient | undefined;
 
   before(async function () {
     const commit = process.env["RHEA_UPGRADE_FROM"] ?? previousLevel();
@@ -72,17 +89,14 @@ describe("an upgrade from the feature level before", function () {
   });
   after(async () => {
     admin?.close();
+    await visitor?.close();
     await killAll();
     rmSync(folder, { recursive: true, force: true });
   });
 
   const addressOf = (name: string) => parts.get(name)?.address ?? "127.0.0.1:0";
   /** Starts a process, in the place of the one that runs under this name. */
-  const start = async (
-    name: string,
-    programs: { readonly pd: string; readonly store: string },
-    sessionMs?: number,
-  ): Promise<void> => {
+  const start = async (name: string, programs: { readonly pd: string; readonly store: string }): Promise<void> => {
     parts.get(name)?.process.kill("SIGTERM");
     await parts.get(name)?.process.ended;
     const isStore = STORES.includes(name);
@@ -90,8 +104,7 @@ describe("an upgrade from the feature level before", function () {
     const process = launch(isStore ? programs.store : programs.pd, [
       ...["--name", name, "--data-dir", join(folder, name), "--cluster-id", "1"],
       ...["--address", addressOf(name), "--status-address", "127.0.0.1:0"],
-      ...(programs === old ? [] : ["--cluster-key-file", join(folder, "key")]),
-      ...(sessionMs !== undefined && isStore ? ["--sessions.idle-ms", String(sessionMs)] : []),
+      ...["--cluster-key-file", join(folder, "key")],
       ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
     const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, 60_000);
@@ -103,43 +116,32 @@ describe("an upgrade from the feature level before", function () {
   const levelOf = async (name: string): Promise<number> =>
     Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1] ?? 1);
   const regionsOf = async (name: string) =>
-    JSON.parse(await page(name, "/debug/regions")) as { regionId: number; appliedIndex: number; sessions: number }[];
+    JSON.parse(await page(name, "/debug/regions")) as {
+      regionId: number;
+      appliedIndex: number;
+      earliestExpiry?: number;
+    }[];
   /** How far a store has applied each of its regions. */
   const appliedBy = async (name: string): Promise<string> =>
     (await regionsOf(name))
       .map(({ regionId, appliedIndex }) => `${regionId}: ${appliedIndex}`)
       .sort()
       .join();
-  /** The region at the end of the keys. Once it is split off nobody writes to it, so the sessions that it inherits are idle. */
-  const lastRegion = async (): Promise<number> => (await calls().regions()).routes.at(-1)?.region?.regionId ?? 0;
-  /** Resolves when every store's number of sessions in that region is as expected. */
-  const untilSessions = (what: string, isExpected: (sessions: number) => boolean): Promise<true> =>
-    until(
-      what,
-      async () => {
-        const last = await lastRegion();
-        const peers = (await Promise.all(STORES.map(regionsOf))).flat().filter(({ regionId }) => regionId === last);
-        return (peers.length === STORES.length && peers.every(({ sessions }) => isExpected(sessions))) || undefined;
-      },
-      60_000,
-    );
-  /** Has a new store lead that region until it has asked for its sessions to expire. */
-  const askForExpiry = async (): Promise<void> => {
-    const regionId = await lastRegion();
-    const storeId = (await calls().stores()).find(({ store }) => store?.name === "store-0")?.store?.storeId;
+  /** Resolves when this store leads the region at the end of the keys, which holds those of {@link novelties}. */
+  const untilLedBy = async (name: string): Promise<void> => {
+    const storeId = (await calls().stores()).find(({ store }) => store?.name === name)?.store?.storeId;
     await until(
-      "a new store leads",
+      `${name} leads`,
       async () => {
-        if ((await calls().regions()).routes.at(-1)?.leader?.storeId === storeId) return true;
+        const last = (await calls().regions()).routes.at(-1);
+        if (last?.leader?.storeId === storeId) return true;
         await calls()
-          .addOperation({ kind: "transfer-leader", regionId, storeId })
+          .addOperation({ kind: "transfer-leader", regionId: last?.region?.regionId ?? 0, storeId })
           .catch(() => undefined);
         return undefined;
       },
       60_000,
     );
-    const askedByMs = performance.now() + 2 * SESSION_MS;
-    await until("its sessions are overdue", async () => performance.now() > askedByMs || undefined);
   };
   /** Values, sequences and sessions on a stopped store's disk. */
   const replicatedState = async (name: string): Promise<Map<string, string>> => {
@@ -177,32 +179,40 @@ describe("an upgrade from the feature level before", function () {
   it("loses nothing, does nothing twice, and leaves all replicas equal", async () => {
     for (const name of [...MEMBERS, ...STORES]) await start(name, old);
     await untilHealthy(calls(), 3, 60_000);
-    const visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 60_000 });
-    await visitor.put("z/9", "once");
-    await visitor.close();
-    // The session of a client whose clock is ahead stays: on a busy machine a counter's retry can take longer than SESSION_MS.
-    const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS, 3_600_000);
+    const kv = (visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 120_000 }));
+    await kv.putAll(["z/7", "z/8", "z/9"].map((key) => ({ key, value: "old" })));
+    const texts = async () => (await kv.multiGet(["z/7", "z/8", "z/9"])).map((value) => value?.toString());
+    const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
+    let waiting: Promise<unknown> | undefined;
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
-      if (name === order.at(-1)) await askForExpiry();
-      await untilSessions(`both sessions are kept before ${name}`, (sessions) => sessions === 2);
+      if (name === order.at(-1)) {
+        for (const leader of [name, "store-0"]) {
+          await untilLedBy(leader);
+          await until(`${leader} refuses what is new`, () => areRefused(novelties(kv, 1_000)), 60_000);
+        }
+        waiting = Promise.all(novelties(kv));
+        assert.deepEqual(await texts(), ["old", "old", "old"]);
+      }
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
-      // Old builds take a key that they give away at that moment, so the border goes through none that is written; all epochs change.
       await split(`z/${order.length - index}`);
-      await start(name, PROGRAMS, SESSION_MS);
+      await start(name, PROGRAMS);
     }
     await until("the new level is in force", async () => {
       const levels = await Promise.all(STORES.map(levelOf));
       return levels.every((level) => level === FEATURE_LEVEL) ? true : undefined;
     });
+    await waiting;
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));
-    await untilSessions("the session of the visitor expires", (sessions) => sessions === 1);
+    await until("the key expires", async () => !(await kv.containsKey("z/7")), 60_000);
+    assert.deepEqual(await texts(), [undefined, "old,new", undefined]);
+    const isSwept = async () =>
+      (await Promise.all(STORES.map(regionsOf))).flat().every(({ earliestExpiry }) => earliestExpiry === undefined);
+    await until("its row is swept", isSwept, 60_000);
     const { calls: counted, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
     assert(counted > COUNTERS, `only ${counted} calls`);
-    // While sessions fall due every few seconds, the logs never rest.
-    for (const name of STORES) await start(name, PROGRAMS);
     await untilHealthy(calls(), 3, 60_000);
     await until("all stores have applied the same", async () => {
       const [first, ...others] = await Promise.all(STORES.map(appliedBy));
@@ -212,6 +222,10 @@ describe("an upgrade from the feature level before", function () {
     for (const name of STORES) await parts.get(name)?.process.ended;
     const [first, ...others] = await Promise.all(STORES.map(replicatedState));
     assert((first?.size ?? 0) > COUNTERS);
+    assert.deepEqual(
+      ["dz/7", "dz/8"].map((key) => first?.has(key)),
+      [false, true],
+    );
     for (const other of others) assert.deepEqual(other, first);
   });
 });

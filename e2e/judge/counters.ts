@@ -4,7 +4,6 @@
  */
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { nodeClock } from "@rhea/common/env-node";
 
 export interface Counters {
   /** The key of one of them. */
@@ -15,10 +14,9 @@ export interface Counters {
 
 const PAUSE_MS = 2;
 
-/** Starts `count` counters. Their client is so impatient that many calls are sent twice. `aheadMs`: of its wall clock. */
-export async function startCounters(pd: readonly string[], count: number, aheadMs = 0): Promise<Counters> {
-  const clock = { ...nodeClock, wallMs: () => nodeClock.wallMs() + aheadMs };
-  const client = await connect({ pd, timeoutMs: 60_000, attemptTimeoutMs: 70 }, { clock });
+/** Starts `count` counters. Their client is so impatient that many calls are sent twice. */
+export async function startCounters(pd: readonly string[], count: number): Promise<Counters> {
+  const client = await connect({ pd, timeoutMs: 60_000, attemptTimeoutMs: 70 });
   const keyOf = (index: number) => `k/${String(index).padStart(4, "0")}`;
   const wrong: string[] = [];
   let calls = 0;

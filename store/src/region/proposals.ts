@@ -1,5 +1,5 @@
 /** From accepted commands to raft entries: one entry per region and wave. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, toLatin1, type TimerHandle } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
 import type { WaveTask } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
@@ -15,6 +15,8 @@ import type { RegionView } from "./view.js";
 const BUSY_RETRY_MS = 50;
 const DISK_FULL_RETRY_MS = 250;
 const LEVEL_RETRY_MS = 250;
+/** How often held commands are looked at: a peer that is deposed in the turn of its election is told of neither. */
+const HELD_LOOK_MS = 100;
 /** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
 export const ENTRY_KEYS = 1_024;
 /**
@@ -35,6 +37,8 @@ export class ProposalQueue implements WaveTask {
   #checkedFor: Epoch;
   /** By user, since this peer leads. */
   #backlogs: Map<number, number> | undefined;
+  /** Runs while the commands wait for a new leader to catch up. */
+  #held: TimerHandle | undefined;
 
   constructor(region: RegionView) {
     this.#region = region;
@@ -51,6 +55,7 @@ export class ProposalQueue implements WaveTask {
     const present = this.#region.descriptor.epoch;
     if (this.#checkedFor !== present) {
       this.runWave();
+      this.#dropHeld();
       this.#checkedFor = present;
     }
     const { user = 0 } = pending;
@@ -72,7 +77,30 @@ export class ProposalQueue implements WaveTask {
       }
       return;
     }
-    for (const group of intoEntries(all, this.#region.context.limits.entryBytes)) this.#propose(group);
+    if (this.#region.isCatchingUp) this.#hold(all);
+    else for (const group of intoEntries(all, this.#region.context.limits.entryBytes)) this.#propose(group);
+  }
+
+  /** Says that what is held may be ready to go. */
+  resume(): void {
+    if (this.#held === undefined) return;
+    this.#held.cancel();
+    this.#held = undefined;
+    this.#region.context.writeWaves.schedule(this);
+  }
+
+  /** A stamp must follow from all stamps before it in the log, and a new leader has not seen them yet. */
+  #hold(all: PendingCommand[]): void {
+    this.#pending = all;
+    if (all.length > 0) this.#held ??= this.#region.context.env.scheduler.setTimer(HELD_LOOK_MS, () => this.resume());
+  }
+
+  #dropHeld(): void {
+    const all = this.#pending.splice(0);
+    this.#forget(all);
+    const { regionId } = this.#region;
+    const why = `region ${regionId}: its members changed while its new leader caught up; retry`;
+    for (const { id, sink } of all) sink.error(id, new RheaError("PROPOSAL_DROPPED", why, { details: { regionId } }));
   }
 
   /** Answers everything that waits. */
@@ -111,7 +139,9 @@ export class ProposalQueue implements WaveTask {
       });
       // A split's child needs its peers on the other stores at once.
       const lazyCommit = !pending.some(({ command }) => standsAlone(command));
-      region.requireNode().apply({ data, context, lazyCommit });
+      const node = region.requireNode();
+      // The stamp is good for this term only.
+      node.apply({ data, context, lazyCommit, expectedTerm: node.term });
     } catch (error) {
       this.settle(context);
       const refusal = RheaError.from(error);

@@ -1,6 +1,9 @@
 /**
  * Region time: the last replicated stamp plus the monotonic time that this process has measured since it saw it. A wrong wall clock can
  * neither expire everything nor stop time; downtime only lengthens leases. The wall clock counts once: for a region's first stamp.
+ *
+ * Invariant: if an entry was proposed at real time t and applied at stamp S, no later entry, proposed at t', has a stamp above S + (t' - t),
+ * but for rounding and the drift of monotonic clocks. It needs a leader to apply all of earlier terms before it stamps anything (`proposals.ts`).
  */
 import type { Clock } from "@rhea/common";
 
@@ -14,7 +17,7 @@ export class RegionTime {
   constructor(clock: Clock, stamp: number) {
     this.#clock = clock;
     this.#stamp = stamp;
-    this.#offsetMs = stamp - clock.monotonicMs();
+    this.#offsetMs = (stamp === 0 ? clock.wallMs() : stamp) - clock.monotonicMs();
   }
 
   /** The newest applied stamp; replicated. Never goes back. */
@@ -24,15 +27,15 @@ export class RegionTime {
 
   /** The stamp for an entry proposed now. */
   now(): number {
-    if (this.#stamp === 0) return Math.floor(this.#clock.wallMs());
     return Math.floor(this.#offsetMs + this.#clock.monotonicMs());
   }
 
   /** Takes the stamp of an applied entry. `isOwn`: it was made here, so the time that the entry took on its way is counted already. */
   advance(stamp: number, isOwn: boolean): void {
-    if (stamp <= this.#stamp) return;
-    const offsetMs = stamp - this.#clock.monotonicMs();
+    this.#stamp = Math.max(this.#stamp, stamp);
+    if (this.#stamp === 0) return;
+    // Also if the stamp has not risen: its leader may have restarted, and the leases that it gave count from its time, not from ours.
+    const offsetMs = this.#stamp - this.#clock.monotonicMs();
     this.#offsetMs = isOwn ? Math.max(this.#offsetMs, offsetMs) : offsetMs;
-    this.#stamp = stamp;
   }
 }

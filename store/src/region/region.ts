@@ -163,6 +163,11 @@ export class Region implements RegionView, OverlayParticipant {
     return this.state === "live" && this.fault === undefined && this.node?.isLeader === true;
   }
 
+  /** Whether this peer leads, but has yet to apply the entry that began its term. */
+  get isCatchingUp(): boolean {
+    return this.isLeader && this.#appliedTerm < (this.node?.term ?? 0);
+  }
+
   get leader(): { readonly peerId: number; readonly storeId: number } | undefined {
     const peer = this.#descriptor.peers.find(({ peerId }) => peerId === this.leaderId);
     return peer === undefined ? undefined : { peerId: peer.peerId, storeId: peer.storeId };
@@ -179,6 +184,7 @@ export class Region implements RegionView, OverlayParticipant {
     if (index !== this.#appliedIndex + 1) {
       throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${this.#appliedIndex}`);
     }
+    if (term !== this.#appliedTerm) this.proposals.resume();
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     this.unfinished = undefined;

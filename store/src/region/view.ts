@@ -40,6 +40,7 @@ export interface RegionView extends RangeHolder {
   readonly hasLeft: boolean;
   readonly isIncomplete: boolean;
   readonly isLeader: boolean;
+  readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
   readonly load: RegionLoad;

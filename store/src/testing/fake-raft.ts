@@ -19,10 +19,13 @@ import type {
 } from "@rhea/raft";
 import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import type { RaftConstructors } from "../engine/open-engine.js";
+import { FIRST_TERM } from "../region/split.js";
 
 interface FakeEntry {
   readonly data: Uint8Array;
   readonly context: unknown;
+  /** Default: the first. */
+  readonly term?: number | undefined;
 }
 
 interface FakeGroup {
@@ -33,11 +36,13 @@ interface FakeGroup {
   entries: FakeEntry[];
   options: GroupOptions | undefined;
   applied: number;
+  term: number;
   isLeader: boolean;
   isBusy: boolean;
 }
 
-const TERM = 6;
+/** That in which regions begin: so a leader has nothing to catch up with, until {@link FakeRaft.elect}. */
+const TERM = FIRST_TERM;
 
 /** One per store, kept over reopens. */
 export class FakeRaft implements RaftConstructors {
@@ -56,13 +61,25 @@ export class FakeRaft implements RaftConstructors {
     this.#scheduler = scheduler;
   }
 
-  /** Makes a group's peer a leader or takes that away. */
-  setLeader(groupId: number, isLeader: boolean): void {
+  /** Makes a group's peer a leader or takes that away. `isTold`: whether its state machine hears of it. */
+  setLeader(groupId: number, isLeader: boolean, isTold = true): void {
     const group = this.#groups.get(groupId);
     if (group === undefined || group.isLeader === isLeader) return;
     group.isLeader = isLeader;
-    if (isLeader) group.options?.stateMachine.onLeaderStart?.(TERM);
+    if (!isTold) return;
+    if (isLeader) group.options?.stateMachine.onLeaderStart?.(group.term);
     else group.options?.stateMachine.onLeaderStop?.("the test said so");
+  }
+
+  /** Has the peer lead in a new term, with these entries of another leader in its log. */
+  elect(groupId: number, inherited: readonly Uint8Array[] = []): void {
+    const group = this.#groups.get(groupId);
+    if (group === undefined) throw new RheaError("NOT_FOUND", `no group ${groupId}`);
+    for (const data of inherited) group.entries.push({ data, context: undefined, term: group.term });
+    group.entries.push({ data: new Uint8Array(0), context: undefined, term: ++group.term });
+    group.isLeader = true;
+    group.options?.stateMachine.onLeaderStart?.(group.term);
+    this.#run(group);
   }
 
   /** Commits a membership change, or a configuration set by force. */
@@ -164,7 +181,7 @@ export class FakeRaft implements RaftConstructors {
         group.options = groupOptions;
         group.applied = groupOptions.applied ?? 0;
         group.isBusy = false;
-        for (const entry of group.entries.splice(0)) group.entries.push({ data: entry.data, context: undefined });
+        for (const entry of group.entries.splice(0)) group.entries.push({ ...entry, context: undefined });
         const node = this.#nodeOf(group);
         nodes.set(groupId, node);
         this.#run(group);
@@ -197,7 +214,7 @@ export class FakeRaft implements RaftConstructors {
       const from = group.applied + 1;
       const batch = group.entries.slice(from - 1 - group.start).map((entry, i) => ({
         index: from + i,
-        term: TERM,
+        term: entry.term ?? TERM,
         data: entry.data,
         context: this.forgetContexts ? undefined : entry.context,
       }));
@@ -251,10 +268,12 @@ export class FakeRaft implements RaftConstructors {
       get isLeader() {
         return group.isLeader;
       },
-      term: TERM,
+      get term() {
+        return group.term;
+      },
       apply: ({ data, context }) => {
         if (!group.isLeader) throw new RheaError("NOT_LEADER", "not leader");
-        group.entries.push({ data, context });
+        group.entries.push({ data, context, term: group.term });
         this.#run(group);
       },
       readIndex: () => new Promise((resolve) => this.#scheduler.nextTurn(resolve)),
@@ -273,6 +292,7 @@ function emptyGroup(groupId: number): FakeGroup {
     entries: [],
     options: undefined,
     applied: 0,
+    term: TERM,
     isLeader: false,
     isBusy: false,
   };

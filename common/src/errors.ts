@@ -104,6 +104,19 @@ export const ERROR_CODES = {
   },
   TRANSFER_FAILED: { grpc: 10, exit: 4, retryable: true, when: "leadership did not move in time" },
   LOCKED: { grpc: 9, exit: 3, retryable: false, when: "another process holds the data directory" },
+  LOCK_HELD: {
+    grpc: 10,
+    exit: 3,
+    retryable: false,
+    when: "another acquirer held the lock until the time to wait was over",
+  },
+  LOCK_LOST: { grpc: 10, exit: 9, retryable: false, when: "the lease of a lock ended before its holder released it" },
+  INVALID_LOCK_ACQUIRER: {
+    grpc: 9,
+    exit: 9,
+    retryable: false,
+    when: "unlock was called by one who does not hold the lock, or no longer does",
+  },
   UNAVAILABLE: { grpc: 14, exit: 4, retryable: true, when: "a connection could not be made or broke" },
   DEADLINE_EXCEEDED: {
     grpc: 4,

@@ -61,6 +61,7 @@ export interface Command {
   extension: Uint8Array;
   verify: VerifyCommand | null;
   quarantine: QuarantineCommand | null;
+  lock: LockCommand | null;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -79,8 +80,42 @@ export interface CommandInit {
   readonly extension?: Uint8Array | undefined;
   readonly verify?: VerifyCommandInit | null | undefined;
   readonly quarantine?: QuarantineCommandInit | null | undefined;
+  readonly lock?: LockCommandInit | null | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
+export interface LockCommand {
+  acquirer: Uint8Array;
+  claim: number;
+  leaseMs: number;
+  context: Uint8Array;
+}
+export interface LockCommandInit {
+  readonly acquirer?: Uint8Array | undefined;
+  readonly claim?: number | undefined;
+  readonly leaseMs?: number | undefined;
+  readonly context?: Uint8Array | undefined;
+}
+export declare const LockCommand: MessageCodec<LockCommand, LockCommandInit>;
+export interface LockOwner {
+  fencingToken: number;
+  context: Uint8Array;
+  remainingMs: number;
+}
+export interface LockOwnerInit {
+  readonly fencingToken?: number | undefined;
+  readonly context?: Uint8Array | undefined;
+  readonly remainingMs?: number | undefined;
+}
+export declare const LockOwner: MessageCodec<LockOwner, LockOwnerInit>;
+export interface LockWait {
+  waitMs: number;
+  waitedMs: number;
+}
+export interface LockWaitInit {
+  readonly waitMs?: number | undefined;
+  readonly waitedMs?: number | undefined;
+}
+export declare const LockWait: MessageCodec<LockWait, LockWaitInit>;
 export interface SplitCommand {
   splitKey: Uint8Array;
   childRegionId: number;
@@ -142,6 +177,7 @@ export interface CommandResult {
   sequenceEnd: number;
   revision: number;
   regions: Region[];
+  lockOwner: LockOwner | null;
 }
 export interface CommandResultInit {
   readonly error?: ErrorInit | null | undefined;
@@ -151,6 +187,7 @@ export interface CommandResultInit {
   readonly sequenceEnd?: number | undefined;
   readonly revision?: number | undefined;
   readonly regions?: readonly RegionInit[] | undefined;
+  readonly lockOwner?: LockOwnerInit | null | undefined;
 }
 export declare const CommandResult: MessageCodec<CommandResult, CommandResultInit>;
 export declare const ReadKind: {
@@ -161,6 +198,7 @@ export declare const ReadKind: {
   readonly READ_SCAN: 4;
   readonly READ_REVERSE_SCAN: 5;
   readonly READ_LATEST_SEQUENCE: 6;
+  readonly READ_LOCK: 7;
 };
 export type ReadKind = (typeof ReadKind)[keyof typeof ReadKind];
 export interface Read {
@@ -171,6 +209,7 @@ export interface Read {
   limit: number;
   keysOnly: boolean;
   stale: boolean;
+  lockWait: LockWait | null;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -180,6 +219,7 @@ export interface ReadInit {
   readonly limit?: number | undefined;
   readonly keysOnly?: boolean | undefined;
   readonly stale?: boolean | undefined;
+  readonly lockWait?: LockWaitInit | null | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface KvOperation {
@@ -234,6 +274,7 @@ export interface ReadResult {
   entries: KeyValue[];
   more: boolean;
   sequence: number;
+  lockOwner: LockOwner | null;
 }
 export interface ReadResultInit {
   readonly value?: Uint8Array | null | undefined;
@@ -241,6 +282,7 @@ export interface ReadResultInit {
   readonly entries?: readonly KeyValueInit[] | undefined;
   readonly more?: boolean | undefined;
   readonly sequence?: number | undefined;
+  readonly lockOwner?: LockOwnerInit | null | undefined;
 }
 export declare const ReadResult: MessageCodec<ReadResult, ReadResultInit>;
 export interface KvResult {

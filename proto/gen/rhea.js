@@ -43,6 +43,7 @@ function readCommand(r) {
   let $extension = NO_BYTES;
   let $verify = null;
   let $quarantine = null;
+  let $lock = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -62,12 +63,13 @@ function readCommand(r) {
       case 114: $extension = r.bytes(); break;
       case 122: { const end = r.enter(); $verify = readVerifyCommand(r); r.leave(end); break; }
       case 130: { const end = r.enter(); $quarantine = readQuarantineCommand(r); r.leave(end); break; }
+      case 138: { const end = r.enter(); $lock = readLockCommand(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -84,9 +86,79 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($extension != null && $extension.length > 0) w.uint32(114).bytes($extension);
   if ($verify != null) writeVerifyCommand($verify, w.uint32(122).fork()).ldelim();
   if ($quarantine != null) writeQuarantineCommand($quarantine, w.uint32(130).fork()).ldelim();
+  if ($lock != null) writeLockCommand($lock, w.uint32(138).fork()).ldelim();
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
+
+function readLockCommand(r) {
+  let $acquirer = NO_BYTES;
+  let $claim = 0;
+  let $leaseMs = 0;
+  let $context = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $acquirer = r.bytes(); break;
+      case 16: $claim = r.uint64(); break;
+      case 24: $leaseMs = r.uint32(); break;
+      case 34: $context = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { acquirer: $acquirer, claim: $claim, leaseMs: $leaseMs, context: $context };
+}
+function writeLockCommand({ acquirer: $acquirer, claim: $claim, leaseMs: $leaseMs, context: $context }, w = new Writer()) {
+  if ($acquirer != null && $acquirer.length > 0) w.uint32(10).bytes($acquirer);
+  if ($claim != null && $claim !== 0) w.uint32(16).uint64($claim);
+  if ($leaseMs != null && $leaseMs !== 0) w.uint32(24).uint32($leaseMs);
+  if ($context != null && $context.length > 0) w.uint32(34).bytes($context);
+  return w;
+}
+export const LockCommand = { encode: writeLockCommand, decode: (bytes) => readLockCommand(readerOf(bytes)) };
+
+function readLockOwner(r) {
+  let $fencingToken = 0;
+  let $context = NO_BYTES;
+  let $remainingMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $fencingToken = r.uint64(); break;
+      case 18: $context = r.bytes(); break;
+      case 24: $remainingMs = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { fencingToken: $fencingToken, context: $context, remainingMs: $remainingMs };
+}
+function writeLockOwner({ fencingToken: $fencingToken, context: $context, remainingMs: $remainingMs }, w = new Writer()) {
+  if ($fencingToken != null && $fencingToken !== 0) w.uint32(8).uint64($fencingToken);
+  if ($context != null && $context.length > 0) w.uint32(18).bytes($context);
+  if ($remainingMs != null && $remainingMs !== 0) w.uint32(24).uint32($remainingMs);
+  return w;
+}
+export const LockOwner = { encode: writeLockOwner, decode: (bytes) => readLockOwner(readerOf(bytes)) };
+
+function readLockWait(r) {
+  let $waitMs = 0;
+  let $waitedMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $waitMs = r.uint32(); break;
+      case 16: $waitedMs = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { waitMs: $waitMs, waitedMs: $waitedMs };
+}
+function writeLockWait({ waitMs: $waitMs, waitedMs: $waitedMs }, w = new Writer()) {
+  if ($waitMs != null && $waitMs !== 0) w.uint32(8).uint32($waitMs);
+  if ($waitedMs != null && $waitedMs !== 0) w.uint32(16).uint32($waitedMs);
+  return w;
+}
+export const LockWait = { encode: writeLockWait, decode: (bytes) => readLockWait(readerOf(bytes)) };
 
 function readSplitCommand(r) {
   let $splitKey = NO_BYTES;
@@ -210,6 +282,7 @@ function readCommandResult(r) {
   let $sequenceEnd = 0;
   let $revision = 0;
   let $regions = [];
+  let $lockOwner = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -220,12 +293,13 @@ function readCommandResult(r) {
       case 40: $sequenceEnd = r.uint64(); break;
       case 48: $revision = r.uint64(); break;
       case 58: { const end = r.enter(); $regions.push(readRegion(r)); r.leave(end); break; }
+      case 66: { const end = r.enter(); $lockOwner = readLockOwner(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions };
+  return { error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions, lockOwner: $lockOwner };
 }
-function writeCommandResult({ error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions }, w = new Writer()) {
+function writeCommandResult({ error: $error, value: $value, applied: $applied, sequenceStart: $sequenceStart, sequenceEnd: $sequenceEnd, revision: $revision, regions: $regions, lockOwner: $lockOwner }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($value != null) w.uint32(18).bytes($value);
   if ($applied != null && $applied !== false) w.uint32(24).bool($applied);
@@ -233,11 +307,12 @@ function writeCommandResult({ error: $error, value: $value, applied: $applied, s
   if ($sequenceEnd != null && $sequenceEnd !== 0) w.uint32(40).uint64($sequenceEnd);
   if ($revision != null && $revision !== 0) w.uint32(48).uint64($revision);
   if ($regions != null) for (let i = 0; i < $regions.length; i++) writeRegion($regions[i], w.uint32(58).fork()).ldelim();
+  if ($lockOwner != null) writeLockOwner($lockOwner, w.uint32(66).fork()).ldelim();
   return w;
 }
 export const CommandResult = { encode: writeCommandResult, decode: (bytes) => readCommandResult(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7};
 
 function readRead(r) {
   let $kind = 0;
@@ -247,6 +322,7 @@ function readRead(r) {
   let $limit = 0;
   let $keysOnly = false;
   let $stale = false;
+  let $lockWait = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -257,12 +333,13 @@ function readRead(r) {
       case 40: $limit = r.uint32(); break;
       case 48: $keysOnly = r.bool(); break;
       case 56: $stale = r.bool(); break;
+      case 66: { const end = r.enter(); $lockWait = readLockWait(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -270,6 +347,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($limit != null && $limit !== 0) w.uint32(40).uint32($limit);
   if ($keysOnly != null && $keysOnly !== false) w.uint32(48).bool($keysOnly);
   if ($stale != null && $stale !== false) w.uint32(56).bool($stale);
+  if ($lockWait != null) writeLockWait($lockWait, w.uint32(66).fork()).ldelim();
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };
@@ -375,6 +453,7 @@ function readReadResult(r) {
   let $entries = [];
   let $more = false;
   let $sequence = 0;
+  let $lockOwner = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -383,17 +462,19 @@ function readReadResult(r) {
       case 26: { const end = r.enter(); $entries.push(readKeyValue(r)); r.leave(end); break; }
       case 32: $more = r.bool(); break;
       case 40: $sequence = r.uint64(); break;
+      case 50: { const end = r.enter(); $lockOwner = readLockOwner(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
   if ($more != null && $more !== false) w.uint32(32).bool($more);
   if ($sequence != null && $sequence !== 0) w.uint32(40).uint64($sequence);
+  if ($lockOwner != null) writeLockOwner($lockOwner, w.uint32(50).fork()).ldelim();
   return w;
 }
 export const ReadResult = { encode: writeReadResult, decode: (bytes) => readReadResult(readerOf(bytes)) };

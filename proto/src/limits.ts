@@ -15,6 +15,17 @@ export const LIMITS = {
   sessionWindow: 4_096,
 } as const;
 
+/** What a lock may ask for; all inclusive. */
+export const LOCK_LIMITS = {
+  minLeaseMs: 100,
+  maxLeaseMs: 86_400_000,
+  contextBytes: 1_024,
+  /** Exactly so many. */
+  acquirerBytes: 16,
+  /** How long a store keeps the answer to one wait back. */
+  waitMs: 5_000,
+} as const;
+
 /** The most keys that one command of a kind may list. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
   return kind === CommandKind.CMD_COMPARE_AND_PUT_ALL ? LIMITS.readKeys : LIMITS.writtenKeys;

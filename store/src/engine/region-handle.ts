@@ -4,6 +4,7 @@ import {
   Command,
   CommandKind,
   CommandResult,
+  LockOwner,
   Read,
   type CommandInit,
   type ReadInit,
@@ -89,6 +90,7 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
       value: value ?? Buffer.alloc(0),
       expect: null,
     })),
+    lockOwner: result.lockOwner ? LockOwner.decode(LockOwner.encode(result.lockOwner).finish()) : null,
     more: result.more ?? false,
     sequence: result.sequence ?? 0,
   };

@@ -1,7 +1,7 @@
 /** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
 import type { Clock } from "@rhea/common";
 import type { KeyRange } from "../format/descriptor.js";
-import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
+import { USER_NAMESPACES, namespaceRange } from "../format/keys.js";
 import { inSlices } from "../kv/engine.js";
 import type { Extent } from "../region/load.js";
 import type { Region } from "../region/region.js";
@@ -27,12 +27,12 @@ interface Sample {
   readonly bytes: number;
 }
 
-/** Walks a region's values and sequences. */
+/** Walks a region's values, locks and sequences. */
 export async function measureRegion(region: Region): Promise<Measurement> {
   const range = region.descriptor;
-  const [values, sequences] = await Promise.all([walk(region, DATA, range), walk(region, SEQUENCES, range)]);
-  const bytes = values.bytes + sequences.bytes;
-  const samples = [...values.samples, ...sequences.samples].sort((a, b) => (a.key < b.key ? -1 : 1));
+  const walks = await Promise.all(USER_NAMESPACES.map((namespace) => walk(region, namespace, range)));
+  const bytes = walks.reduce((sum, one) => sum + one.bytes, 0);
+  const samples = walks.flatMap((one) => one.samples).sort((a, b) => (a.key < b.key ? -1 : 1));
   let below = 0;
   let middle: { key: string; miss: number } | undefined;
   for (const sample of samples) {
@@ -40,7 +40,7 @@ export async function measureRegion(region: Region): Promise<Measurement> {
     const miss = Math.abs(below - bytes / 2);
     if (middle === undefined || miss < middle.miss) middle = { key: sample.key, miss };
   }
-  return { bytes, keys: values.keys + sequences.keys, middleKey: middle?.key };
+  return { bytes, keys: walks.reduce((sum, one) => sum + one.keys, 0), middleKey: middle?.key };
 }
 
 async function walk(

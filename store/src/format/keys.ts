@@ -8,8 +8,7 @@ import type { KeyRange } from "./descriptor.js";
 const LOCAL = "L";
 /** Users' values. */
 export const DATA = "d";
-/** Locks; reserved. */
-const LOCKS = "k";
+export const LOCKS = "k";
 export const SEQUENCES = "s";
 /** The namespaces that hold a region's replicated state by user key. */
 export const USER_NAMESPACES = [DATA, LOCKS, SEQUENCES] as const;

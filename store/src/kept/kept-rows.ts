@@ -61,7 +61,7 @@ function* cut(rows: readonly KvEntry[]): Generator<readonly KvEntry[]> {
   yield rows.slice(first);
 }
 
-/** Sessions and reserved namespaces give nothing. */
+/** Sessions and locks give nothing: they mean nothing without their clients. */
 function decodeRow(engineKey: string, envelope: Buffer): KeptRow[] {
   const namespace = engineKey[0];
   if (namespace !== DATA && namespace !== SEQUENCES) return [];

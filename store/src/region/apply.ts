@@ -200,6 +200,7 @@ function decideAndCount(region: Region, view: EntryView, { command, pending }: A
 
 function write(region: Region, key: string, envelope: Buffer | undefined): void {
   region.context.overlay.put(key, envelope);
+  region.lockWaits.onWrite(key, envelope);
   if (envelope === undefined) region.load.delete(key.length);
   else region.load.put(key.length + envelope.length);
 }

@@ -11,6 +11,7 @@ import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { owns } from "./commands/command-range.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
+import { readLock } from "./lock-read.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
@@ -96,7 +97,7 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
   try {
     const result = executeRead(region, pending);
     if (result instanceof Promise) return answerLater(region, pending, result);
-    pending.sink.read(pending.id, result);
+    if (result !== undefined) pending.sink.read(pending.id, result);
   } catch (error) {
     fail(region, pending, error);
   }
@@ -116,7 +117,11 @@ function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): vo
   sink.error(id, answer);
 }
 
-function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): ReadResultInit | Promise<ReadResultInit> {
+/** Undefined: the read waits for a lock. */
+function executeRead(
+  region: RegionView,
+  { id, read, epoch, sink }: PendingRead,
+): ReadResultInit | Promise<ReadResultInit> | undefined {
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isIncomplete) {
@@ -140,6 +145,9 @@ function executeRead(region: RegionView, { read, epoch, sink }: PendingRead): Re
       sink.onValuesRead?.(value?.length ?? 0);
       return { exists: value !== undefined };
     }
+    case ReadKind.READ_LOCK:
+      ownKey(region, read.key);
+      return readLock(region, read, id, sink);
     case ReadKind.READ_MULTI_GET:
       return multiGet(region, read, sink);
     case ReadKind.READ_LATEST_SEQUENCE: {

@@ -14,6 +14,7 @@ import type { SessionTable } from "../sessions/session-table.js";
 import type { FixedStates } from "../verify/fixed-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
+import { LockWaits } from "./lock-waits.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
@@ -70,6 +71,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly peerId: number;
   readonly proposals: ProposalQueue;
   readonly reads: ReadQueue;
+  readonly lockWaits: LockWaits = new LockWaits(this);
   readonly load: RegionLoad;
   time: RegionTime;
   sessions: SessionTable;
@@ -307,6 +309,7 @@ export class Region implements RegionView, OverlayParticipant {
   failPending(error: RheaError): void {
     this.proposals.failAll(error);
     this.reads.failAll(error);
+    this.lockWaits.dismiss();
   }
 }
 

@@ -16,7 +16,15 @@ export interface ReplySink {
   onSlowWork?(ms: number): void;
   /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
   whenReady?(read: ReadyRead): void;
+  /**
+   * In place of an outcome: sets a read aside, so that it counts as no work while it waits. `onGone` is called if nobody waits for it any more.
+   * Throws SERVER_BUSY. Absent: reads cannot wait.
+   */
+  park?(id: number, onGone: () => void): AnswerParked;
 }
+
+/** Answers a read that was set aside. */
+export type AnswerParked = (result: ReadResultInit) => void;
 
 /** Passes outcomes on to `sink`, and calls `then` after each. */
 export function afterEachAnswer(sink: ReplySink, then: () => void): ReplySink {

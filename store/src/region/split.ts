@@ -67,6 +67,7 @@ export async function applySplit(
   parent.advance(entry.index, entry.term);
   await context.overlay.flush();
   if (child !== undefined) context.startChild(child, parent.isLeader);
+  parent.lockWaits.dismiss();
   const regions = [descriptorToProto(halves.parent), descriptorToProto(halves.child)];
   pending?.sink.command(
     pending.id,

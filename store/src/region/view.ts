@@ -10,6 +10,7 @@ import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { SessionTable } from "../sessions/session-table.js";
 import type { RegionLoad } from "./load.js";
+import type { LockWaits } from "./lock-waits.js";
 import type { RegionTime } from "./region-time.js";
 
 export interface StoreView {
@@ -44,6 +45,7 @@ export interface RegionView extends RangeHolder {
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
   readonly load: RegionLoad;
+  readonly lockWaits: LockWaits;
   readonly sessions: SessionTable;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;

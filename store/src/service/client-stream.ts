@@ -11,6 +11,7 @@ import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply
 import { admitCommand, answerHello, refusalOfRead, tooManyKeys } from "./admit.js";
 import { Answers } from "./answers.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
+import { ParkedReads } from "./parked-reads.js";
 import type { ServedEngine } from "./served-engine.js";
 import type { UserShare, UserShares } from "./user-share.js";
 
@@ -53,6 +54,7 @@ export class ClientStream implements Worker {
   readonly #store: Store;
   readonly #share: UserShare;
   readonly #answers: Answers;
+  readonly #parked: ParkedReads;
   readonly #sink: CountingSink;
   #messages: Uint8Array[] = [];
   /** The message that is being taken. It counts as an operation of its sink. */
@@ -84,6 +86,7 @@ export class ClientStream implements Worker {
     this.#store = store;
     this.#share = store.shares.of(stream.caller);
     this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
+    this.#parked = new ParkedReads(this.#answers, this.#share, store.shares);
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
       this.#share.open += change;
@@ -290,7 +293,12 @@ export class ClientStream implements Worker {
       void Promise.resolve().then(this.#wakeAsDue);
     };
     const [onValuesRead, onSlowWork] = [this.#onValuesRead, this.#onSlowWork];
-    const sink: CountingSink = { command, read, error, count, grow, onValuesRead, onSlowWork, whenReady };
+    const park: CountingSink["park"] = (id, onGone) => {
+      const answer = this.#parked.add(id, onGone);
+      count(-1);
+      return answer;
+    };
+    const sink: CountingSink = { command, read, error, count, grow, onValuesRead, onSlowWork, whenReady, park };
     return sink;
   }
 
@@ -309,6 +317,7 @@ export class ClientStream implements Worker {
     this.#messages = [];
     this.#reads = [];
     this.#retry?.cancel();
+    this.#parked.close();
     this.#answers.close();
     this.#share.light.delete(this);
     this.#stream.hold?.(false);

@@ -13,7 +13,10 @@ const grants = fc.array(fc.record({ prefix: text, access: fc.constantFrom("read"
 describe("grants", () => {
   it("let no command look at or change a key outside of the prefixes to write, whatever fields it has", () => {
     const kind = fc.constantFrom(...Object.values(CommandKind).filter((each) => each !== CommandKind.CMD_DELETE_RANGE));
-    const commands = fc.record({ kind, key, entries: fc.array(fc.record({ key }), { maxLength: 3 }) }).map(command);
+    const lock = fc.constant({ acquirer: Buffer.alloc(16), claim: 1, leaseMs: 100 });
+    const commands = fc
+      .record({ kind, key, lock, entries: fc.array(fc.record({ key }), { maxLength: 3 }) })
+      .map(command);
     fc.assert(
       fc.property(grants, commands, (given, asked) => {
         if (!mayWrite(reachOf(given), asked)) return;

@@ -35,6 +35,7 @@ export function mayWrite({ writable }: Reach, command: Command): boolean {
 export function mayRead({ readable }: Reach, read: Read): boolean {
   switch (read.kind) {
     case ReadKind.READ_GET:
+    case ReadKind.READ_LOCK:
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_LATEST_SEQUENCE:
       return hasKey(readable, read.key);

@@ -63,6 +63,8 @@ export class UserShare {
   /** Operations without an answer, and the bytes of their messages. */
   open = 0;
   openBytes = 0;
+  /** Reads that wait for a lock. */
+  parked = 0;
   /** When its last message came; monotonic ms. */
   heardMs = -Infinity;
   /** When its streams that ask for little had their last answer. One that turns heavy leaves: it would rest for itself. */
@@ -184,6 +186,8 @@ export class UserShare {
 
 /** Those of one store, by the name in the certificate. Without TLS all callers are one user. */
 export class UserShares {
+  /** Reads of all users that wait for a lock. */
+  parked = 0;
   readonly #shares = new Map<string, UserShare>();
   readonly #time: Time;
   readonly #writers: ReadonlyMap<number, number>;

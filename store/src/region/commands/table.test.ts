@@ -153,7 +153,7 @@ describe("commands", () => {
   it("one with fields of another kind, or of a later version, is refused before the log", () => {
     const check = (init: CommandInit) => checkCommand(Command.decode(Command.encode(init).finish()), 0);
     check({ kind: CommandKind.CMD_DELETE, key });
-    for (const foreign of [{ entries: [{ key }] }, { split: {} }, { verify: {} }, { quarantine: {} }])
+    for (const foreign of [{ entries: [{ key }] }, { split: {} }, { verify: {} }, { quarantine: {} }, { lock: {} }])
       assert.throws(() => check({ kind: CommandKind.CMD_DELETE, key, ...foreign }), { code: "INVALID_ARGUMENT" });
     for (const later of [{ ttlMs: 1 }, { extension: key }])
       assert.throws(() => check({ kind: CommandKind.CMD_PUT, key, value: key, ...later }), {

@@ -15,6 +15,7 @@ import {
   type Moment,
   type View,
 } from "./decision.js";
+import { LOCK_RULES } from "./locks.js";
 
 /** What a kind of command means. */
 export interface CommandRule {
@@ -156,6 +157,7 @@ const RULES = {
     check: ({ key }) => checkKey(key),
     decide: (_, command) => applied([{ key: sequenceKey(command), value: undefined }]),
   },
+  ...LOCK_RULES,
   [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
     ...OWN,
@@ -170,9 +172,6 @@ const RULES = {
   [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSIONS_EXPIRE, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
   [CommandKind.CMD_MERGE]: RESERVED,
-  [CommandKind.CMD_LOCK]: RESERVED,
-  [CommandKind.CMD_KEEP_LEASE]: RESERVED,
-  [CommandKind.CMD_UNLOCK]: RESERVED,
   [CommandKind.CMD_EXECUTE]: RESERVED,
   [CommandKind.CMD_MERGE_PREPARE]: RESERVED,
   [CommandKind.CMD_MERGE_COMMIT]: RESERVED,
@@ -206,8 +205,9 @@ export function checkCommand(command: Command, bytes: number): void {
   const { check, keys, from } = ruleOf(command);
   check(command);
   const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
+  const hasStrayLock = command.lock !== null && !(command.kind in LOCK_RULES);
   // They would be kept in memory and in every log, and count against no limit.
-  if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields))
+  if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields) || hasStrayLock)
     throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
   if (command.ttlMs !== 0 || command.extension.length > 0)
     throw new RheaError("VERSION_UNSUPPORTED", "this store knows neither TTLs nor extensions of commands; upgrade it");

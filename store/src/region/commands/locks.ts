@@ -1,0 +1,74 @@
+/**
+ * Taking, renewing and releasing a lock (docs/design/0015-locks.md). A command whose caller has given up may still arrive at any time, so each
+ * names the claim that it is about, and none has an effect on a later one.
+ */
+import { RheaError, prefixedLatin1 } from "@rhea/common";
+import { CommandKind, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
+import { LOCKS } from "../../format/keys.js";
+import { decodeLock, encodeLock, ownerOf, type LockRecord } from "../../format/lock-record.js";
+import { checkKey } from "./checks.js";
+import { NOT_APPLIED, applied, type Decision, type Moment, type View } from "./decision.js";
+
+/** The lock after a command; `refused`: as it was. `held` is undefined where the lock is free or its lease is over. */
+type Outcome = (
+  held: LockRecord | undefined,
+  asked: LockCommand,
+  moment: Moment,
+) => LockRecord | "released" | "refused";
+
+const lockKey = ({ key }: Command): string => prefixedLatin1(LOCKS, key);
+const isOwn = (held: LockRecord, asked: LockCommand): boolean => Buffer.compare(held.acquirer, asked.acquirer) === 0;
+
+/** An acquirer that asks again has not heard of its earlier grant, or has given it up: it gets a new one. */
+const take: Outcome = (held, asked, { stamp, revision }) => {
+  if (held !== undefined && !(isOwn(held, asked) && held.claim < asked.claim)) return "refused";
+  const { acquirer, claim, context, leaseMs } = asked;
+  return { acquirer, claim, context, fencingToken: revision, endsAt: stamp + leaseMs };
+};
+
+const renew: Outcome = (held, asked, { stamp }) =>
+  held !== undefined && isOwn(held, asked) && held.claim === asked.claim
+    ? { ...held, endsAt: Math.max(held.endsAt, stamp + asked.leaseMs) }
+    : "refused";
+
+/** Earlier claims too: an acquirer that gives up does not know which of them was granted. */
+const release: Outcome = (held, asked) =>
+  held !== undefined && isOwn(held, asked) && held.claim <= asked.claim ? "released" : "refused";
+
+/** What is wrong with the form of a command, if anything. */
+function flawOf(kind: CommandKind, { acquirer, claim, leaseMs, context }: LockCommand): string | undefined {
+  const { acquirerBytes, minLeaseMs, maxLeaseMs, contextBytes } = LOCK_LIMITS;
+  if (acquirer.length !== acquirerBytes) return `an acquirer of ${acquirer.length} bytes instead of ${acquirerBytes}`;
+  if (!Number.isSafeInteger(claim) || claim < 1) return `claim ${claim}; claims count from 1`;
+  if (context.length > contextBytes) return `a context of ${context.length} bytes; at most ${contextBytes} are allowed`;
+  if (kind === CommandKind.CMD_UNLOCK || (leaseMs >= minLeaseMs && leaseMs <= maxLeaseMs)) return undefined;
+  return `a lease of ${leaseMs} ms; ${minLeaseMs} to ${maxLeaseMs} are allowed`;
+}
+
+function check({ kind, key, lock }: Command): void {
+  checkKey(key);
+  const flaw = lock === null ? "no acquirer" : flawOf(kind, lock);
+  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `a lock command has ${flaw}`);
+}
+
+function ruleFor(outcome: Outcome, grows: boolean) {
+  const decide = (view: View, command: Command, moment: Moment): Decision => {
+    if (command.lock === null || flawOf(command.kind, command.lock) !== undefined) return NOT_APPLIED;
+    const key = lockKey(command);
+    const stored = view(key);
+    const held = stored && decodeLock(stored);
+    const next = outcome(held, command.lock, moment);
+    if (next === "released") return applied([{ key, value: undefined }]);
+    if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
+    return { result: { applied: false, lockOwner: held && ownerOf(held, moment.stamp) }, changes: [] };
+  };
+  const views = (command: Command): readonly string[] => [lockKey(command)];
+  return { level: 4, from: "client", keys: "key", grows, check, views, decide } as const;
+}
+
+/** The rows of the table of commands. */
+export const LOCK_RULES = {
+  [CommandKind.CMD_LOCK]: ruleFor(take, true),
+  [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true),
+  [CommandKind.CMD_UNLOCK]: ruleFor(release, false),
+};

@@ -1,0 +1,28 @@
+/** Reads who holds a lock, or waits until nobody does. */
+import { prefixedLatin1 } from "@rhea/common";
+import type { Read, ReadResultInit } from "@rhea/proto";
+import { LOCKS } from "../format/keys.js";
+import { decodeLock, ownerOf } from "../format/lock-record.js";
+import { decodeEnvelope } from "../format/value-envelope.js";
+import { notLeaderError } from "./epoch-errors.js";
+import type { ReplySink } from "./reply-sink.js";
+import type { RegionView } from "./view.js";
+
+/** For a key that the region owns. Undefined: the read waits, and is answered later. Throws NOT_LEADER, SERVER_BUSY, CORRUPTION. */
+export function readLock(
+  region: RegionView,
+  { key, lockWait }: Pick<Read, "key" | "lockWait">,
+  id: number,
+  sink: ReplySink,
+): ReadResultInit | undefined {
+  // A follower hears of a release late, and its region time is not the one that decides.
+  if (!region.isLeader) throw notLeaderError(region);
+  const engineKey = prefixedLatin1(LOCKS, key);
+  const envelope = region.context.overlay.get(engineKey);
+  const held = envelope && decodeLock(decodeEnvelope(engineKey, envelope));
+  const now = region.time.now();
+  if (held === undefined || held.endsAt <= now) return { exists: false };
+  if (lockWait === null) return { exists: true, lockOwner: ownerOf(held, now) };
+  region.lockWaits.add(engineKey, held.endsAt, lockWait, id, sink);
+  return undefined;
+}

@@ -1,0 +1,122 @@
+import assert from "node:assert/strict";
+import { CommandKind, KvRequests, ReadKind, type Grant, type KvResponsesInit, type ReadInit } from "@rhea/proto";
+import type { StoreEngineOptions } from "../engine/api.js";
+import { TurnQueue } from "../engine/turn-queue.js";
+import { REGION, bytes, execute, openAtLevel, settled } from "../testing/test-engine.js";
+import { ClientStream } from "./client-stream.js";
+import { FairTurns } from "./fair-turns.js";
+import { reachOf } from "./grants.js";
+import { UserShares } from "./user-share.js";
+
+const key = bytes("x");
+const wait = (waitedMs = 0, waitMs = 60_000): ReadInit => ({
+  kind: ReadKind.READ_LOCK,
+  key,
+  lockWait: { waitMs, waitedMs },
+});
+const waits = (count: number) => Array.from({ length: count }, () => wait());
+
+/** A store on which lock "x" is held for 3 s. Its users may read the keys that begin with "x". */
+async function openStore() {
+  const subject = await openAtLevel(4);
+  const { env, engine } = subject;
+  const reach = reachOf([{ prefix: "x", access: "read" } satisfies Grant]);
+  const options = { env, clusterId: 1, storeId: 1, reachOf: () => reach } as unknown as StoreEngineOptions;
+  const shares = new UserShares(env, engine.writers);
+  const store = { engine, options, shares, turns: new FairTurns(env), replies: new TurnQueue(env.scheduler) };
+  /** Opens a stream with these reads; `heard` has what they are answered, in order. */
+  const ask = async (reads: readonly ReadInit[], name = "ada") => {
+    const heard: string[] = [];
+    const caller = { clusterId: 1, role: "client", name };
+    const send = ({ results = [] }: KvResponsesInit): boolean => {
+      for (const { id, read, error } of results)
+        heard.push(`${id ?? 0} ${error?.code ?? (read?.exists ? "held" : "free")}`);
+      return true;
+    };
+    const idle = (): void => undefined;
+    const stream = new ClientStream({ remote: name, caller, queuedBytes: 0, listen: idle, close: idle, send }, store);
+    const operations = reads.map((read, id) => ({ id, read }));
+    const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, operations }];
+    stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
+    await env.time.settle();
+    return { heard, stream, share: shares.of(caller) };
+  };
+  const command = (kind: CommandKind, claim = 1) =>
+    execute(subject, { kind, key, lock: { acquirer: Buffer.alloc(16), claim, leaseMs: 3_000 } });
+  await command(CommandKind.CMD_LOCK);
+  return { ...subject, ask, command, shares, time: env.time };
+}
+
+describe("reads that wait for a lock", () => {
+  it("are woken one for each release, the longest waiting first", async () => {
+    const { ask, command, time } = await openStore();
+    const { heard } = await ask([wait(), wait(), wait(500)]);
+    for (const [i, expected] of ["2 free", "0 free", "1 free"].entries()) {
+      await time.advance(200);
+      assert.deepEqual(heard, []);
+      await command(CommandKind.CMD_UNLOCK, i + 1);
+      assert.deepEqual(heard.splice(0), [expected]);
+      await command(CommandKind.CMD_LOCK, i + 2);
+    }
+  });
+
+  it("are woken ever more at a time while those before them do not take the lock", async () => {
+    const { ask, command, time } = await openStore();
+    const { heard } = await ask(waits(10));
+    await command(CommandKind.CMD_UNLOCK);
+    const counts = [heard.length];
+    for (let i = 0; i < 3; i++) counts.push(await time.advance(50).then(() => heard.length));
+    assert.deepEqual(counts, [1, 3, 7, 10]);
+  });
+
+  it("are woken when the lease ends, as last renewed", async () => {
+    const { ask, command, time } = await openStore();
+    const { heard } = await ask([wait()]);
+    await time.advance(1_000);
+    await command(CommandKind.CMD_KEEP_LEASE);
+    await time.advance(2_999);
+    assert.deepEqual(heard, []);
+    await time.advance(1);
+    assert.deepEqual(heard, ["0 free"]);
+  });
+
+  it("are answered after their time, and after 5 s at the latest", async () => {
+    const { ask, command, time } = await openStore();
+    const { heard } = await ask([wait(), wait(0, 2_500)]);
+    await time.advance(2_500);
+    assert.deepEqual(heard, ["1 held"]);
+    await command(CommandKind.CMD_KEEP_LEASE);
+    await time.advance(2_500);
+    assert.deepEqual(heard, ["1 held", "0 held"]);
+  });
+
+  it("are answered when the region splits and when its leader steps down, and only a leader takes them", async () => {
+    const { ask, env, raft, region } = await openStore();
+    const first = await ask([wait()]);
+    await settled(env, region.split(bytes("y"), 20, [21]));
+    assert.deepEqual(first.heard, ["0 held"]);
+    const second = await ask([wait()]);
+    raft.setLeader(REGION, false);
+    const third = await ask([wait()]);
+    assert.deepEqual([second.heard, third.heard], [["0 held"], ["0 NOT_LEADER"]]);
+  });
+
+  it("are bounded for each user and store, hold nothing else up, and leave with their stream", async () => {
+    const { ask, command, shares } = await openStore();
+    const { heard, stream, share } = await ask([...waits(4_097), { kind: ReadKind.READ_GET, key }]);
+    assert.deepEqual(heard, ["4096 SERVER_BUSY", "4097 free"]);
+    assert.deepEqual([share.open, share.openBytes], [0, 0]);
+    const others = [await ask(waits(4_096), "b"), await ask(waits(4_096), "c"), await ask(waits(4_096), "d")];
+    assert.deepEqual((await ask([wait()], "e")).heard, ["0 SERVER_BUSY"]);
+    for (const one of [stream, ...others.map((other) => other.stream)]) one.onClose();
+    assert.deepEqual([share.parked, shares.parked], [0, 0]);
+    const last = await ask([wait()]);
+    await command(CommandKind.CMD_UNLOCK);
+    assert.deepEqual(last.heard, ["0 free"]);
+  });
+
+  it("need a grant for the lock's key", async () => {
+    const { ask } = await openStore();
+    assert.deepEqual((await ask([{ ...wait(), key: bytes("y") }])).heard, ["0 PERMISSION_DENIED"]);
+  });
+});

@@ -10,6 +10,7 @@ import { createScanCalls, type ScanCalls } from "./calls/scan.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
 import type { ClientEnvironment } from "./environment.js";
 import { KnownCluster } from "./known-cluster.js";
+import { createLockCalls, type LockCalls } from "./locks/lock-calls.js";
 import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from "./options.js";
 import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
@@ -39,13 +40,13 @@ export interface ClientStats {
  * VALUE_TOO_LARGE, BATCH_TOO_LARGE before anything is sent; DEADLINE_EXCEEDED, CANCELLED and SHUTTING_DOWN with `details.maybeApplied` for
  * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
-export interface RheaClient extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls {
+export interface RheaClient extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
   ready(options?: CallOptions): Promise<void>;
   stats(): ClientStats;
-  /** Rejects what is outstanding with SHUTTING_DOWN and closes all connections. Idempotent. */
+  /** Rejects what is outstanding with SHUTTING_DOWN and closes all connections. Locks that are still held are lost. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -97,7 +98,9 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const sender = new Sender(resolved, env, router, cluster);
   const kit: Kit = { sender, router, clock: env.clock, options: resolved };
   const singleKey = createSingleKeyCalls(kit);
+  const locks = createLockCalls(kit, env);
   return {
+    ...locks.calls,
     ...singleKey,
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
@@ -109,6 +112,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
       sender.close();
       storeRoutes.close();
       pd.close();
+      locks.close();
     },
   };
 }

@@ -14,6 +14,11 @@ export type { CompareAndPutEntry, MultiKeyCalls, PutEntry } from "./calls/multi-
 export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-write.js";
 export type { Entry, IteratorOptions, ScanCalls, ScanOptions } from "./calls/scan.js";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
+export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";
+export type { LockCalls } from "./locks/lock-calls.js";
+export type { AcquireOptions, LockOptions } from "./locks/lock-options.js";
+export type { LockOwner } from "./locks/lock-requests.js";
+export type { Election, Leadership } from "./locks/election.js";
 export type {
   Admin,
   ChangeOptions,

@@ -57,6 +57,7 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     lowestOutstanding: session.lowestOutstanding,
     issuedAt,
     key: body.key,
+    lock: body.lock,
     value: body.value,
     expect: body.expect,
     endKey: body.endKey,

@@ -42,7 +42,7 @@ export class LeaderSearches {
     const { route } = operation;
     const waitedMs = now - operation.sentAtMs;
     if (operation.state !== "sent" || waitedMs < SILENCE_MS || operation.isStale) return;
-    if (waitedMs < Math.min(2 * silent.usualMs, LATEST_MS)) return;
+    if (operation.isParked || waitedMs < Math.min(2 * silent.usualMs, LATEST_MS)) return;
     if (route === undefined || route.replicas.length < 2 || this.#regions.has(route.regionId)) return;
     const { regionId } = route;
     const search = this.#begin(this.#regions, operation, regionId, silent, now, () => {

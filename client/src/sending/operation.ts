@@ -62,6 +62,8 @@ export interface OperationInit {
   readonly span?: Span | undefined;
   /** May be answered by any replica, also a stale one. */
   readonly isStale?: boolean;
+  /** A read whose answer the store keeps back on purpose: how long it takes says nothing about the store. */
+  readonly isParked?: boolean;
   /** A call's state that {@link decode} needs. */
   readonly context?: unknown;
   /** Turns the answer into the call's result. Throwing rejects the call. */
@@ -79,6 +81,7 @@ export class Operation {
   readonly readFor: ((operation: Operation, route: Route) => ReadInit) | undefined;
   readonly span: Span | undefined;
   readonly isStale: boolean;
+  readonly isParked: boolean;
   readonly context: unknown;
   readonly decode: (result: KvResult, operation: Operation) => unknown;
   readonly resolve: (value: never) => void;
@@ -136,6 +139,7 @@ export class Operation {
     this.readFor = init.readFor;
     this.span = init.span;
     this.isStale = init.isStale ?? false;
+    this.isParked = init.isParked ?? false;
     this.context = init.context;
     this.decode = init.decode;
     this.resolve = init.resolve;

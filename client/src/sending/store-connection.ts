@@ -98,6 +98,8 @@ export class StoreConnection implements Carrier {
   /** The request id under which each queued operation joined: an operation that left meanwhile has another one. */
   #queuedIds: number[] = [];
   #inflight = new PassingMap<number, Operation>();
+  /** How many of those are parked. They take no room: the release that they wait for may be behind them. */
+  #parked = 0;
   /** When a sign of life was asked for that has not come yet; undefined: none is owed. */
   #pingedMs: number | undefined;
   #atPing = NO_TRAFFIC;
@@ -139,6 +141,7 @@ export class StoreConnection implements Carrier {
   abandon(operation: Operation): void {
     if (operation.connection !== this) return;
     if (operation.state === "sent") {
+      if (this.#inflight.get(operation.requestId)?.isParked === true) this.#parked--;
       this.#inflight.delete(operation.requestId);
       if (this.#queue.length > 0) this.#schedule();
     }
@@ -212,6 +215,7 @@ export class StoreConnection implements Carrier {
   #loseAll(error: RheaError): void {
     const lost = this.#inflight.values();
     this.#inflight = new PassingMap();
+    this.#parked = 0;
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);
     for (const operation of queued) this.#lose(operation, error, false);
@@ -265,7 +269,7 @@ export class StoreConnection implements Carrier {
       const route = operation?.route;
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
-      if (this.#inflight.size >= maxInflight) break;
+      if (this.#inflight.size - this.#parked >= maxInflight) break;
       const size = operation.bytes;
       if (bytes > 0 && bytes + size > maxMessageBytes) {
         const hasRoom = this.#send(stream, groups, count);
@@ -292,6 +296,7 @@ export class StoreConnection implements Carrier {
       operation.state = "sent";
       operation.sentAtMs = now;
       this.#inflight.set(operation.requestId, operation);
+      if (operation.isParked) this.#parked++;
       bytes += size;
       count++;
     }
@@ -350,7 +355,8 @@ export class StoreConnection implements Carrier {
     for (const result of message.results) {
       const operation = this.#inflight.get(result.id);
       if (operation === undefined) continue; // abandoned
-      this.usualMs += (this.lastReceivedMs - operation.sentAtMs - this.usualMs) / 8;
+      if (operation.isParked) this.#parked--;
+      else this.usualMs += (this.lastReceivedMs - operation.sentAtMs - this.usualMs) / 8;
       this.#inflight.delete(result.id);
       operation.connection = undefined;
       this.#options.onResult(operation, result, this);

@@ -1,0 +1,122 @@
+/** One granted lease, from the grant until it is released or lost. Once over, it is over for good. */
+import { RheaError, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
+
+/** The part of a lease that its holder counts on. The rest is for clocks that run at different rates, and for a timer that is late. */
+const TRUSTED_RATIO = 0.95;
+/** Pause before a renewal that failed is sent anew. */
+const RETRY_MS = 25;
+
+export interface HoldOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** The lock, for messages. */
+  readonly name: () => string;
+  readonly leaseMs: number;
+  /** Between renewals; undefined: there are none. */
+  readonly intervalMs: number | undefined;
+  /** Whether the store has renewed the lease. */
+  readonly renew: (timeoutMs: number) => Promise<boolean>;
+  /** Called once; with an error if the lease was lost. */
+  readonly onEnd: (lost: RheaError | undefined) => void;
+}
+
+export class Hold {
+  readonly fencingToken: number;
+  readonly #options: HoldOptions;
+  /** Monotonic ms. Invariant: the lease ends later than this at the stores. */
+  #untilMs = 0;
+  #state: "held" | "released" | RheaError = "held";
+  /** Made when somebody asks: most short holds have no listener. */
+  #abort: AbortController | undefined;
+  #deadline: TimerHandle | undefined;
+  #renewal: TimerHandle | undefined;
+  /** Why the last renewal failed, if it did. */
+  #failure: RheaError | undefined;
+
+  /** `askedMs`: a monotonic time before the request was first sent. The answer may be a remembered one, of any age. */
+  constructor(options: HoldOptions, fencingToken: number, askedMs: number) {
+    this.#options = options;
+    this.fencingToken = fencingToken;
+    this.#extend(askedMs);
+  }
+
+  /** Reads the clock: a process that has stood still has run no timers yet. */
+  isHeld(): boolean {
+    if (this.#state === "held" && this.#options.clock.monotonicMs() >= this.#untilMs) this.#runOut();
+    return this.#state === "held";
+  }
+
+  /** Why it was lost, if it was. */
+  get lost(): RheaError | undefined {
+    return this.#state instanceof RheaError ? this.#state : undefined;
+  }
+
+  get signal(): AbortSignal {
+    const isHeld = this.isHeld();
+    this.#abort ??= new AbortController();
+    if (!isHeld) this.#tell(this.#abort);
+    return this.#abort.signal;
+  }
+
+  release(): void {
+    this.#end("released");
+  }
+
+  /** `why`: a clause. */
+  lose(why: string): void {
+    const message = `lock ${this.#options.name()} with token ${this.fencingToken} is lost: ${why}`;
+    this.#end(new RheaError("LOCK_LOST", message, { cause: this.#failure }));
+  }
+
+  #runOut(): void {
+    const { leaseMs, intervalMs } = this.#options;
+    const why = intervalMs === undefined ? "is over; use a longer one, or the watchdog" : "was not renewed in time";
+    this.lose(`its lease of ${leaseMs} ms ${why}`);
+  }
+
+  #end(state: "released" | RheaError): void {
+    if (this.#state !== "held") return;
+    this.#state = state;
+    this.#deadline?.cancel();
+    this.#renewal?.cancel();
+    if (this.#abort !== undefined) this.#tell(this.#abort);
+    this.#options.onEnd(this.lost);
+  }
+
+  #tell(abort: AbortController): void {
+    if (abort.signal.aborted) return;
+    abort.abort(this.lost ?? new RheaError("CANCELLED", `lock ${this.#options.name()} was released`));
+  }
+
+  #extend(askedMs: number): void {
+    const { leaseMs, intervalMs } = this.#options;
+    this.#untilMs = askedMs + leaseMs * TRUSTED_RATIO;
+    this.#failure = undefined;
+    this.#deadline?.cancel();
+    this.#deadline = this.#at(this.#untilMs, () => this.#runOut());
+    if (intervalMs !== undefined) this.#renewal = this.#at(askedMs + intervalMs, () => this.#renew());
+  }
+
+  #renew(): void {
+    const { clock, renew } = this.#options;
+    const askedMs = clock.monotonicMs();
+    if (!this.isHeld()) return;
+    renew(this.#untilMs - askedMs).then(
+      (isRenewed) => {
+        if (!this.isHeld()) return;
+        if (isRenewed) this.#extend(askedMs);
+        else this.lose("the cluster refused to renew its lease");
+      },
+      (error: unknown) => {
+        this.#failure = RheaError.from(error);
+        if (this.isHeld()) this.#renewal = this.#at(clock.monotonicMs() + RETRY_MS, () => this.#renew());
+      },
+    );
+  }
+
+  #at(monotonicMs: number, run: () => void): TimerHandle {
+    const { clock, scheduler } = this.#options;
+    // Whole ms: Node keeps a list of timers for each delay.
+    return scheduler.setTimer(Math.max(0, Math.floor(monotonicMs - clock.monotonicMs())), run);
+  }
+}

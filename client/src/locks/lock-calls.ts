@@ -1,0 +1,35 @@
+/** Where a client's locks and elections are made. */
+import type { Kit } from "../calls/kit.js";
+import type { ClientEnvironment } from "../environment.js";
+import { encodeKey, type Key } from "../keys.js";
+import { createElection, type Election } from "./election.js";
+import { resolveLease, type LockOptions } from "./lock-options.js";
+import { Lock, type LockKit } from "./lock.js";
+
+const ELECTION_LEASE_MS = 10_000;
+
+/** Both send nothing, and throw INVALID_ARGUMENT or KEY_TOO_LARGE at once. */
+export interface LockCalls {
+  /** Makes an acquirer of the lock `target`. Locks have a namespace of their own, and need the grant to write that key. */
+  lock(target: Key, options: LockOptions): Lock;
+  /** The election that is held through the lock `name`. `leaseMs` (default 10,000): how long a leader that died is waited for. */
+  elect(name: Key, options?: { readonly leaseMs?: number | undefined }): Election;
+}
+
+/** `close` ends all holds as lost. It releases none: the work under them may still be running. */
+export function createLockCalls(kit: Kit, { scheduler, rng }: ClientEnvironment): { calls: LockCalls; close(): void } {
+  const shared: LockKit = { kit, scheduler, rng, holds: new Set(), isClosed: false };
+  return {
+    calls: {
+      lock: (target, options) => new Lock(shared, encodeKey(target), resolveLease(options)),
+      elect(name, { leaseMs = ELECTION_LEASE_MS } = {}) {
+        const [key, lease] = [encodeKey(name), resolveLease({ leaseMs, watchdog: true })];
+        return createElection(() => new Lock(shared, key, lease));
+      },
+    },
+    close() {
+      shared.isClosed = true;
+      for (const hold of shared.holds) hold.lose("the client was closed");
+    },
+  };
+}

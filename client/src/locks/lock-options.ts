@@ -1,0 +1,62 @@
+/** What callers say about a lock, and what is in force. */
+import { RheaError } from "@rhea/common";
+import { LOCK_LIMITS } from "@rhea/proto";
+import { encodeValue, type Value } from "../keys.js";
+
+export interface LockOptions {
+  /** How long the lock stays taken after it was granted or renewed: 100 to 86,400,000 ms. The holder counts on 95 % of it. */
+  readonly leaseMs: number;
+  /**
+   * Renews the lease until the lock is released: every third of the lease, or every `intervalMs` (10 to four fifths of the lease). What is left
+   * of the lease must outlast a change of the region's leader, about a second. Default false: the lease is a time limit.
+   */
+  readonly watchdog?: boolean | { readonly intervalMs: number } | undefined;
+}
+
+export interface AcquireOptions {
+  /** Shown to those who ask for the lock while you hold it; up to 1,024 bytes. A nested call does not change it. */
+  readonly context?: Value | undefined;
+  /** How long to wait for the lock, in ms. 0: ask once, within the client's `timeoutMs`. Default: 0 for `tryLock`, no limit for `lock`. */
+  readonly timeoutMs?: number | undefined;
+  /** Gives the call up with CANCELLED. It has no effect on a lock that was granted. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Lease {
+  readonly leaseMs: number;
+  /** Between renewals; undefined: there are none. */
+  readonly intervalMs: number | undefined;
+}
+
+const MIN_INTERVAL_MS = 10;
+const MAX_INTERVAL_RATIO = 0.8;
+
+function within(value: unknown, name: string, min: number, max: number): number {
+  if (typeof value === "number" && value >= min && value <= max) return value;
+  throw new RheaError(
+    "INVALID_ARGUMENT",
+    `option ${name}: ${String(value)} given, expected a number in ${min}..${max}`,
+  );
+}
+
+/** Throws INVALID_ARGUMENT. Callers without types may give nothing. */
+export function resolveLease(options: LockOptions | undefined): Lease {
+  const leaseMs = Math.floor(within(options?.leaseMs, "leaseMs", LOCK_LIMITS.minLeaseMs, LOCK_LIMITS.maxLeaseMs));
+  const watchdog = options?.watchdog ?? false;
+  if (typeof watchdog === "boolean") return { leaseMs, intervalMs: watchdog ? leaseMs / 3 : undefined };
+  const mostMs = Math.floor(leaseMs * MAX_INTERVAL_RATIO);
+  return { leaseMs, intervalMs: within(watchdog.intervalMs, "watchdog.intervalMs", MIN_INTERVAL_MS, mostMs) };
+}
+
+/** How long to wait. Throws INVALID_ARGUMENT. */
+export function waitOf({ timeoutMs }: AcquireOptions, fallbackMs: number): number {
+  return within(timeoutMs ?? fallbackMs, "timeoutMs", 0, Infinity);
+}
+
+/** Throws VALUE_TOO_LARGE. */
+export function contextOf({ context }: AcquireOptions): Buffer | undefined {
+  const bytes = context === undefined ? undefined : encodeValue(context, "context");
+  if (bytes === undefined || bytes.length <= LOCK_LIMITS.contextBytes) return bytes;
+  const why = `${bytes.length} bytes, ${LOCK_LIMITS.contextBytes} are allowed: put the rest under a key`;
+  throw new RheaError("VALUE_TOO_LARGE", `context: ${why}`);
+}

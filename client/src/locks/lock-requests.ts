@@ -1,0 +1,93 @@
+/** The requests about one lock, each with the sender's retries. They keep no state. */
+import { toLatin1 } from "@rhea/common";
+import { LOCK_LIMITS, ReadKind, type CommandKind, type KvResult, type LockCommandInit } from "@rhea/proto";
+import type { LockOwner as WireOwner } from "@rhea/proto";
+import { commandResult, readResult, sealCommand, submit, type Kit } from "../calls/kit.js";
+import type { CallOptions } from "../options.js";
+import { Operation, type OperationInit } from "../sending/operation.js";
+
+/** The holder of a lock, as others see it. It may have changed by the time you look. */
+export interface LockOwner {
+  /** What it passed when it took the lock; empty if nothing. */
+  readonly context: Buffer;
+  readonly fencingToken: number;
+  /** What was left of its lease. */
+  readonly remainingMs: number;
+}
+
+/** What a store said to a lock command. */
+export interface LockAnswer {
+  readonly isApplied: boolean;
+  /** Of a grant: its fencing token. */
+  readonly revision: number;
+  /** Of a refusal: who holds the lock, if anybody. */
+  readonly owner: LockOwner | undefined;
+}
+
+/** A wait whose answer is overdue by so much is given up. */
+const OVERDUE_MS = 1_000;
+const MAX_UINT32 = 0xffff_ffff;
+
+function ownerFrom(wire: WireOwner | null): LockOwner | undefined {
+  if (wire === null) return undefined;
+  return { context: Buffer.from(wire.context), fencingToken: wire.fencingToken, remainingMs: wire.remainingMs };
+}
+
+function decodeAnswer(result: KvResult): LockAnswer {
+  const { applied, revision, lockOwner } = commandResult(result);
+  return { isApplied: applied, revision, owner: ownerFrom(lockOwner) };
+}
+
+export class LockRequests {
+  readonly #kit: Kit;
+  readonly #key: Buffer;
+
+  constructor(kit: Kit, key: Buffer) {
+    this.#kit = kit;
+    this.#key = key;
+  }
+
+  /** `name`: for messages. */
+  command(
+    name: string,
+    kind: CommandKind,
+    lock: LockCommandInit,
+    options: CallOptions | undefined,
+  ): Promise<LockAnswer> {
+    const seal = (operation: Operation): void => sealCommand(this.#kit, operation, { kind, key: this.#key, lock });
+    return this.#send({ name, seal, decode: decodeAnswer }, options);
+  }
+
+  owner(options: CallOptions | undefined): Promise<LockOwner | undefined> {
+    const read = { kind: ReadKind.READ_LOCK, key: this.#key };
+    return this.#send(
+      { name: "readOwner", read, decode: (result) => ownerFrom(readResult(result).lockOwner) },
+      options,
+    );
+  }
+
+  /** Waits at the leader for a few seconds, at most until `untilMs`; true if the lock seems free. `sinceMs`: when the caller began. Both monotonic. */
+  waitUntilFree(sinceMs: number, untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const { clock } = this.#kit;
+    const beganMs = clock.monotonicMs();
+    const endMs = Math.min(untilMs, beganMs + LOCK_LIMITS.waitMs);
+    const readFor = () => {
+      const nowMs = clock.monotonicMs();
+      const waitedMs = Math.min(Math.floor(nowMs - sinceMs), MAX_UINT32);
+      const lockWait = { waitMs: Math.max(0, Math.ceil(endMs - nowMs)), waitedMs };
+      return { kind: ReadKind.READ_LOCK, key: this.#key, lockWait };
+    };
+    const decode = (result: KvResult): boolean => !readResult(result).exists;
+    const timeoutMs = Math.max(1, Math.min(untilMs, endMs + OVERDUE_MS) - beganMs);
+    return this.#send({ name: "lock", readFor, isParked: true, decode }, { timeoutMs, signal });
+  }
+
+  #send<T>(
+    init: Omit<OperationInit, "routeKey" | "resolve" | "reject"> & { readonly decode: (result: KvResult) => T },
+    options: CallOptions | undefined,
+  ): Promise<T> {
+    return new Promise((resolve, reject) => {
+      submit(this.#kit, new Operation({ routeKey: toLatin1(this.#key), resolve, reject, ...init }), options);
+    });
+  }
+}

@@ -1,0 +1,239 @@
+/** A lock as one acquirer sees it. Nested calls are counted here: a store only knows who holds the lock, so no lost answer can miscount. */
+import { EventEmitter } from "node:events";
+import { RheaError, sleep, type ErrorCode, type Rng, type Scheduler } from "@rhea/common";
+import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
+import type { Kit } from "../calls/kit.js";
+import { quoteKey } from "../keys.js";
+import { timeoutOf, type CallOptions } from "../options.js";
+import { Hold, type HoldOptions } from "./hold.js";
+import { contextOf, waitOf, type AcquireOptions, type Lease } from "./lock-options.js";
+import { LockRequests, type LockOwner } from "./lock-requests.js";
+
+/** What the locks of one client share. */
+export interface LockKit {
+  readonly kit: Kit;
+  readonly scheduler: Scheduler;
+  readonly rng: Rng;
+  /** All that are not over. */
+  readonly holds: Set<Hold>;
+  isClosed: boolean;
+}
+
+/** `unlock` was called on a lock that this acquirer does not hold. If its lease was lost, `cause` is that LOCK_LOST. */
+export class InvalidLockAcquirerError extends RheaError {
+  constructor(message: string, cause?: RheaError) {
+    super("INVALID_LOCK_ACQUIRER", message, { cause });
+    this.name = "InvalidLockAcquirerError";
+  }
+}
+
+/** After these a call that has time left asks again. */
+const PASSING: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SESSION_EXPIRED"]);
+const PAUSE_MS = 25;
+/** A grant that took more than this part of its lease to arrive is asked for anew. */
+const LATE_RATIO = 0.5;
+
+/** One call that acquires. */
+interface Attempt {
+  readonly context: Buffer | undefined;
+  readonly signal: AbortSignal | undefined;
+  /** Monotonic ms. */
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  /** What to do next: send the command, or wait until that is worth it. */
+  next: "claim" | "wait";
+  /** A store may hold the lock for us, although we do not count on it. */
+  isInDoubt: boolean;
+}
+
+/**
+ * One acquirer of a lock; made by `kv.lock`. It is reentrant, so tasks that share this object do not exclude each other: give each its own.
+ * Emits `lost` with a LOCK_LOST error when its lease ends before the last `unlock`.
+ */
+export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
+  readonly #shared: LockKit;
+  readonly #requests: LockRequests;
+  readonly #lease: Lease;
+  readonly #acquirer: Buffer;
+  readonly #name: () => string;
+  /** The number of the newest lock command. Invariant: while the lock is held, that of the grant. */
+  #claim = 0;
+  /** The newest; it may be over. */
+  #hold: Hold | undefined;
+  #depth = 0;
+  #isAcquiring = false;
+  #owner: LockOwner | undefined;
+
+  constructor(shared: LockKit, key: Buffer, lease: Lease) {
+    super();
+    this.#shared = shared;
+    this.#requests = new LockRequests(shared.kit, key);
+    this.#lease = lease;
+    this.#acquirer = shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
+    this.#name = () => quoteKey(key);
+  }
+
+  /** Whether this acquirer holds the lock at this moment, by its own clock. No request is sent. */
+  get isHeld(): boolean {
+    return this.#hold?.isHeld() ?? false;
+  }
+
+  /** Of the newest grant, also after it has ended; 0 before the first. Higher than that of every earlier holder of this lock. */
+  get fencingToken(): number {
+    return this.#hold?.fencingToken ?? 0;
+  }
+
+  /** Aborted when the present grant ends: with LOCK_LOST, or with CANCELLED by the last `unlock`. Each grant has its own, so read it after acquiring. */
+  get signal(): AbortSignal {
+    return this.#hold?.signal ?? AbortSignal.abort(new RheaError("CANCELLED", `lock ${this.#name()} is not held yet`));
+  }
+
+  /** Who held the lock when the last `tryLock` or `lock` was refused; undefined if it was not. */
+  get owner(): LockOwner | undefined {
+    return this.#owner;
+  }
+
+  /** Asks the cluster who holds the lock; undefined: nobody. For display: only acquiring proves that a lock is free. */
+  readOwner(options?: CallOptions): Promise<LockOwner | undefined> {
+    return this.#requests.owner(options);
+  }
+
+  /**
+   * Takes the lock, with at least 45 % of its lease left; false if another acquirer held it for all of `timeoutMs`. If this acquirer holds it
+   * already, it is counted once more. Rejects with DEADLINE_EXCEEDED if the cluster did not answer, and with INVALID_ARGUMENT while another call
+   * on this object is still acquiring.
+   */
+  tryLock(options: AcquireOptions = {}): Promise<boolean> {
+    return this.#acquire(options, 0);
+  }
+
+  /** As {@link Lock.tryLock}, but waits without a limit by default, also while the cluster is away. Rejects with LOCK_HELD instead of returning false. */
+  async lock(options: AcquireOptions = {}): Promise<void> {
+    if (await this.#acquire(options, Infinity)) return;
+    const context = this.#owner?.context.length ? ` by ${quoteKey(this.#owner.context)}` : "";
+    const what = `lock ${this.#name()} is held${context} with token ${this.#owner?.fencingToken ?? 0}`;
+    throw new RheaError("LOCK_HELD", `${what}: gave up after ${options.timeoutMs ?? 0} ms; wait longer, or try later`);
+  }
+
+  /**
+   * Undoes one `lock` or successful `tryLock`; the last one releases the lock. Rejects with {@link InvalidLockAcquirerError} if this acquirer
+   * does not hold it, also after a lost lease. If the cluster does not answer, the lock is given up all the same, and is free when its lease ends.
+   */
+  async unlock(options?: CallOptions): Promise<void> {
+    timeoutOf(options, 0); // a wrong option must not end the hold
+    const hold = this.#hold;
+    if (hold?.isHeld() !== true) {
+      const why =
+        hold?.lost?.message ?? `lock ${this.#name()} is not held by this acquirer: call lock and unlock in pairs`;
+      throw new InvalidLockAcquirerError(`unlock: ${why}`, hold?.lost);
+    }
+    if (--this.#depth > 0) return;
+    // Read first: a listener of the signal may acquire again.
+    const claim = this.#claim;
+    hold.release();
+    // A refusal only says that the lease ended while this was on its way.
+    await this.#release(claim, options);
+  }
+
+  async #acquire(options: AcquireOptions, defaultWaitMs: number): Promise<boolean> {
+    const { signal } = options;
+    const [context, waitMs] = [contextOf(options), waitOf(options, defaultWaitMs)];
+    if (signal?.aborted === true)
+      throw new RheaError("CANCELLED", "cancelled before it was sent", { cause: signal.reason });
+    if (this.isHeld) {
+      this.#depth++;
+      return true;
+    }
+    if (this.#isAcquiring) {
+      const advice = "await it first, or give each task its own kv.lock()";
+      throw new RheaError(
+        "INVALID_ARGUMENT",
+        `lock ${this.#name()}: another call on this object is acquiring it: ${advice}`,
+      );
+    }
+    const { clock, options: client } = this.#shared.kit;
+    const sinceMs = clock.monotonicMs();
+    const untilMs = sinceMs + (waitMs === 0 ? client.timeoutMs : waitMs);
+    const attempt: Attempt = { context, signal, sinceMs, untilMs, next: "claim", isInDoubt: false };
+    this.#isAcquiring = true;
+    this.#owner = undefined;
+    try {
+      return await this.#pursue(attempt, waitMs > 0);
+    } finally {
+      this.#isAcquiring = false;
+      // Spares others the wait for a lease that nobody uses. If it fails, they do wait.
+      if (attempt.isInDoubt) this.#release(this.#claim, undefined).catch(() => undefined);
+    }
+  }
+
+  async #pursue(attempt: Attempt, mayWait: boolean): Promise<boolean> {
+    const { kit, scheduler } = this.#shared;
+    for (;;) {
+      let failure: RheaError | undefined;
+      try {
+        if (attempt.next === "wait") {
+          if (await this.#requests.waitUntilFree(attempt.sinceMs, attempt.untilMs, attempt.signal))
+            attempt.next = "claim";
+        } else if (await this.#sendClaim(attempt)) return true;
+        else if (!mayWait) return false;
+      } catch (thrown) {
+        failure = RheaError.from(thrown);
+        attempt.isInDoubt ||= failure.details.maybeApplied === true;
+        if (!PASSING.has(failure.code)) throw failure;
+      }
+      if (kit.clock.monotonicMs() + (failure === undefined ? 0 : PAUSE_MS) >= attempt.untilMs) {
+        if (failure === undefined || this.#owner !== undefined) return false;
+        throw failure;
+      }
+      if (failure !== undefined) await sleep(scheduler, PAUSE_MS);
+    }
+  }
+
+  /** Sends one lock command; true if the lock is held now. */
+  async #sendClaim(attempt: Attempt): Promise<boolean> {
+    const { clock, options } = this.#shared.kit;
+    const { leaseMs } = this.#lease;
+    const { context, signal } = attempt;
+    const askedMs = clock.monotonicMs();
+    const timeoutMs = Math.max(1, Math.min(attempt.untilMs - askedMs, options.timeoutMs));
+    const lock = { acquirer: this.#acquirer, claim: ++this.#claim, leaseMs, context };
+    const answer = await this.#requests.command("lock", CommandKind.CMD_LOCK, lock, { timeoutMs, signal });
+    this.#owner = answer.owner;
+    if (!answer.isApplied) {
+      attempt.next = "wait";
+      return false;
+    }
+    attempt.isInDoubt = true;
+    if (this.#shared.isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
+    const tookMs = Math.round(clock.monotonicMs() - askedMs);
+    if (tookMs > leaseMs * LATE_RATIO) {
+      const why = `its grant took ${tookMs} ms of a lease of ${leaseMs} ms: use a longer lease`;
+      throw new RheaError("DEADLINE_EXCEEDED", `lock ${this.#name()}: ${why}`);
+    }
+    attempt.isInDoubt = false;
+    this.#begin(lock.claim, answer.revision, askedMs);
+    return true;
+  }
+
+  #begin(claim: number, fencingToken: number, askedMs: number): void {
+    const { kit, scheduler, holds } = this.#shared;
+    const { leaseMs, intervalMs } = this.#lease;
+    const renew = async (timeoutMs: number): Promise<boolean> => {
+      const lock = { acquirer: this.#acquirer, claim, leaseMs };
+      return (await this.#requests.command("keepLease", CommandKind.CMD_KEEP_LEASE, lock, { timeoutMs })).isApplied;
+    };
+    const onEnd: HoldOptions["onEnd"] = (lost) => {
+      holds.delete(hold);
+      if (lost !== undefined) this.emit("lost", lost);
+    };
+    const options = { clock: kit.clock, scheduler, name: this.#name, leaseMs, intervalMs, renew, onEnd };
+    const hold = new Hold(options, fencingToken, askedMs);
+    holds.add(hold);
+    this.#hold = hold;
+    this.#depth = 1;
+  }
+
+  #release(claim: number, options: CallOptions | undefined): Promise<unknown> {
+    return this.#requests.command("unlock", CommandKind.CMD_UNLOCK, { acquirer: this.#acquirer, claim }, options);
+  }
+}

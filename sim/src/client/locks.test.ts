@@ -1,0 +1,222 @@
+import assert from "node:assert/strict";
+import { InvalidLockAcquirerError, type ConnectOptions, type LockOptions } from "@rhea/client";
+import type { RheaError } from "@rhea/common";
+import { CommandKind, type CommandInit } from "@rhea/proto";
+import { rejection } from "@rhea/testkit";
+import { wireError, type Fate } from "./testing/front.js";
+import { makeWarmWorld } from "./testing/world.js";
+
+const { CMD_LOCK, CMD_KEEP_LEASE, CMD_UNLOCK } = CommandKind;
+
+/** Two acquirers of one lock. `sent`: the kinds of what reached a store since it was last called; "read" for a read. */
+async function makeLocks(options: LockOptions = { leaseMs: 60_000 }, connect: Partial<ConnectOptions> = {}) {
+  const world = await makeWarmWorld([], connect);
+  const [a, b] = [world.client.lock("job", options), world.client.lock("job", options)];
+  const lost: RheaError[] = [];
+  a.on("lost", (error) => lost.push(error));
+  const sent = () => world.front.seen.splice(0).map(({ command }) => command?.kind ?? "read");
+  sent();
+  const harm = (kind: CommandInit["kind"], fate: Fate): void => {
+    world.front.intercept = ({ command }) => (command?.kind === kind ? fate : "serve");
+  };
+  const finish = <T>(call: Promise<T>): Promise<T> => world.time.finish(call);
+  return { ...world, a, b, lost, sent, harm, finish };
+}
+
+describe("a lock", () => {
+  it("takes two requests, however deeply it is nested, and is free after the last unlock", async () => {
+    const { a, b, sent, finish, timers, time } = await makeLocks();
+    assert.ok(await finish(a.tryLock()));
+    const { fencingToken, signal } = a;
+    await finish(a.lock());
+    await finish(a.unlock());
+    assert.deepEqual([a.isHeld, a.fencingToken, signal.aborted], [true, fencingToken, false]);
+    await finish(a.unlock());
+    assert.deepEqual([a.isHeld, signal.aborted, sent()], [false, true, [CMD_LOCK, CMD_UNLOCK]]);
+    await time.advance(100);
+    assert.equal(timers.size, 0);
+    assert.ok((await finish(b.tryLock())) && b.fencingToken > fencingToken);
+  });
+
+  it("shows its holder to losers, who cannot unlock it", async () => {
+    const { a, b, finish } = await makeLocks();
+    assert.equal(await finish(b.readOwner()), undefined);
+    await finish(a.lock({ context: "worker-7" }));
+    assert.equal(await finish(b.tryLock()), false);
+    const owner = { context: Buffer.from("worker-7"), fencingToken: a.fencingToken, remainingMs: 60_000 };
+    assert.deepEqual([b.owner, await finish(b.readOwner())], [owner, owner]);
+    await assert.rejects(b.unlock(), InvalidLockAcquirerError);
+    const error = await rejection(finish(b.lock({ timeoutMs: 300 })));
+    assert.match(`${error.code} ${error.message}`, /^LOCK_HELD lock "job" is held by "worker-7"/);
+  });
+
+  it("is lost before its lease ends at the store, counted from the request", async () => {
+    const { a, time, front, lost, finish } = await makeLocks({ leaseMs: 1_000 });
+    front.answerAfterMs = 400;
+    await finish(a.lock());
+    const { signal } = a;
+    await time.advance(549);
+    assert.equal(signal.aborted, false);
+    await time.advance(1);
+    assert.deepEqual([signal.reason, lost.length, lost[0]?.code], [lost[0], 1, "LOCK_LOST"]);
+    const error = await rejection(a.unlock());
+    assert.ok(error instanceof InvalidLockAcquirerError && error.cause === lost[0]);
+    assert.ok(await finish(a.tryLock()), "its own old lease is not in its way");
+  });
+
+  it("is not held after a pause in which no timer ran", async () => {
+    const { a, time, lost, finish } = await makeLocks({ leaseMs: 1_000, watchdog: true });
+    await finish(a.lock());
+    const { signal } = a;
+    Object.assign(time.clock, { monotonicMs: () => time.nowMs + 950 });
+    assert.deepEqual([a.isHeld, signal.aborted, lost.length], [false, true, 1]);
+  });
+
+  it("is kept by its watchdog over a change of leader, a split and failed renewals, and lost when none comes through", async () => {
+    const { a, b, time, stores, harm, lost, finish } = await makeLocks({ leaseMs: 900, watchdog: true });
+    await finish(a.lock());
+    await stores.elect(10, 2);
+    await time.advance(2_000);
+    await stores.split(10, "c", 20, 3);
+    harm(CMD_KEEP_LEASE, wireError("SESSION_EXPIRED"));
+    await time.advance(400);
+    harm(CMD_KEEP_LEASE, "serve");
+    await time.advance(2_000);
+    assert.deepEqual([a.isHeld, await finish(b.tryLock())], [true, false]);
+    harm(CMD_KEEP_LEASE, "drop");
+    await finish(b.lock());
+    assert.deepEqual([lost.length, b.fencingToken > a.fencingToken], [1, true]);
+  });
+
+  it("is renewed at the interval that was asked for", async () => {
+    const { a, time, sent, finish } = await makeLocks({ leaseMs: 900, watchdog: { intervalMs: 600 } });
+    await finish(a.lock());
+    await time.advance(1_799);
+    assert.deepEqual(sent(), [CMD_LOCK, CMD_KEEP_LEASE, CMD_KEEP_LEASE]);
+  });
+
+  it("is not taken on a remembered grant whose lease has ended", async () => {
+    const { a, b, time, front, harm, finish } = await makeLocks({ leaseMs: 200, watchdog: true });
+    harm(CMD_LOCK, "apply-and-drop");
+    const late = a.tryLock();
+    await time.advance(210);
+    harm(CMD_LOCK, "serve");
+    assert.ok(await finish(b.tryLock()));
+    front.endStreams(new Error("broken"));
+    assert.deepEqual([await finish(late), a.isHeld, b.isHeld], [false, false, true]);
+  });
+
+  it("is released when the call that may have taken it gives up", async () => {
+    const { a, b, harm, finish } = await makeLocks();
+    harm(CMD_LOCK, "apply-and-drop");
+    assert.equal((await rejection(finish(a.tryLock({ timeoutMs: 100 })))).code, "DEADLINE_EXCEEDED");
+    harm(CMD_LOCK, "serve");
+    assert.ok(await finish(b.tryLock()));
+  });
+
+  it("is given up by an unlock without an answer, and can be taken again at once", async () => {
+    const { a, harm, finish } = await makeLocks();
+    await finish(a.lock());
+    const { fencingToken } = a;
+    harm(CMD_UNLOCK, "drop");
+    assert.equal((await rejection(finish(a.unlock({ timeoutMs: 100 })))).code, "DEADLINE_EXCEEDED");
+    assert.equal(a.isHeld, false);
+    assert.ok((await finish(a.tryLock())) && a.fencingToken > fencingToken);
+  });
+
+  it("is lost, and leaves no timer, when its client closes", async () => {
+    const { a, b, client, time, timers, lost, finish } = await makeLocks({ leaseMs: 1_000, watchdog: true });
+    await finish(a.lock());
+    const waiting = rejection(b.lock());
+    await time.advance(10);
+    await client.close();
+    assert.deepEqual([(await waiting).code, a.isHeld, lost.length, timers.size], ["SHUTTING_DOWN", false, 1, 0]);
+  });
+
+  it("refuses wrong options, and two calls that acquire at once", async () => {
+    const { a, client, finish } = await makeLocks();
+    for (const options of [{ leaseMs: 99 }, { leaseMs: NaN }, { leaseMs: 1_000, watchdog: { intervalMs: 801 } }])
+      assert.throws(() => client.lock("job", options), { code: "INVALID_ARGUMENT" });
+    await assert.rejects(a.tryLock({ timeoutMs: -1 }), { code: "INVALID_ARGUMENT" });
+    await assert.rejects(a.tryLock({ context: "x".repeat(1_025) }), { code: "VALUE_TOO_LARGE" });
+    const first = a.tryLock();
+    await assert.rejects(a.tryLock(), { code: "INVALID_ARGUMENT" });
+    assert.ok(await finish(first));
+  });
+});
+
+describe("waiting for a lock", () => {
+  it("costs one read in 5 s, takes no room from other calls, and ends in the instant of the release", async () => {
+    const { a, b, client, time, sent, finish } = await makeLocks(undefined, { maxInflightPerStore: 1 });
+    await finish(a.lock());
+    const waiting = b.lock();
+    await time.advance(12_000);
+    assert.deepEqual(sent(), [CMD_LOCK, CMD_LOCK, "read", "read", "read"]);
+    const releasedMs = time.nowMs;
+    await finish(Promise.all([a.unlock(), waiting]));
+    assert.deepEqual([time.nowMs - releasedMs, sent(), client.stats().retries], [0, [CMD_UNLOCK, CMD_LOCK], 0]);
+  });
+
+  it("follows the lock to another leader and region", async () => {
+    const { a, b, time, stores, finish } = await makeLocks();
+    await finish(a.lock());
+    const waiting = b.lock();
+    await time.advance(10);
+    await stores.elect(10, 2);
+    await stores.split(10, "c", 20, 3);
+    await time.advance(300);
+    await time.finish(Promise.all([a.unlock(), waiting]), 10);
+  });
+
+  it("goes on for the next one when the first has given up", async () => {
+    const { a, b, client, time, finish } = await makeLocks();
+    await finish(a.lock());
+    const stop = new AbortController();
+    const first = rejection(b.lock({ signal: stop.signal }));
+    await time.advance(10);
+    const second = client.lock("job", { leaseMs: 1_000 }).lock();
+    await time.advance(10);
+    stop.abort();
+    assert.equal((await first).code, "CANCELLED");
+    await time.finish(Promise.all([a.unlock(), second]), 60);
+  });
+
+  it("serves many in the order of their arrival, with no command in vain", async () => {
+    const { a, client, time, sent, finish } = await makeLocks();
+    await finish(a.lock());
+    const order: number[] = [];
+    const calls: Promise<void>[] = [];
+    for (let i = 0; i < 8; i++) {
+      const lock = client.lock("job", { leaseMs: 1_000 });
+      calls.push(
+        lock
+          .lock()
+          .then(() => order.push(i))
+          .then(() => lock.unlock()),
+      );
+      // In all more than 5 s, so that the first ones have to ask again.
+      await time.advance(800);
+    }
+    sent();
+    await finish(Promise.all([a.unlock(), ...calls]));
+    assert.deepEqual([order, sent().length], [[0, 1, 2, 3, 4, 5, 6, 7], 17]);
+  });
+});
+
+describe("an election", () => {
+  it("has one leader, whom all see, and the next when that resigns", async () => {
+    const { client, time, finish } = await makeLocks();
+    const election = client.elect("scheduler", { leaseMs: 600 });
+    const first = await finish(election.campaign("ada"));
+    const campaign = election.campaign("grace");
+    await time.advance(2_000);
+    assert.deepEqual([first.isLeader, String((await finish(election.leader()))?.context)], [true, "ada"]);
+    await finish(first.resign());
+    const second = await time.finish(campaign, 1);
+    await finish(first.resign());
+    assert.deepEqual(
+      [first.signal.aborted, second.isLeader, second.fencingToken > first.fencingToken],
+      [true, true, true],
+    );
+  });
+});

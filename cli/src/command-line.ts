@@ -4,6 +4,16 @@ import { Command, CommanderError, Option } from "commander";
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { CliEnvironment } from "./environment.js";
 
+/** Thrown to end with this exit code and no message: that of a program which has spoken for itself. */
+export class ExitStatus extends Error {
+  readonly code: number;
+
+  constructor(code: number) {
+    super(`exit code ${code}`);
+    this.code = code;
+  }
+}
+
 export function createProgram(name: string, description: string): Command {
   const { version } = createRequire(import.meta.url)("../package.json") as { version: string };
   return new Command(name).description(description).version(version).helpCommand(false);
@@ -36,6 +46,7 @@ export async function runProgram(program: Command, args: readonly string[], cli:
     await program.parseAsync(args, { from: "user" });
     return 0;
   } catch (thrown) {
+    if (thrown instanceof ExitStatus) return thrown.code;
     if (!(thrown instanceof CommanderError)) return fail(cli, RheaError.from(thrown));
     if (thrown.exitCode === 0) return 0;
     if (thrown.code === "commander.help") {

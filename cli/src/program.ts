@@ -11,6 +11,7 @@ import { del, get, put, scan, seq } from "./commands/data.js";
 import { endWait } from "./commands/end-wait.js";
 import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
+import { lock } from "./commands/lock.js";
 import { rebuild } from "./commands/rebuild.js";
 import { verify } from "./commands/verify.js";
 import type { CliEnvironment, Target } from "./environment.js";
@@ -133,6 +134,13 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--concurrency <n>", "concurrent writes, default 256")
     .option("--base64", "keys and values are given in base64")
     .action(run(importLines));
+  program
+    .command("lock <name> <command...>")
+    .description("run a command under a lock (lock NAME -- COMMAND); it is killed if the lease is lost")
+    .option("--lease <ms>", "how long the lock outlives this process", "10000")
+    .option("--wait <ms>", "how long to wait for the lock, 0: not at all; default: no limit")
+    .option("--context <text>", "shown to those who find the lock taken; default: host and pid")
+    .action(run(lock));
 }
 
 function addClusterCommands(program: Command, run: Runner): void {

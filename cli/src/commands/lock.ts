@@ -1,0 +1,91 @@
+/** `rheactl lock NAME -- COMMAND`: runs a command while it holds a lock, and kills it when the lease is lost. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants, hostname } from "node:os";
+import { RheaError } from "@rhea/common";
+import type { Lock } from "@rhea/client";
+import { ExitStatus } from "../command-line.js";
+import { wholeNumber, type CommandContext } from "./context.js";
+
+interface LockFlags {
+  readonly lease: string;
+  readonly wait?: string;
+  readonly context?: string;
+}
+
+/** The command has a session of its own, so the terminal's signals reach it only through us. */
+const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+
+/** Ends with the command's exit code. Throws LOCK_HELD, LOCK_LOST. */
+export async function lock(context: CommandContext, name: string, command: string[], flags: LockFlags): Promise<void> {
+  const leaseMs = wholeNumber(flags.lease, "--lease");
+  const timeoutMs = flags.wait === undefined ? undefined : wholeNumber(flags.wait, "--wait", 0);
+  const held = (await context.client()).lock(name, { leaseMs, watchdog: true });
+  await held.lock({ timeoutMs, context: flags.context ?? `${hostname()}, pid ${process.pid}` });
+  let code: number;
+  try {
+    code = await runUnder(held, command, context.cli.env);
+    if (!held.isHeld) throw RheaError.from(held.signal.reason);
+  } finally {
+    // The command has had its effect, so its exit code counts for more than this.
+    const warn = (error: unknown) =>
+      context.cli.stderr.write(
+        `warning: the lock is free only when its lease ends: ${RheaError.from(error).message}\n`,
+      );
+    if (held.isHeld) await held.unlock().catch(warn);
+  }
+  if (code !== 0) throw new ExitStatus(code);
+}
+
+/** Gives the exit code as a shell would. */
+async function runUnder(
+  held: Lock,
+  [program = "", ...args]: readonly string[],
+  env: NodeJS.ProcessEnv,
+): Promise<number> {
+  const { signal } = held;
+  signal.throwIfAborted();
+  let group: number | undefined = undefined;
+  const send = (name: NodeJS.Signals): void => {
+    try {
+      if (group !== undefined) process.kill(-group, name);
+    } catch {
+      // All of it has ended already.
+    }
+  };
+  // No time to clean up: that would happen without the lock.
+  const kill = (): void => send("SIGKILL");
+  // Stopped by Ctrl-Z, we could neither renew the lease nor end the command.
+  const goOn = (): void => undefined;
+  signal.addEventListener("abort", kill);
+  for (const name of PASSED_ON) process.on(name, send);
+  process.on("SIGTSTP", goOn);
+  let dismissGuard = goOn;
+  try {
+    const variables = { ...env, RHEA_FENCING_TOKEN: String(held.fencingToken) };
+    // A process group of its own, so that what it starts ends with it.
+    const child = spawn(program, args, { stdio: "inherit", detached: true, env: variables });
+    group = child.pid;
+    if (group !== undefined) dismissGuard = guard(group);
+    const [code, ending] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
+    if (!held.isHeld) kill();
+    return ending === null ? code : 128 + constants.signals[ending];
+  } catch (cause) {
+    const why = RheaError.from(cause).message;
+    throw new RheaError("INVALID_ARGUMENT", `cannot run ${JSON.stringify(program)}: ${why}`, { cause });
+  } finally {
+    dismissGuard();
+    signal.removeEventListener("abort", kill);
+    for (const name of PASSED_ON) process.off(name, send);
+    process.off("SIGTSTP", goOn);
+  }
+}
+
+/** Has a shell kill the process group if this process dies before it calls the result: its end closes the pipe. Without a shell there is no guard. */
+function guard(group: number): () => void {
+  const script = `read -r _ || kill -9 -${group}`;
+  const shell = spawn("/bin/sh", ["-c", script], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+  const ignore = (): void => undefined;
+  shell.on("error", ignore).stdin.on("error", ignore);
+  return () => void shell.stdin.end("\n");
+}

@@ -1,0 +1,58 @@
+/** `rheactl lock` and `examples/election` as a user runs them, on real processes. */
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { suiteCluster } from "./harness/local-cluster.js";
+import { PROGRAMS, isAlive, killAll, launch, until } from "./harness/process.js";
+
+const CANDIDATE = fileURLToPath(new URL("../examples/election/candidate.mjs", import.meta.url));
+/** Says the pid of a process that the command has started, and stays. */
+const STAYS = ["--", "sh", "-c", 'sleep 600 & echo "child $! token $RHEA_FENCING_TOKEN."; wait'];
+
+describe("locks on real processes", function () {
+  this.timeout(180_000);
+  const cluster = suiteCluster("locks", 1);
+  afterEach(killAll);
+  const pd = (): string => cluster.running?.status().pd.join(",") ?? "";
+  const lock = (...args: string[]) => launch(PROGRAMS.rheactl, ["--pd", pd(), "lock", ...args]);
+  async function hold(...args: string[]) {
+    const holder = lock(...args, ...STAYS);
+    const [, pid, token] = await holder.says(/child (\d+) token (\d+)\./, 60_000);
+    const childEnds = () => until("the command's child has ended", async () => !isAlive(Number(pid)));
+    return { holder, token: Number(token), childEnds };
+  }
+
+  it("rheactl lock runs one command at a time, passes on signals and exit codes, and no command outlives its lock", async () => {
+    const kv = await cluster.start();
+    const first = await hold("a", "--lease", "600000", "--context", "backup");
+    const loser = await lock("a", "--wait", "0", "--", "echo", "ran").ended;
+    assert.deepEqual([loser.code, loser.out], [3, ""]);
+    assert.match(loser.err, /LOCK_HELD: lock "a" is held by "backup"/);
+    const next = lock("a", "--", "sh", "-c", "echo $RHEA_FENCING_TOKEN; exit 7");
+    assert.equal((await first.holder.stop("SIGTERM")).code, 143);
+    const { code, out, err } = await next.ended;
+    assert.deepEqual([code, Number(out) > first.token, err], [7, true, ""]);
+
+    assert.equal((await lock("a", "--lease", "600000", "--", "/no/such/program").ended).code, 2);
+    const killed = await hold("a", "--wait", "0", "--lease", "600000");
+    killed.holder.kill("SIGKILL");
+    await killed.childEnds();
+
+    const paused = await hold("b", "--lease", "2000");
+    paused.holder.kill("SIGSTOP");
+    await kv.lock("b", { leaseMs: 600_000 }).lock();
+    const lost = await paused.holder.stop("SIGCONT");
+    assert.deepEqual([lost.code, /LOCK_LOST/.test(lost.err)], [9, true], lost.err);
+    await paused.childEnds();
+  });
+
+  it("examples/election hands the lead to the next candidate", async () => {
+    const kv = await cluster.start();
+    const ada = launch(CANDIDATE, ["ada", pd(), "600000"]);
+    await ada.says(/ada leads/, 60_000);
+    const grace = launch(CANDIDATE, ["grace", pd(), "600000"]);
+    await grace.says(/the leader is ada/, 60_000);
+    assert.equal((await ada.stop("SIGINT")).code, 0);
+    await until("grace reports", async () => (await kv.get("example/report"))?.includes("grace"));
+    assert.equal((await grace.stop("SIGTERM")).code, 0);
+  });
+});

@@ -99,4 +99,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "after a cut of the network, stores wait for TCP's next attempt",
     test: ["common/src/env-node/silence-watch.test.ts", "reset after seven silent looks"],
   },
+  {
+    name: "leaseByWallClock",
+    file: "store/src/region/region-time.ts",
+    find: "this.#offsetMs + this.#clock.monotonicMs()",
+    replace: "this.#clock.wallMs()",
+    breaks: "a step of a store's wall clock ends a lease that its holder still counts on",
+    test: ["sim/src/locks/lock-world.test.ts", "never have two holders"],
+  },
 ];

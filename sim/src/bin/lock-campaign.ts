@@ -1,0 +1,5 @@
+/** Runs many lock worlds in this process: `lock-campaign.ts FROM COUNT STEP`, a line of JSON per world on standard output. */
+import { runCampaign } from "../env-node/campaign-program.js";
+import { runLockWorld } from "../locks/lock-world.js";
+
+await runCampaign([], runLockWorld);

@@ -1,0 +1,129 @@
+/** The clients of a lock world, each a process with a clock of its own, and the checks of what they believe. */
+import { createClient, type Lock, type RheaClient } from "@rhea/client";
+import { InvariantError, RheaError, sleep } from "@rhea/common";
+import { createProcessTime, type ProcessTime } from "@rhea/testkit";
+import type { Stage } from "../world/stage.js";
+
+const CONTENDERS = 5;
+/** Among the keys at which regions are split. */
+const NAMES = ["k07", "k16"];
+/** What a call may end with while things go wrong. */
+const EXPECTED = ["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SESSION_EXPIRED", "VERSION_UNSUPPORTED", "CANCELLED"];
+
+export interface Contender {
+  readonly node: string;
+  readonly time: ProcessTime;
+  /** World time until which it runs no timers. */
+  pausedUntilMs: number;
+}
+
+/** The newest grant of a lock. */
+interface Grant {
+  readonly to: Contender;
+  readonly lock: Lock;
+  readonly token: number;
+  readonly signal: AbortSignal;
+}
+
+export class Contenders {
+  readonly all: readonly (Contender & { readonly client: RheaClient })[];
+  /** Calls that acquire, and those of them that did. */
+  operations = 0;
+  completed = 0;
+  /** How many have not had every lock once since `stop`. */
+  running = 0;
+  readonly #stage: Stage;
+  readonly #newest = new Map<string, Grant>();
+  #isStopping = false;
+
+  constructor(stage: Stage, pd: readonly string[]) {
+    const { queue, random, net } = stage;
+    this.#stage = stage;
+    this.all = Array.from({ length: CONTENDERS }, (_, i) => {
+      const node = `c${i + 1}`;
+      const time = createProcessTime(queue, random, { rate: random.pick([0.99, 1, 1.01]), wallOffsetMs: 0 });
+      const options = { pd, timeoutMs: random.pick([300, 2_000]), attemptTimeoutMs: random.pick([70, 300]) };
+      const client = createClient(options, { ...time, net: net.processNet(node, time).net, rng: random });
+      return { node, time, client, pausedUntilMs: 0 };
+    });
+  }
+
+  start(): void {
+    this.running = this.all.length;
+    for (const one of this.all) this.#run(one, one.client).then(() => this.running--, this.#stage.onViolation);
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  async close(): Promise<void> {
+    for (const { client, time } of this.all) {
+      time.kill();
+      await client.close();
+    }
+  }
+
+  async #run(one: Contender, client: RheaClient): Promise<void> {
+    const { random } = this.#stage;
+    // Few objects, so that commands that were given up meet later ones of the same acquirer.
+    const locks = NAMES.map((name) => {
+      const leaseMs = random.pick([200, 500, 1_200]);
+      const lock = client.lock(name, { leaseMs, watchdog: random.chance(0.5) });
+      lock.on("lost", () => this.#stage.count("lost"));
+      return { name, lock, leaseMs };
+    });
+    while (!this.#isStopping) {
+      const { name, lock, leaseMs } = random.pick(locks);
+      await this.#use(one, name, lock, random.pick([0, 30, 1_000, 3_000]), leaseMs).catch((error: unknown) => {
+        const { code } = RheaError.from(error);
+        if (!EXPECTED.includes(code)) throw error;
+        this.#stage.count(code);
+      });
+      await sleep(one.time.scheduler, random.between(1, 150));
+    }
+    for (const { name, lock } of locks) {
+      await lock.lock();
+      this.#onGrant(one, name, lock);
+      // Whether the cluster hears of it only matters to the next one's wait.
+      await lock.unlock().catch(() => undefined);
+    }
+  }
+
+  async #use(one: Contender, name: string, lock: Lock, timeoutMs: number, leaseMs: number): Promise<void> {
+    const { random, count } = this.#stage;
+    this.operations++;
+    if (!(await lock.tryLock({ timeoutMs, context: one.node }))) {
+      count("refused");
+      return;
+    }
+    this.completed++;
+    this.#onGrant(one, name, lock);
+    const isNested = random.chance(0.2) && (await lock.tryLock());
+    // Often beyond the lease: only then does its end decide who holds the lock.
+    await sleep(one.time.scheduler, random.chance(0.6) ? random.int(40) : random.int(2 * leaseMs));
+    if (isNested && lock.isHeld) await lock.unlock();
+    if (!lock.isHeld) return;
+    if (this.#newest.get(name)?.lock !== lock) this.#fail(`${one.node} believes again that it holds ${name}`);
+    await lock.unlock({ timeoutMs: random.pick([1, 1_000]) });
+  }
+
+  /** A belief begins only here, so two that overlap do so at this instant. */
+  #onGrant(to: Contender, name: string, lock: Lock): void {
+    const before = this.#newest.get(name);
+    const { fencingToken: token, signal } = lock;
+    this.#newest.set(name, { to, lock, token, signal });
+    if (before === undefined) return;
+    const what = `${to.node} gets ${name} with token ${token}, while ${before.to.node} with token ${before.token}`;
+    if (token <= before.token) this.#fail(`${what} had it before`);
+    // Before `isHeld`, which would abort it.
+    const isUntold = !before.signal.aborted && this.#stage.queue.nowMs > before.to.pausedUntilMs;
+    if (!before.signal.aborted) this.#stage.count("takenFromPaused");
+    if (before.lock !== lock && before.lock.isHeld) this.#fail(`${what} believes that it holds it`);
+    if (isUntold) this.#fail(`${what} has not had its signal`);
+  }
+
+  #fail(what: string): void {
+    this.#stage.onViolation(new InvariantError(`at ${Math.round(this.#stage.queue.nowMs)} ms ${what}`));
+  }
+}

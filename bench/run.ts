@@ -6,6 +6,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),
   matrix: () => import("./matrix.js"),
   failover: () => import("./failover.js"),
+  locks: () => import("./locks.js"),
   soak: () => import("./soak.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),

@@ -5,12 +5,17 @@ import { suiteCluster } from "./harness/local-cluster.js";
 import { PROGRAMS, isAlive, killAll, launch, until } from "./harness/process.js";
 
 const CANDIDATE = fileURLToPath(new URL("../examples/election/candidate.mjs", import.meta.url));
-/** Says the pid of a process that the command has started, and stays. */
-const STAYS = ["--", "sh", "-c", 'sleep 600 & echo "child $! token $RHEA_FENCING_TOKEN."; wait'];
+/** Says the pid of a process that the command has started, and stays, also after one SIGINT. */
+const STAYS = [
+  "--",
+  "sh",
+  "-c",
+  'trap "echo interrupted" INT; sleep 60 & echo "child $! token $RHEA_FENCING_TOKEN."; wait; wait',
+];
 
 describe("locks on real processes", function () {
   this.timeout(180_000);
-  const cluster = suiteCluster("locks", 1);
+  const cluster = suiteCluster("locks");
   afterEach(killAll);
   const pd = (): string => cluster.running?.status().pd.join(",") ?? "";
   const lock = (...args: string[]) => launch(PROGRAMS.rheactl, ["--pd", pd(), "lock", ...args]);
@@ -34,12 +39,15 @@ describe("locks on real processes", function () {
 
     assert.equal((await lock("a", "--lease", "600000", "--", "/no/such/program").ended).code, 2);
     const killed = await hold("a", "--wait", "0", "--lease", "600000");
+    // Passing a signal on shows that rheactl is through with starting the command.
+    killed.holder.kill("SIGINT");
+    await killed.holder.says(/interrupted/);
     killed.holder.kill("SIGKILL");
     await killed.childEnds();
 
-    const paused = await hold("b", "--lease", "2000");
+    const paused = await hold("b", "--lease", "3000");
     paused.holder.kill("SIGSTOP");
-    await kv.lock("b", { leaseMs: 600_000 }).lock();
+    await kv.lock("b", { leaseMs: 600_000 }).lock({ timeoutMs: 40_000 });
     const lost = await paused.holder.stop("SIGCONT");
     assert.deepEqual([lost.code, /LOCK_LOST/.test(lost.err)], [9, true], lost.err);
     await paused.childEnds();

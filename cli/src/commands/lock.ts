@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants, hostname } from "node:os";
+import type { Writable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { Lock } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
@@ -60,13 +61,13 @@ async function runUnder(
   signal.addEventListener("abort", kill);
   for (const name of PASSED_ON) process.on(name, send);
   process.on("SIGTSTP", goOn);
-  let dismissGuard = goOn;
+  const guard = startGuard();
   try {
     const variables = { ...env, RHEA_FENCING_TOKEN: String(held.fencingToken) };
     // A process group of its own, so that what it starts ends with it.
     const child = spawn(program, args, { stdio: "inherit", detached: true, env: variables });
     group = child.pid;
-    if (group !== undefined) dismissGuard = guard(group);
+    if (group !== undefined) guard.write(`${group}\n`);
     const [code, ending] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
     if (!held.isHeld) kill();
     return ending === null ? code : 128 + constants.signals[ending];
@@ -74,18 +75,20 @@ async function runUnder(
     const why = RheaError.from(cause).message;
     throw new RheaError("INVALID_ARGUMENT", `cannot run ${JSON.stringify(program)}: ${why}`, { cause });
   } finally {
-    dismissGuard();
+    guard.end(group === undefined ? "" : "done\n");
     signal.removeEventListener("abort", kill);
     for (const name of PASSED_ON) process.off(name, send);
     process.off("SIGTSTP", goOn);
   }
 }
 
-/** Has a shell kill the process group if this process dies before it calls the result: its end closes the pipe. Without a shell there is no guard. */
-function guard(group: number): () => void {
-  const script = `read -r _ || kill -9 -${group}`;
+/**
+ * Starts a shell that reads the number of a process group, and kills that group unless a second line follows: if this process dies, the pipe
+ * closes. Starting it takes a while, so that comes before the command. Without a shell there is no guard.
+ */
+function startGuard(): Writable {
+  const script = 'read -r group && { read -r _ || kill -s KILL -- "-$group"; }';
   const shell = spawn("/bin/sh", ["-c", script], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   const ignore = (): void => undefined;
-  shell.on("error", ignore).stdin.on("error", ignore);
-  return () => void shell.stdin.end("\n");
+  return shell.on("error", ignore).stdin.on("error", ignore);
 }

@@ -56,12 +56,12 @@ const restartAndLead: LockFault = (site) => {
   site.count("restart");
 };
 
-const { crash, kill, partition, pause, loss, reset, slowDisk } = STORE_FAULTS;
-const { split, transfer, move } = ADMIN_FAULTS;
-const FAULTS: readonly LockFault[] = [
-  ...[crash, kill, partition, pause, loss, reset, slowDisk, split, split, transfer, transfer, move],
-  ...[pauseClient, pauseClient, cutClient, cutClient, stepClocks, stepClocks, restartAndLead, restartAndLead],
-];
+const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, pauseClient, cutClient, stepClocks, restartAndLead };
+const OFTEN = [
+  ...["crash", "kill", "partition", "pause", "loss", "reset", "slowDisk", "split", "split", "transfer", "transfer"],
+  ...["move", "pauseClient", "pauseClient", "cutClient", "cutClient", "stepClocks", "stepClocks"],
+  ...["restartAndLead", "restartAndLead"],
+] as const;
 
 function createSite(seed: number): Site {
   const stage = createStage(seed);
@@ -95,7 +95,7 @@ export async function runLockWorld(seed: number): Promise<WorldReport> {
   const endMs = queue.nowMs + CHAOS_MS;
   while (queue.nowMs < endMs && violations.length === 0) {
     await queue.runUntil(queue.nowMs + random.between(50, 700));
-    random.pick(FAULTS)(site, contenders);
+    FAULTS[random.pick(OFTEN)](site, contenders);
   }
   Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
   walls.raze();

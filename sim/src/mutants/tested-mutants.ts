@@ -107,4 +107,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "a read hides a key by time that is in no entry, so that the key is back after a restart",
     test: ["sim/src/expiry-campaign.test.ts", "come back or stay for good"],
   },
+  {
+    name: "leaseByWallClock",
+    file: "store/src/region/region-time.ts",
+    find: "this.#offsetMs + this.#clock.monotonicMs()",
+    replace: "this.#clock.wallMs()",
+    breaks: "a step of a store's wall clock ends a lease that its holder still counts on",
+    test: ["sim/src/locks/lock-world.test.ts", "never have two holders"],
+  },
 ];

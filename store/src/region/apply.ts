@@ -214,6 +214,7 @@ function withExpiry(decision: Decision, command: Command, view: EntryView, stamp
 
 function write(region: Region, key: string, envelope: Buffer | undefined): void {
   region.context.overlay.put(key, envelope);
+  region.lockWaits.onWrite(key, envelope);
   if (envelope === undefined) {
     region.load.delete(key.length);
     return;

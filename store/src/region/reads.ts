@@ -11,6 +11,7 @@ import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { owns } from "./commands/command-range.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
+import { readLock } from "./lock-read.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
@@ -100,16 +101,19 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
   try {
     const sight = new Sight(region.time, pending.read.stale, pending.askedAt);
     const result = executeRead(region, pending, sight);
-    if (!(result instanceof Promise)) answerOrWait(region, pending, sight, result);
-    else
-      return result.then(
-        (page) => answerOrWait(region, pending, sight, page),
-        (error: unknown) => fail(region, pending, error),
-      );
+    if (result instanceof Promise) return answerLater(region, pending, sight, result);
+    if (result !== undefined) answerOrWait(region, pending, sight, result);
   } catch (error) {
     fail(region, pending, error);
   }
   return undefined;
+}
+
+function answerLater(region: RegionView, pending: PendingRead, sight: Sight, result: Promise<ReadResultInit>) {
+  return result.then(
+    (page) => answerOrWait(region, pending, sight, page),
+    (error: unknown) => fail(region, pending, error),
+  );
 }
 
 /** A result that shows a key past its time is dropped: the read is served again when the log says that the key has expired. */
@@ -129,11 +133,12 @@ function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): vo
   sink.error(id, answer);
 }
 
+/** Undefined: the read waits for a lock. */
 function executeRead(
   region: RegionView,
-  { read, epoch, sink }: PendingRead,
+  { id, read, epoch, sink }: PendingRead,
   sight: Sight,
-): ReadResultInit | Promise<ReadResultInit> {
+): ReadResultInit | Promise<ReadResultInit> | undefined {
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isIncomplete) {
@@ -158,6 +163,9 @@ function executeRead(
       sink.onValuesRead?.(value?.length ?? 0);
       return { exists: value !== undefined, ttlMs: sight.ttlMs };
     }
+    case ReadKind.READ_LOCK:
+      ownKey(region, read.key);
+      return readLock(region, read, id, sink);
     case ReadKind.READ_MULTI_GET:
       return multiGet(region, read, sink, sight);
     case ReadKind.READ_LATEST_SEQUENCE: {

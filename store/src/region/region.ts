@@ -16,6 +16,7 @@ import type { SessionTable } from "../sessions/session-table.js";
 import type { FixedStates } from "../verify/fixed-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
+import { LockWaits } from "./lock-waits.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
@@ -72,6 +73,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly peerId: number;
   readonly proposals: ProposalQueue;
   readonly reads: ReadQueue;
+  readonly lockWaits: LockWaits = new LockWaits(this);
   readonly load: RegionLoad;
   readonly timePush: TimePush;
   time: RegionTime;
@@ -169,6 +171,11 @@ export class Region implements RegionView, OverlayParticipant {
     return this.state === "live" && this.fault === undefined && this.node?.isLeader === true;
   }
 
+  /** Whether this peer leads, but has yet to apply the entry that began its term. */
+  get isCatchingUp(): boolean {
+    return this.isLeader && this.#appliedTerm < (this.node?.term ?? 0);
+  }
+
   get leader(): { readonly peerId: number; readonly storeId: number } | undefined {
     const peer = this.#descriptor.peers.find(({ peerId }) => peerId === this.leaderId);
     return peer === undefined ? undefined : { peerId: peer.peerId, storeId: peer.storeId };
@@ -185,6 +192,7 @@ export class Region implements RegionView, OverlayParticipant {
     if (index !== this.#appliedIndex + 1) {
       throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${this.#appliedIndex}`);
     }
+    if (term !== this.#appliedTerm) this.proposals.resume();
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     this.unfinished = undefined;
@@ -309,6 +317,7 @@ export class Region implements RegionView, OverlayParticipant {
   failPending(error: RheaError): void {
     this.proposals.failAll(error);
     this.reads.failAll(error);
+    this.lockWaits.dismiss();
   }
 }
 

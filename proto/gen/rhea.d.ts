@@ -171,6 +171,7 @@ export interface Read {
   limit: number;
   keysOnly: boolean;
   stale: boolean;
+  maxStalenessMs: number;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -180,6 +181,7 @@ export interface ReadInit {
   readonly limit?: number | undefined;
   readonly keysOnly?: boolean | undefined;
   readonly stale?: boolean | undefined;
+  readonly maxStalenessMs?: number | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface KvOperation {

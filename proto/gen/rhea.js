@@ -247,6 +247,7 @@ function readRead(r) {
   let $limit = 0;
   let $keysOnly = false;
   let $stale = false;
+  let $maxStalenessMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -257,12 +258,13 @@ function readRead(r) {
       case 40: $limit = r.uint32(); break;
       case 48: $keysOnly = r.bool(); break;
       case 56: $stale = r.bool(); break;
+      case 72: $maxStalenessMs = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, maxStalenessMs: $maxStalenessMs };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, maxStalenessMs: $maxStalenessMs }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -270,6 +272,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($limit != null && $limit !== 0) w.uint32(40).uint32($limit);
   if ($keysOnly != null && $keysOnly !== false) w.uint32(48).bool($keysOnly);
   if ($stale != null && $stale !== false) w.uint32(56).bool($stale);
+  if ($maxStalenessMs != null && $maxStalenessMs !== 0) w.uint32(72).uint32($maxStalenessMs);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };

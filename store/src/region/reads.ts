@@ -11,6 +11,7 @@ import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { owns } from "./commands/command-range.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
+import { Freshness } from "./freshness.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
@@ -33,15 +34,17 @@ const MAX_MULTI_GET_BYTES = 1 << 20;
 /** Reads that wait for the next wave. */
 export class ReadQueue implements WaveTask {
   readonly #region: RegionView;
+  readonly #freshness: Freshness;
   #pending: PendingRead[] = [];
 
   constructor(region: RegionView) {
     this.#region = region;
+    this.#freshness = new Freshness(region.context.env.clock);
   }
 
-  /** Takes a read in; a stale one is served at once from what is applied here. */
+  /** Takes a read in; a stale one is served at once from what is applied here, as is one for which that is fresh enough. */
   submit(pending: PendingRead): void {
-    if (pending.read.stale) {
+    if (pending.read.stale || this.#freshness.allows(pending.read.maxStalenessMs)) {
       serve(this.#region, pending);
       return;
     }
@@ -54,6 +57,7 @@ export class ReadQueue implements WaveTask {
     if (all.length === 0) return;
     this.#pending = [];
     const wave = this.#region.context.readWaves.beginRound(all.length);
+    const beganMs = this.#freshness.beginRound();
     const failWave = (error: unknown): void => {
       wave.endRound();
       const answer = peerError(this.#region, RheaError.from(error));
@@ -64,6 +68,7 @@ export class ReadQueue implements WaveTask {
         .requireNode()
         .readIndex()
         .then(() => {
+          this.#freshness.onServed(beganMs);
           for (const pending of all) serve(this.#region, pending);
           wave.endRound();
         }, failWave);

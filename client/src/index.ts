@@ -7,6 +7,7 @@ export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";
 export type { ClientEnvironment } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions } from "./options.js";
+export type { ReadFrom, ReadModeOptions } from "./read-mode.js";
 export type { Key, Value } from "./keys.js";
 export type { Sequence, SingleKeyCalls } from "./calls/single-key.js";
 export { PartialWriteError } from "./calls/partial-write.js";

@@ -1,5 +1,6 @@
 /** The options of a client: what callers may leave out, and what is in force. */
 import { RheaError } from "@rhea/common";
+import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.js";
 
 /** How to reach a cluster and how to behave. Of `pd` and `stores` at least one names an address. */
 export interface ConnectOptions {
@@ -30,6 +31,10 @@ export interface ConnectOptions {
    * region. Default 65,536.
    */
   readonly maxOutstanding?: number;
+  /** Which replica reads ask unless the call says otherwise; default "leader". They are linearizable with each choice. */
+  readonly readFrom?: ReadFrom | undefined;
+  /** Where this client runs, for `readFrom: "nearest"`: labels as the stores have them, the widest first, such as `{ zone: "a", host: "n1" }`. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
 /** Options with every default filled in. */
@@ -44,6 +49,8 @@ export interface ClientOptions {
   readonly maxMessageBytes: number;
   readonly maxInflightPerStore: number;
   readonly maxOutstanding: number;
+  readonly readFrom: ReadFrom;
+  readonly labels: readonly (readonly [label: string, value: string])[];
 }
 
 export interface CallOptions {
@@ -53,10 +60,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ReadOptions extends CallOptions {
-  /** Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age. */
-  readonly readOnlySafe?: boolean | undefined;
-}
+export interface ReadOptions extends CallOptions, ReadModeOptions {}
 
 function whole(value: number | undefined, name: string, fallback: number, min: number, max: number): number {
   if (value === undefined) return fallback;
@@ -71,6 +75,13 @@ function addresses(list: readonly string[] | undefined, name: string): readonly 
     }
   }
   return [...(list ?? [])];
+}
+
+function labelList(labels: unknown = {}): [string, string][] {
+  const isRecord = typeof labels === "object" && labels !== null && !Array.isArray(labels);
+  if (isRecord && Object.values(labels).every((value) => typeof value === "string"))
+    return Object.entries(labels as Record<string, string>);
+  throw new RheaError("INVALID_ARGUMENT", 'option labels: expected a string for each label, such as { zone: "a" }');
 }
 
 /** Checks options and fills in the defaults. Throws INVALID_ARGUMENT. */
@@ -93,6 +104,8 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
     maxMessageBytes: whole(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
     maxInflightPerStore: whole(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),
     maxOutstanding: whole(options.maxOutstanding, "maxOutstanding", 65_536, 1, 1_048_576),
+    readFrom: checkReadFrom(options.readFrom ?? "leader"),
+    labels: labelList(options.labels),
   });
 }
 

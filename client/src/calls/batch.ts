@@ -17,10 +17,11 @@ export type BatchOperation =
       readonly update?: Value | undefined;
     }
   | { readonly type: "delete"; readonly key: Key }
-  | { readonly type: "getSequence"; readonly key: Key; readonly step?: number };
+  | { readonly type: "getSequence"; readonly key: Key; readonly step?: number }
+  | { readonly type: "getLatestSequence"; readonly key: Key };
 
 /** What an operation of a batch resolves to. */
-export type BatchValue = Buffer | boolean | Sequence | undefined;
+export type BatchValue = Buffer | boolean | number | Sequence | undefined;
 
 /** The batch call, as RheaClient documents it. */
 export interface BatchCalls {
@@ -36,7 +37,7 @@ export interface BatchCalls {
 }
 
 function isRead(operation: BatchOperation): boolean {
-  return operation.type === "get" || operation.type === "containsKey";
+  return operation.type === "get" || operation.type === "containsKey" || operation.type === "getLatestSequence";
 }
 
 /** The operation with bytes of its own. */
@@ -84,6 +85,8 @@ function run(calls: SingleKeyCalls, operation: BatchOperation, options: ReadOpti
       return calls.delete(operation.key, options).then(() => undefined);
     case "getSequence":
       return calls.getSequence(operation.key, operation.step, options);
+    case "getLatestSequence":
+      return calls.getLatestSequence(operation.key, options);
   }
 }
 

@@ -47,6 +47,7 @@ export interface FanOutWork<P extends Piece> {
   /** The read of one part. Absent for writes. */
   readonly read?: (pieces: readonly P[]) => NonNullable<Operation["read"]>;
   readonly isStale?: boolean;
+  readonly prefers?: Operation["prefers"];
   /** Pieces per part at most; default unlimited. Only for reads: a write is atomic per region. */
   readonly maxPieces?: number;
   /** Cuts a range at a region's end. Absent for keys. */
@@ -55,7 +56,7 @@ export interface FanOutWork<P extends Piece> {
   onAnswer(pieces: readonly P[], result: KvResult): void;
 }
 
-/** Runs a call over all its regions. Resolves with the failed parts, in no order, when every part has ended. */
+/** Runs a call over all its regions. Resolves with the failed parts, when every part has ended. The first part of a read that fails comes first, and ends the others. */
 export function fanOut<P extends Piece>(
   kit: Kit,
   pieces: readonly P[],
@@ -71,6 +72,7 @@ class FanOut<P extends Piece> {
   readonly #options: CallOptions | undefined;
   readonly #finish: (failures: PartFailure<P>[]) => void;
   readonly #failures: PartFailure<P>[] = [];
+  readonly #reads: Operation[] = [];
   #open = 0;
 
   constructor(
@@ -120,12 +122,14 @@ class FanOut<P extends Piece> {
       routeKey: first.start,
       ...this.#request(pieces),
       isStale: this.#work.isStale ?? false,
+      prefers: parent === undefined ? this.#work.prefers : parent.prefers,
       span: this.#span(pieces),
       decode: (result) => this.#work.onAnswer(pieces, result),
       resolve: () => this.#close(),
       reject: (error) => this.#fail(pieces, operation, error),
     });
     operation.identity = identity;
+    if (!operation.isWrite) this.#reads.push(operation);
     try {
       if (parent === undefined) submit(this.#kit, operation, this.#options);
       else this.#kit.sender.resubmit(operation, parent);
@@ -160,6 +164,7 @@ class FanOut<P extends Piece> {
     } else {
       const maybeApplied = operation.isWrite && (operation.maybeApplied || error.details.maybeApplied === true);
       this.#failures.push({ regionId: operation.route?.regionId ?? 0, pieces, maybeApplied, error });
+      for (const other of this.#reads.splice(0)) this.#kit.sender.cancel(other);
     }
     this.#close();
   }

@@ -2,6 +2,7 @@
 import { CommandKind, LIMITS, ReadKind, type KeyValueInit, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions, ReadOptions } from "../options.js";
+import { readModeOf } from "../read-mode.js";
 import { covers } from "../routing/route.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { commandResult, readResult, sealCommand, submit, type Kit } from "./kit.js";
@@ -61,15 +62,16 @@ async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): 
     return { index, key, start: key.toString("latin1") };
   });
   const values = new Array<Buffer | undefined>(keys.length).fill(undefined);
-  const stale = options?.readOnlySafe === false;
+  const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
   const failures = await fanOut<KeyPiece>(
     kit,
     pieces,
     {
       name: "multiGet",
-      isStale: stale,
+      isStale,
+      prefers,
       maxPieces: LIMITS.readKeys,
-      read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale }),
+      read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale, maxStalenessMs }),
       onAnswer(part, result) {
         const found = new Map<string, Buffer>();
         for (const { key, value } of readResult(result).entries) {

@@ -3,9 +3,11 @@ import { RheaError } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
 import { detach, encodeRange, keyAfter, lastKeyBelow, ownBytes, type Key } from "../keys.js";
 import { timeoutOf, type ReadOptions } from "../options.js";
+import { readModeOf, type ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
 import { readResult, type Kit } from "./kit.js";
+import { scanInParallel } from "./parallel-scan.js";
 
 /** A key with its value. */
 export interface Entry {
@@ -18,7 +20,7 @@ export interface Entry {
 export interface ScanOptions extends ReadOptions {
   readonly start?: Key | undefined;
   readonly end?: Key | undefined;
-  /** Entries at most; default all. No more regions are read than it needs. */
+  /** Entries at most; default all. With a limit, regions are read one after the other, and no more than it needs. */
   readonly limit?: number | undefined;
   /** Default true. False: keys only, values come empty. */
   readonly returnValue?: boolean | undefined;
@@ -34,7 +36,7 @@ export interface IteratorOptions extends ScanOptions {
 
 /** The scanning calls, as RheaClient documents them. */
 export interface ScanCalls {
-  /** All entries of a range in key order. For ranges that do not fit in memory use {@link ScanCalls.iterator}. */
+  /** All entries of a range in key order; without a limit, up to 8 regions are read at a time. For ranges that do not fit in memory use {@link ScanCalls.iterator}. */
   scan(options?: ScanOptions): Promise<Entry[]>;
   /** The same range, greatest key first. */
   reverseScan(options?: ScanOptions): Promise<Entry[]>;
@@ -56,7 +58,7 @@ interface PageRequest extends Range {
   /** 0: the store's own limit. */
   readonly limit: number;
   readonly isKeysOnly: boolean;
-  readonly isStale: boolean;
+  readonly mode: ReadMode;
 }
 
 interface Page {
@@ -76,7 +78,8 @@ function readFor(operation: Operation, route: Route): ReadInit {
     endKey: Buffer.from(isEndInside ? request.end : route.end, "latin1"),
     limit: request.limit,
     keysOnly: request.isKeysOnly,
-    stale: request.isStale,
+    stale: request.mode.stale,
+    maxStalenessMs: request.mode.maxStalenessMs,
   };
 }
 
@@ -111,7 +114,8 @@ function fetchPage(kit: Kit, request: PageRequest, timeoutMs: number, signal: Ab
       name: request.isReverse ? "reverseScan" : "scan",
       routeKey: request.isReverse ? lastKeyBelow(request.end) : request.start,
       readFor,
-      isStale: request.isStale,
+      isStale: request.mode.isStale,
+      prefers: request.mode.prefers,
       context: request,
       decode: decodePage,
       resolve,
@@ -126,29 +130,36 @@ function checkCount(value: number | undefined, name: string, max: number): numbe
   throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, expected a whole number in 1..${max}`);
 }
 
-function firstRequest(options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
+function firstRequest(kit: Kit, options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
   return {
     ...encodeRange(options?.start, options?.end),
     isReverse,
     limit: 0,
     isKeysOnly: options?.returnValue === false,
-    isStale: options?.readOnlySafe === false,
+    mode: readModeOf(options, kit.options.readFrom),
   };
 }
 
 async function scanAll(kit: Kit, options: ScanOptions | undefined, isReverse: boolean): Promise<Entry[]> {
   const limit = checkCount(options?.limit, "limit", Number.MAX_SAFE_INTEGER) ?? Infinity;
-  let request = firstRequest(options, isReverse);
+  let request = firstRequest(kit, options, isReverse);
   const deadlineMs = kit.clock.monotonicMs() + timeoutOf(options, kit.options.timeoutMs);
+  const remainingMs = (): number => Math.max(1, deadlineMs - kit.clock.monotonicMs());
+  if (limit === Infinity) {
+    // Always forwards: a lookup brings the routes that follow a key, not those before it.
+    const readPage = (part: Range, signal: AbortSignal): Promise<Page> =>
+      fetchPage(kit, { ...request, ...part, isReverse: false }, remainingMs(), signal);
+    const entries = await scanInParallel(kit, { start: request.start, end: request.end }, readPage, options?.signal);
+    return isReverse ? entries.reverse() : entries;
+  }
   const pages: Entry[][] = [];
   let count = 0;
   for (;;) {
     const left = limit - count;
-    const remainingMs = Math.max(1, deadlineMs - kit.clock.monotonicMs());
     const page = await fetchPage(
       kit,
       { ...request, limit: left > MAX_BUF_SIZE ? 0 : left },
-      remainingMs,
+      remainingMs(),
       options?.signal,
     );
     pages.push(page.entries);
@@ -162,7 +173,7 @@ async function* iterate(kit: Kit, options: IteratorOptions | undefined): AsyncGe
   const bufSize = checkCount(options?.bufSize, "bufSize", MAX_BUF_SIZE) ?? DEFAULT_BUF_SIZE;
   let left = checkCount(options?.limit, "limit", Number.MAX_SAFE_INTEGER) ?? Infinity;
   const timeoutMs = timeoutOf(options, kit.options.timeoutMs);
-  let request = firstRequest(options, options?.reverse === true);
+  let request = firstRequest(kit, options, options?.reverse === true);
   const fetch = (): Promise<Page> =>
     fetchPage(kit, { ...request, limit: Math.min(left, bufSize) }, timeoutMs, options?.signal);
   let next: Promise<Page> | undefined = fetch();

@@ -3,6 +3,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions, ReadOptions } from "../options.js";
+import { readModeOf } from "../read-mode.js";
 import { Operation } from "../sending/operation.js";
 import { commandResult, readResult, sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
 
@@ -115,9 +116,9 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
     new Promise((resolve, reject) => {
       const bytes = encodeKey(key);
       const routeKey = toLatin1(bytes);
-      const stale = options?.readOnlySafe === false;
-      const request = { kind, key: bytes, stale };
-      submit(kit, new Operation({ name, routeKey, read: request, isStale: stale, decode, resolve, reject }), options);
+      const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
+      const request = { kind, key: bytes, stale, maxStalenessMs };
+      submit(kit, new Operation({ name, routeKey, read: request, isStale, prefers, decode, resolve, reject }), options);
     });
 
   return {

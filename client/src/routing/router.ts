@@ -57,6 +57,7 @@ export class Router {
   readonly #cache = new RangeCache();
   readonly #leaders = new Map<number, number>();
   readonly #addresses = new Map<number, string>();
+  readonly #labels = new Map<number, Store["labels"]>();
   readonly #flights = new Map<string, Promise<void>>();
   readonly #refreshes = new WeakMap<Route, Refresh>();
   #refreshAfterMs = 0;
@@ -102,6 +103,11 @@ export class Router {
     return this.#addresses.get(storeId);
   }
 
+  /** A store's labels, as of the last lookup that named it. */
+  labelsOf(storeId: number): Store["labels"] | undefined {
+    return this.#labels.get(storeId);
+  }
+
   /** Stores and their addresses, as far as known. */
   addresses(): ReadonlyMap<number, string> {
     return this.#addresses;
@@ -111,9 +117,10 @@ export class Router {
     if (storeId !== 0 && address !== "") this.#addresses.set(storeId, address);
   }
 
-  /** Takes a region that a store named in an error. Where nothing better is known, that store is taken for its leader: a split's child campaigns at once where its parent leads. */
-  learnRegion(route: Route, storeId: number): void {
-    if (this.#cache.insert(route) && !this.#leaders.has(route.regionId)) this.#leaders.set(route.regionId, storeId);
+  /** Takes a region that a store named in an error. Where nothing better is known, `leader` is taken for its leader: a split's child campaigns at once where its parent leads. */
+  learnRegion(route: Route, leader: number | undefined): void {
+    if (this.#cache.insert(route) && leader !== undefined && !this.#leaders.has(route.regionId))
+      this.#leaders.set(route.regionId, leader);
   }
 
   /** Takes a NOT_LEADER hint. */
@@ -122,16 +129,16 @@ export class Router {
     this.#leaders.set(regionId, leader.storeId);
   }
 
-  /** Fills the cache at `key`. Rejects with the last source's error; a key that is known already costs nothing. */
-  lookup(key: string): Promise<void> {
+  /** Fills the cache at `key`, with up to `count` regions from there on. Rejects with the last source's error; a key that is known already costs nothing. */
+  lookup(key: string, count = PREFETCH): Promise<void> {
     if (this.#cache.get(key) !== undefined) return Promise.resolve();
     const hole = this.#cache.holeAt(key);
     let flight = this.#flights.get(hole);
     if (flight === undefined) {
-      flight = this.#fetch(key).finally(() => this.#flights.delete(hole));
+      flight = this.#fetch(key, count).finally(() => this.#flights.delete(hole));
       this.#flights.set(hole, flight);
     }
-    return flight.then(() => this.lookup(key)); // the flight that was joined may have been for another key of the hole
+    return flight.then(() => this.lookup(key, count)); // the flight that was joined may have been for another key of the hole
   }
 
   /**
@@ -147,14 +154,14 @@ export class Router {
     const end = (pauseMs: number): void => {
       this.#refreshAfterMs = this.#clock.monotonicMs() + pauseMs;
     };
-    this.#fetch(key).then(
+    this.#fetch(key, PREFETCH).then(
       () => end(0),
       () => end(REFRESH_MS), // whoever needs the region goes on trying
     );
   }
 
   /** Asks one source after the other, the next one also when one takes its time; the first useful answer ends it. */
-  #fetch(key: string): Promise<void> {
+  #fetch(key: string, count: number): Promise<void> {
     const order = this.#order();
     const failures: (Failure | undefined)[] = order.map(() => undefined);
     return new Promise((resolve, reject) => {
@@ -168,7 +175,7 @@ export class Router {
         // At first contact the preferred source says which cluster is meant.
         const isHurried = asked < order.length && this.#addresses.size > 0;
         if (isHurried) timer = this.#scheduler.setTimer(PATIENCE_MS, next);
-        void this.#ask(order[place] ?? 0, key).then((failure) => {
+        void this.#ask(order[place] ?? 0, key, count).then((failure) => {
           if (failure === undefined) {
             asked = order.length;
             timer?.cancel();
@@ -185,14 +192,14 @@ export class Router {
   }
 
   /** Asks one source. Returns why that was of no use; undefined: what is known of the key's region is as new as can be. */
-  async #ask(index: number, key: string): Promise<Failure | undefined> {
+  async #ask(index: number, key: string, count: number): Promise<Failure | undefined> {
     const source = this.#sources[index];
     if (source === undefined) return { name: "nobody", error: new RheaError("UNAVAILABLE", "there is no source") };
     const before = this.#cache.get(key);
     this.stats.lookups++;
     let failure: RheaError;
     try {
-      const answer = await source.routes(fromLatin1(key), PREFETCH);
+      const answer = await source.routes(fromLatin1(key), count);
       const isCurrent = this.#learn(answer, key);
       const known = this.#cache.get(key);
       if (isCurrent || (known !== undefined && known !== before)) {
@@ -219,7 +226,10 @@ export class Router {
 
   /** Takes an answer in. Returns whether what it says of the key's region is not older than what is known now. */
   #learn(answer: RouteAnswer, key: string): boolean {
-    for (const store of answer.stores) this.learnAddress(store.storeId, store.address);
+    for (const { storeId, address, labels } of answer.stores) {
+      this.learnAddress(storeId, address);
+      this.#labels.set(storeId, labels);
+    }
     const said: Route[] = [];
     for (const { region, leader } of answer.routes) {
       if (region === null) continue;

@@ -1,6 +1,7 @@
 /** One request to one region, from the call until its answer, over all its attempts. */
 import type { RheaError } from "@rhea/common";
 import type { KvResult, ReadInit } from "@rhea/proto";
+import type { ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import type { Session } from "./session.js";
 
@@ -62,6 +63,8 @@ export interface OperationInit {
   readonly span?: Span | undefined;
   /** May be answered by any replica, also a stale one. */
   readonly isStale?: boolean;
+  /** For reads: the replica to ask first; absent: the leader. */
+  readonly prefers?: ReadMode["prefers"];
   /** A call's state that {@link decode} needs. */
   readonly context?: unknown;
   /** Turns the answer into the call's result. Throwing rejects the call. */
@@ -116,6 +119,10 @@ export class Operation {
   hops = 0;
   /** Stores that failed since the last back-off or change of route. */
   tried: number[] | undefined = undefined;
+  /** Dropped once a preferred replica has failed it. */
+  prefers: ReadMode["prefers"];
+  /** Whether the present attempt is with a preferred replica that is not taken for the leader: what becomes of it says nothing about who leads. */
+  isAside = false;
   /** The store that another one named as the leader. */
   hint = 0;
   /** A store that was silent, and until when (monotonic ms) not even a hint leads back to it, unless it has said something after `avoidedSinceMs`. */
@@ -136,6 +143,7 @@ export class Operation {
     this.readFor = init.readFor;
     this.span = init.span;
     this.isStale = init.isStale ?? false;
+    this.prefers = init.prefers;
     this.context = init.context;
     this.decode = init.decode;
     this.resolve = init.resolve;

@@ -10,13 +10,15 @@ import type { ClientOptions } from "../options.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Router } from "../routing/router.js";
 import { toRoute, type Route } from "../routing/route.js";
+import { chooseStore, type KnownStores } from "./choose-store.js";
 import type { Carrier, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
 import { PassingMap } from "./passing-map.js";
+import { isOverdue, ReplicaReads } from "./replica-reads.js";
 import { Sessions } from "./session.js";
 import { StoreConnection, type ConnectionStats } from "./store-connection.js";
-import { describeFailure, noteFailure } from "./trail.js";
-import { codeAtTheEnd, judge, judgeRead, leavesDoubt } from "./verdict.js";
+import { describeFailure, noteFailure, withDoubt } from "./trail.js";
+import { codeAtTheEnd, isFinalForLookup, judge, judgeRead, leavesDoubt } from "./verdict.js";
 
 /** Deadlines and back-offs are looked at this often while operations are outstanding. */
 const TICK_MS = 20;
@@ -50,6 +52,11 @@ export class Sender {
   readonly #router: Router;
   readonly #cluster: KnownCluster;
   readonly #connections = new Map<number, StoreConnection>();
+  readonly #stores: KnownStores = {
+    leaderOf: (regionId) => this.#router.leaderOf(regionId),
+    connectionTo: (storeId) => this.#connectionTo(storeId),
+  };
+  readonly #replicas: ReplicaReads;
   readonly #past: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
   /** By {@link Operation.serial}. */
   readonly #outstanding = new PassingMap<number, Operation>();
@@ -85,6 +92,7 @@ export class Sender {
     this.#env = env;
     this.#router = router;
     this.#cluster = cluster;
+    this.#replicas = new ReplicaReads(options.labels, router, this.#stores);
     this.sessions = new Sessions(env.rng);
   }
 
@@ -120,6 +128,11 @@ export class Sender {
     this.#start(operation);
   }
 
+  /** How many operations `submit` would take now. */
+  get room(): number {
+    return this.#options.maxOutstanding - this.#outstanding.size;
+  }
+
   /** Throws SERVER_BUSY unless `submit` would take so many operations now. */
   requireRoom(count: number): void {
     const { maxOutstanding } = this.#options;
@@ -151,6 +164,7 @@ export class Sender {
     this.#closedWith = new RheaError("SHUTTING_DOWN", "the client was closed");
     this.#timer?.cancel();
     for (const operation of this.#outstanding.values()) {
+      if (operation.state === "done") continue; // one before it has ended it
       this.#detach(operation);
       this.#reject(operation, describeFailure(operation, "SHUTTING_DOWN", "the client was closed"));
     }
@@ -158,12 +172,16 @@ export class Sender {
     this.#connections.clear();
   }
 
+  /** Rejects an operation with CANCELLED if it is still outstanding. */
+  cancel(operation: Operation): void {
+    if (this.#outstanding.get(operation.serial) !== operation) return;
+    this.#detach(operation);
+    this.#reject(operation, describeFailure(operation, "CANCELLED", "cancelled by the caller"));
+  }
+
   #watch(operation: Operation, signal: AbortSignal): void {
     operation.signal = signal;
-    operation.onAbort = () => {
-      this.#detach(operation);
-      this.#reject(operation, describeFailure(operation, "CANCELLED", "cancelled by the caller"));
-    };
+    operation.onAbort = () => this.cancel(operation);
     signal.addEventListener("abort", operation.onAbort, { once: true });
   }
 
@@ -199,6 +217,8 @@ export class Sender {
       if (now >= operation.deadlineMs) this.#expire(operation, now);
       else if (operation.state === "waiting") {
         if (now >= operation.wakeAtMs) this.#wake(operation);
+      } else if (operation.isAside && operation.connection !== undefined) {
+        if (isOverdue(operation, operation.connection, now)) this.#leaveReplica(operation, operation.connection, now);
       } else {
         const { connection } = operation;
         if (connection !== undefined && now >= operation.checkAtMs) this.#check(operation, connection, now);
@@ -256,6 +276,14 @@ export class Sender {
     this.#failed(operation, error, connection);
   }
 
+  /** Gives up on a replica that lags or is silent. Until its store has shown life, no other read prefers it. */
+  #leaveReplica(operation: Operation, replica: Carrier, now: number): void {
+    replica.ping();
+    replica.abandon(operation);
+    const what = `store ${replica.storeId} at ${replica.address} did not answer within ${Math.round(now - operation.sentAtMs)} ms`;
+    this.#failed(operation, new RheaError("UNAVAILABLE", `region ${operation.route?.regionId ?? 0}: ${what}`), replica);
+  }
+
   /**
    * Sends again what waits for a store's answer about a region when a command that was sent later has been answered: by the store that leads the
    * region now, or by this one, which has lost the earlier answers then, as it gives them in order.
@@ -271,7 +299,7 @@ export class Sender {
       if (operation.state === "sent" && operation.isWrite) operation.maybeApplied = true;
       noteFailure(operation, silent.storeId, "silent");
       silent.abandon(operation);
-      operation.tried = undefined;
+      operation.tried = operation.prefers = undefined;
       this.#again(operation);
     }
   }
@@ -351,39 +379,13 @@ export class Sender {
     span.divide(operation);
   }
 
-  /**
-   * Picks the store for an attempt: a fresh hint; the known leader; any voter that has not failed in this round; what is left. A store that
-   * hangs costs a whole attempt, so it is asked only when nobody else could be.
-   */
   #choose(operation: Operation, route: Route, now: number): StoreConnection | undefined {
-    const { tried, hint } = operation;
-    operation.hint = 0;
-    const hinted = hint === 0 ? undefined : this.#usable(operation, hint);
-    if (hinted !== undefined && !isHanging(operation, hinted, now)) return hinted;
-    const leader = operation.isStale ? undefined : this.#router.leaderOf(route.regionId);
-    const leading = leader === undefined ? undefined : this.#usable(operation, leader);
-    if (leading !== undefined && now >= leading.suspectUntilMs && !isHanging(operation, leading, now)) return leading;
-    const count = route.replicas.length;
+    const preferred = operation.prefers === undefined ? undefined : this.#replicas.choose(operation, route, now);
+    operation.isAside = preferred !== undefined && preferred.storeId !== this.#router.leaderOf(route.regionId);
     const first = operation.isStale ? this.#turn++ : operation.attempts + operation.backoffs;
-    let spare: StoreConnection | undefined;
-    for (let i = 0; i < count; i++) {
-      const replica = route.replicas[(first + i) % count];
-      const connection = replica === undefined ? undefined : this.#usable(operation, replica.storeId);
-      if (replica === undefined || connection === undefined) continue;
-      if (isHanging(operation, connection, now)) {
-        if (tried === undefined) spare ??= connection;
-      } else if (now >= connection.suspectUntilMs && (!replica.isLearner || operation.isStale)) {
-        return connection;
-      } else if (spare === undefined || isHanging(operation, spare, now)) {
-        spare = connection;
-      }
-    }
-    return spare;
-  }
-
-  /** The connection to a store that has not failed this operation in this round. */
-  #usable(operation: Operation, storeId: number): StoreConnection | undefined {
-    return operation.tried?.includes(storeId) === true ? undefined : this.#connectionTo(storeId);
+    const chosen = preferred ?? chooseStore(operation, route, this.#stores, first, now);
+    operation.hint = 0;
+    return chosen;
   }
 
   #connectionTo(storeId: number): StoreConnection | undefined {
@@ -461,6 +463,11 @@ export class Sender {
       this.#reject(operation, error);
       return;
     }
+    if (operation.isAside && verdict !== "moved") {
+      if (verdict === "absent") this.#router.refresh(operation.routeKey, route);
+      this.#fallBack(operation, route, from);
+      return;
+    }
     switch (verdict) {
       case "not-leader":
         this.#notLeader(operation, route, error, from);
@@ -499,14 +506,22 @@ export class Sender {
 
   #moved(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
     const regions = error.details.currentRegions ?? [];
-    for (const region of regions) this.#router.learnRegion(toRoute(region), from.storeId);
-    if (this.#router.get(operation.routeKey) === route) {
+    const leader = operation.isAside || operation.isStale ? this.#router.leaderOf(route.regionId) : from.storeId;
+    for (const region of regions) this.#router.learnRegion(toRoute(region), leader);
+    if (this.#router.get(operation.routeKey) !== route) this.#again(operation);
+    else if (operation.isAside) this.#fallBack(operation, route, from);
+    else {
       // Nothing newer: with regions the store lags behind what we know, without it does not say; then PD is asked.
       if (regions.length === 0) this.#router.evict(route);
       this.#elsewhere(operation, from);
-      return;
     }
-    this.#again(operation);
+  }
+
+  /** A preferred replica has failed: on to the leader. Whom that replica names as the leader may be as out of date as it is itself. */
+  #fallBack(operation: Operation, route: Route, from: Carrier): void {
+    this.#replicas.passOver(route, from.storeId, this.#env.clock.monotonicMs());
+    operation.prefers = undefined;
+    this.#elsewhere(operation, from);
   }
 
   /** Tries another replica at once; backs off when all have failed. */
@@ -553,29 +568,6 @@ export class Sender {
     this.#settle(operation);
     operation.reject(withDoubt(error, operation));
   }
-}
-
-function isHanging(operation: Operation, connection: StoreConnection, now: number): boolean {
-  if (now < connection.silentUntilMs) return true;
-  const { avoided, avoidedSinceMs, avoidedUntilMs } = operation;
-  return avoided === connection.storeId && now < avoidedUntilMs && connection.lastReceivedMs <= avoidedSinceMs;
-}
-
-/** Errors of a lookup that no repetition mends. */
-function isFinalForLookup(error: RheaError): boolean {
-  // Another cluster has taken PD's address: where ours is now may be heard of in a moment.
-  const isRepeated =
-    error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED" || error.code === "CLUSTER_MISMATCH";
-  return !error.retryable && !isRepeated;
-}
-
-/** A write's final error says whether it may have been applied, by an earlier attempt too. */
-function withDoubt(error: RheaError, operation: Operation): RheaError {
-  const { maybeApplied: said } = error.details;
-  const maybeApplied = operation.maybeApplied || said === true;
-  if (!operation.isWrite || said === maybeApplied) return error;
-  const message = maybeApplied ? `${error.message}; an earlier attempt may have been applied` : error.message;
-  return new RheaError(error.code, message, { details: { ...error.details, maybeApplied }, cause: error });
 }
 
 function add(sum: ConnectionStats, more: Readonly<ConnectionStats>): void {

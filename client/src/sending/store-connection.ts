@@ -23,6 +23,7 @@ import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
 import type { Carrier, Operation } from "./operation.js";
 import { PassingMap } from "./passing-map.js";
+import { RoundTrip } from "./round-trip.js";
 
 /** The protocol that this client speaks on the stream. */
 const PROTOCOL_VERSION = 1;
@@ -80,6 +81,7 @@ export class StoreConnection implements Carrier {
   readonly storeId: number;
   readonly address: string;
   readonly stats: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
+  readonly roundTrip = new RoundTrip();
   /** Monotonic ms of the last message from the store. */
   lastReceivedMs = 0;
   /** How long its answers have taken lately, ms. */
@@ -120,6 +122,17 @@ export class StoreConnection implements Carrier {
   get isSound(): boolean {
     if (this.#stream === undefined || this.lastReceivedMs < this.#openedMs) return false;
     return this.#options.clock.monotonicMs() >= this.suspectUntilMs;
+  }
+
+  get owesSignOfLife(): boolean {
+    return this.#pingedMs !== undefined && this.#stream !== undefined;
+  }
+
+  /** Keeps {@link StoreConnection.roundTrip} up to date, and connects for that if need be. */
+  measure(now: number): void {
+    if (!this.roundTrip.begin(now)) return;
+    if (this.#stream === undefined) this.#open();
+    else this.#greet(this.#stream);
   }
 
   /** Queues one attempt; it leaves at the end of the turn. */
@@ -365,6 +378,7 @@ export class StoreConnection implements Carrier {
       this.reset(refusal);
       return false;
     }
+    this.roundTrip.end(this.lastReceivedMs);
     this.#pauseMs = MIN_PAUSE_MS;
     this.suspectUntilMs = 0;
     this.silentUntilMs = 0;

@@ -37,3 +37,12 @@ export function describeFailure(operation: Operation, code: ErrorCode, why: stri
     cause: lastError,
   });
 }
+
+/** A write's final error says whether it may have been applied, by an earlier attempt too. */
+export function withDoubt(error: RheaError, operation: Operation): RheaError {
+  const { maybeApplied: said } = error.details;
+  const maybeApplied = operation.maybeApplied || said === true;
+  if (!operation.isWrite || said === maybeApplied) return error;
+  const message = maybeApplied ? `${error.message}; an earlier attempt may have been applied` : error.message;
+  return new RheaError(error.code, message, { details: { ...error.details, maybeApplied }, cause: error });
+}

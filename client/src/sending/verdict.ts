@@ -1,5 +1,5 @@
 /** What an error of one attempt means for the operation. Pure. */
-import type { ErrorCode } from "@rhea/common";
+import type { ErrorCode, RheaError } from "@rhea/common";
 
 /**
  * - `not-leader`: the peer is there, another one leads (perhaps with a hint).
@@ -85,4 +85,12 @@ export function leavesDoubt(code: ErrorCode): boolean {
   if (code === "CLUSTER_MISMATCH") return false; // refused at the hello: not one operation was looked at
   const verdict = judge(code);
   return verdict === "unreachable" || code === "SESSION_EXPIRED" || code === "INTERNAL";
+}
+
+/** Errors of a lookup that no repetition mends. */
+export function isFinalForLookup(error: RheaError): boolean {
+  // Another cluster has taken PD's address: where ours is now may be heard of in a moment.
+  const isRepeated =
+    error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED" || error.code === "CLUSTER_MISMATCH";
+  return !error.retryable && !isRepeated;
 }

@@ -216,6 +216,15 @@ describe("calls on several keys", () => {
     assert.deepEqual(values.map(text), keys);
   });
 
+  it("give up the other parts of a read when one fails", async () => {
+    const { client, front, time } = await makeWorld(["g", "p"]);
+    await time.finish(client.ready());
+    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("PERMISSION_DENIED") : "drop");
+    const startMs = time.nowMs;
+    await assert.rejects(time.finish(client.multiGet(keys)), { code: "PERMISSION_DENIED" });
+    assert.deepEqual([time.nowMs - startMs, client.stats().outstanding], [0, 0]);
+  });
+
   it("delete a range over regions", async () => {
     const { client, stores, time } = await makeWorld(["g", "p"]);
     await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
@@ -372,6 +381,19 @@ describe("batch", () => {
     value.write("2");
     await time.finish(batch);
     assert.equal((await stores.data())["a"], "1");
+  });
+
+  it("reads a sequence between the writes before and after it", async () => {
+    const { client, time } = await makeWorld();
+    const [take, look] = [
+      { type: "getSequence", key: "s", step: 5 },
+      { type: "getLatestSequence", key: "s" },
+    ] as const;
+    const results = await time.finish(client.batch([look, take, look, take]));
+    assert.deepEqual(
+      results.map((result) => result.status === "fulfilled" && result.value),
+      [0, { start: 0, end: 5 }, 5, { start: 5, end: 10 }],
+    );
   });
 
   it("answers in call order and settles each on its own", async () => {

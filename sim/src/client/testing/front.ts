@@ -48,6 +48,8 @@ export class Front {
   /** How long stores take to accept a stream, and to answer an operation. */
   connectMs = 0;
   answerAfterMs = 0;
+  /** By store: how much longer all that it says takes, its hello too. */
+  readonly distanceMs = new Map<number, number>();
   /** Nothing reaches or leaves these stores, and nobody is told. */
   readonly hung = new Set<number>();
   readonly #time: VirtualTime;
@@ -146,8 +148,13 @@ export class Front {
     store.listen({
       onMessage: ({ hello, results }) => {
         if (this.hung.has(storeId)) return;
-        if (hello !== null) client.send({ hello });
-        answer(results.filter(({ id }) => !unanswered.has(id)));
+        const pass = (): void => {
+          if (hello !== null) client.send({ hello });
+          answer(results.filter(({ id }) => !unanswered.has(id)));
+        };
+        const distanceMs = this.distanceMs.get(storeId);
+        if (distanceMs === undefined) pass();
+        else this.#time.plan(distanceMs, pass);
       },
       onClose: (error) => client.close(error),
     });

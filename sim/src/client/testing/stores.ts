@@ -112,6 +112,26 @@ export class Stores {
       if (!storeIds.includes(storeId)) await this.#time.finish(after.removePeer(peerId));
   }
 
+  /** Adds a replica that does not vote, and waits until it has the data. */
+  async addLearner(regionId: number, storeId: number): Promise<void> {
+    const leader = await this.#leader(regionId);
+    await this.#time.finish(leader.addPeer({ peerId: this.#nextPeerId++, storeId, role: "learner" }));
+    await this.#time.until("a learner", () => this.#engines[storeId - 1]?.region(regionId)?.state === "live");
+  }
+
+  /** Holds back all that other stores send to this one, and with `isBothWays` what it sends to them. Clients still reach it. */
+  cutOff(storeId: number, isBothWays = true): void {
+    for (const other of this.ids.filter((id) => id !== storeId)) {
+      this.#net.sim.block(`engine-${other}`, `engine-${storeId}`);
+      if (isBothWays) this.#net.sim.block(`engine-${storeId}`, `engine-${other}`);
+    }
+  }
+
+  /** Ends {@link Stores.cutOff}: what was held back arrives late. */
+  reconnect(): void {
+    this.#net.sim.unblockAll();
+  }
+
   #peers(regionId: number): RegionHandle[] {
     return this.#engines.flatMap((engine) => engine.region(regionId) ?? []);
   }

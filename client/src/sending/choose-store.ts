@@ -1,0 +1,57 @@
+/** Which store an attempt goes to, unless it is a read that prefers a replica (`replica-reads.ts`). Decides only. */
+import type { Route } from "../routing/route.js";
+import type { Operation } from "./operation.js";
+import type { StoreConnection } from "./store-connection.js";
+
+/** What the choice needs to know of the cluster. */
+export interface KnownStores {
+  /** The store that is believed to lead a region. */
+  leaderOf(regionId: number): number | undefined;
+  /** Undefined where the store's address is not known. */
+  connectionTo(storeId: number): StoreConnection | undefined;
+}
+
+/**
+ * Picks a fresh hint; the known leader; any voter that has not failed in this round; what is left. A store that hangs costs a whole attempt,
+ * so it is asked only when nobody else could be. `first`: the replica at which the round begins, counted round and round.
+ */
+export function chooseStore(
+  operation: Operation,
+  route: Route,
+  stores: KnownStores,
+  first: number,
+  now: number,
+): StoreConnection | undefined {
+  const { tried, hint } = operation;
+  const hinted = hint === 0 ? undefined : untried(operation, hint, stores);
+  if (hinted !== undefined && !isHanging(operation, hinted, now)) return hinted;
+  const leader = operation.isStale ? undefined : stores.leaderOf(route.regionId);
+  const leading = leader === undefined ? undefined : untried(operation, leader, stores);
+  if (leading !== undefined && now >= leading.suspectUntilMs && !isHanging(operation, leading, now)) return leading;
+  const count = route.replicas.length;
+  let spare: StoreConnection | undefined;
+  for (let i = 0; i < count; i++) {
+    const replica = route.replicas[(first + i) % count];
+    const connection = replica === undefined ? undefined : untried(operation, replica.storeId, stores);
+    if (replica === undefined || connection === undefined) continue;
+    if (isHanging(operation, connection, now)) {
+      if (tried === undefined) spare ??= connection;
+    } else if (now >= connection.suspectUntilMs && (!replica.isLearner || operation.isStale)) {
+      return connection;
+    } else if (spare === undefined || isHanging(operation, spare, now)) {
+      spare = connection;
+    }
+  }
+  return spare;
+}
+
+/** The connection to a store that has not failed this operation in this round. */
+export function untried(operation: Operation, storeId: number, stores: KnownStores): StoreConnection | undefined {
+  return operation.tried?.includes(storeId) === true ? undefined : stores.connectionTo(storeId);
+}
+
+export function isHanging(operation: Operation, connection: StoreConnection, now: number): boolean {
+  if (now < connection.silentUntilMs) return true;
+  const { avoided, avoidedSinceMs, avoidedUntilMs } = operation;
+  return avoided === connection.storeId && now < avoidedUntilMs && connection.lastReceivedMs <= avoidedSinceMs;
+}

@@ -1,0 +1,36 @@
+/** Which replica is the nearest. Pure. */
+
+/** A place: labels with their values, the widest (zone) first. */
+export type Place = readonly (readonly [label: string, value: string])[];
+
+export interface Distance {
+  /** See {@link sharedLabels}. */
+  readonly shared: number;
+  /** Infinity until it is measured. */
+  readonly roundTripMs: number;
+  readonly isLeader: boolean;
+}
+
+/** A follower has to ask its leader, so it must be nearer by more than the noise of a measurement. */
+const LEADER_AHEAD_MS = 1;
+
+/** Counts the labels that agree, up to the first that differs: rack 1 of another zone is another rack. One that the store lacks tells nothing. */
+export function sharedLabels(place: Place, labels: Readonly<Record<string, string>> | undefined): number {
+  let shared = 0;
+  for (const [label, value] of place) {
+    const theirs = labels?.[label];
+    if (theirs === value) shared++;
+    else if (theirs !== undefined) break;
+  }
+  return shared;
+}
+
+/** Labels decide, then the round trip; the leader wins a tie. */
+export function isNearer(one: Distance, other: Distance): boolean {
+  if (one.shared !== other.shared) return one.shared > other.shared;
+  return costMs(one) === costMs(other) ? one.isLeader : costMs(one) < costMs(other);
+}
+
+function costMs({ roundTripMs, isLeader }: Distance): number {
+  return isLeader ? roundTripMs - LEADER_AHEAD_MS : roundTripMs;
+}

@@ -1,0 +1,220 @@
+import assert from "node:assert/strict";
+import type { ConnectOptions, ReadOptions } from "@rhea/client";
+import { CommandKind } from "@rhea/proto";
+import { wireError } from "./testing/front.js";
+import { makeWorld } from "./testing/world.js";
+
+const IN_ZONE_3 = { readFrom: "nearest", labels: { zone: "z3" } } as const;
+
+/** Store n stands in zone zn; store 1 leads region 10, which holds "0" at "a". */
+async function makeZones(options: Partial<ConnectOptions>, borders: string[] = [], count = 3) {
+  const world = await makeWorld(borders, options, count);
+  const { client, front, time } = world;
+  front.editRoutes = (routes) => ({
+    ...routes,
+    stores: routes.stores?.map((store) => ({ ...store, labels: { zone: `z${store.storeId ?? 0}` } })),
+  });
+  await time.finish(client.put("a", "0"));
+  /** The stores that got any operation while the call ran, and how long it took. */
+  const watch = async <T>(call: () => Promise<T>) => {
+    const [from, startMs] = [front.seen.length, time.nowMs];
+    const result = await time.finish(call());
+    return { result, asked: front.seen.slice(from).map(({ storeId }) => storeId), tookMs: time.nowMs - startMs };
+  };
+  const get = (how?: ReadOptions, key = "a") => watch(async () => (await client.get(key, how))?.toString());
+  return { ...world, watch, get };
+}
+
+describe("readFrom", () => {
+  it("is the client's unless the call says otherwise, for every kind of read and for no write", async () => {
+    const { client, watch, get } = await makeZones(IN_ZONE_3);
+    const reads: ((how?: ReadOptions) => Promise<unknown>)[] = [
+      (how) => client.get("a", how),
+      (how) => client.containsKey("a", how),
+      (how) => client.multiGet(["a", "b"], how),
+      (how) => client.getLatestSequence("a", how),
+      (how) => client.scan(how),
+      (how) => client.reverseScan({ ...how, limit: 1 }),
+      (how) => client.iterator(how).next(),
+      (how) => client.batch([{ type: "get", key: "a" }], how),
+    ];
+    for (const read of reads) {
+      assert.deepEqual((await watch(() => read())).asked, [3]);
+      assert.deepEqual((await watch(() => read({ readFrom: "leader" }))).asked, [1]);
+    }
+    assert.deepEqual((await watch(() => client.put("a", "1"))).asked, [1]);
+    for (let i = 0; i < 2; i++) {
+      assert.deepEqual((await get({ readOnlySafe: false })).asked, [3]);
+      assert.deepEqual((await get({ readOnlySafe: false, readFrom: "leader" })).asked, [1]);
+    }
+  });
+
+  it("any: asks all replicas in turn, a learner too, and each has the last write", async () => {
+    const { client, front, stores, time } = await makeWorld([], { readFrom: "any" }, 4);
+    await stores.addLearner(10, 4);
+    for (let i = 0; i < 8; i++) {
+      await stores.write(["a"], `${i}`);
+      assert.equal((await time.finish(client.get("a")))?.toString(), `${i}`);
+    }
+    assert.deepEqual(
+      front.seen.map(({ storeId }) => storeId),
+      [1, 2, 3, 4, 1, 2, 3, 4],
+    );
+  });
+
+  it("nearest: goes by the round trip where labels do not decide, and follows it", async () => {
+    const { front, time, get } = await makeZones({ readFrom: "nearest" });
+    const askedLater = async (): Promise<number[]> => {
+      for (let i = 0; i < 5; i++) await get().then(() => time.advance(1_000));
+      return (await get()).asked;
+    };
+    assert.deepEqual(await askedLater(), [1], "the leader wins a tie");
+    front.distanceMs.set(1, 40).set(2, 5).set(3, 20);
+    assert.deepEqual(await askedLater(), [2]);
+    front.distanceMs.set(2, 60);
+    assert.deepEqual(await askedLater(), [3]);
+  });
+
+  it("nearest: goes by labels before the round trip, and connects to no other store", async () => {
+    const { front, sockets, time, get } = await makeZones(IN_ZONE_3);
+    front.distanceMs.set(3, 50);
+    for (let i = 0; i < 3; i++) {
+      assert.deepEqual((await get()).asked, [3]);
+      await time.advance(2_000);
+    }
+    assert.equal(sockets.streams.length, 2);
+  });
+
+  it("leaves a replica that lags for the leader, searches for no other, and comes back later", async () => {
+    const { client, stores, time, get } = await makeZones(IN_ZONE_3);
+    stores.cutOff(3);
+    await time.finish(client.put("a", "1"));
+    const { result, asked, tookMs } = await get();
+    assert.deepEqual([result, asked], ["1", [3, 1]]);
+    assert.ok(tookMs <= 300, `${tookMs} ms`);
+    const next = await get();
+    assert.deepEqual([next.result, next.asked.includes(3), next.tookMs], ["1", false, 0]);
+    stores.reconnect();
+    await time.advance(5_000);
+    assert.deepEqual(await get(), { result: "1", asked: [3], tookMs: 0 });
+  });
+
+  it("leaves half of a short timeout to the leader", async () => {
+    const { stores, get } = await makeZones(IN_ZONE_3);
+    stores.cutOff(3);
+    assert.deepEqual((await get({ timeoutMs: 100 })).asked, [3, 1]);
+  });
+
+  it("waits for a silent store once, not once for each region", async () => {
+    const { front, get } = await makeZones(IN_ZONE_3, ["m"]);
+    await get();
+    front.hung.add(3);
+    assert.deepEqual((await get()).asked, [1]);
+    assert.deepEqual(await get({}, "x"), { result: undefined, asked: [2], tookMs: 0 });
+  });
+
+  it("searches for no leader because a replica is slow", async () => {
+    const { front, get } = await makeZones(IN_ZONE_3);
+    for (const distanceMs of [200, 300, 400, 480]) {
+      front.distanceMs.set(3, distanceMs);
+      for (let i = 0; i < 20; i++) assert.deepEqual((await get()).asked, [3]);
+    }
+    front.distanceMs.set(3, 5_000);
+    assert.deepEqual((await get()).asked, [3, 1]);
+    assert.ok(!front.seen.some(({ command }) => command?.kind === CommandKind.CMD_NOOP));
+  });
+
+  for (const code of ["NOT_LEADER", "SERVER_BUSY", "REGION_NOT_FOUND", "EPOCH_NOT_MATCH", "CORRUPTION"] as const) {
+    it(`goes to the leader at once after ${code}, and does not take the replica's word for who leads`, async () => {
+      const { client, front, watch, get } = await makeZones(IN_ZONE_3);
+      front.intercept = ({ storeId }) =>
+        storeId === 3 ? wireError(code, { leader: { peerId: 1, storeId: 2 } }) : "serve";
+      assert.deepEqual(await get(), { result: "0", asked: [3, 1], tookMs: 0 });
+      assert.deepEqual((await watch(() => client.put("a", "1"))).asked, [1]);
+    });
+  }
+
+  it("learns of a split from a replica without taking that for the child's leader", async () => {
+    const { client, stores, time, watch, get } = await makeZones(IN_ZONE_3);
+    await stores.split(10, "m", 20, 1);
+    await time.advance(500);
+    assert.deepEqual((await get({}, "x")).asked, [3, 3]);
+    assert.deepEqual((await watch(() => client.put("x", "1"))).asked, [1]);
+  });
+
+  it("looks the region up again when the replica has moved away", async () => {
+    const { front, stores, time, get } = await makeZones(IN_ZONE_3, [], 4);
+    await stores.move(10, [1, 2, 4]);
+    await time.advance(1_000);
+    assert.deepEqual((await get()).asked, [3, 1]);
+    for (let i = 0; i < 3; i++) await get({ readFrom: "any" });
+    assert.ok(front.seen.some(({ storeId }) => storeId === 4));
+  });
+
+  it("refuses what it does not know", async () => {
+    const { client, front } = await makeWorld();
+    const refused = { code: "INVALID_ARGUMENT" };
+    await assert.rejects(client.get("a", { readFrom: "follower" as "any" }), refused);
+    for (const maxStalenessMs of [-1, 0.5, NaN, 2 ** 32])
+      await assert.rejects(client.scan({ maxStalenessMs }), refused);
+    await assert.rejects(client.multiGet(["a"], { maxStalenessMs: 1, readOnlySafe: false }), refused);
+    assert.equal(front.lookups, 0);
+    await assert.rejects(makeWorld([], { readFrom: "toString" as "any" }), refused);
+    await assert.rejects(makeWorld([], { labels: "zone=a" as never }), refused);
+  });
+});
+
+describe("maxStalenessMs", () => {
+  it("lets a replica that is cut off answer until the bound is reached, and no longer", async () => {
+    const { client, stores, time, watch, get } = await makeZones(IN_ZONE_3);
+    const bound = { maxStalenessMs: 2_000 };
+    await get(bound);
+    stores.cutOff(3);
+    await time.finish(client.put("a", "1"));
+    await time.advance(1_900);
+    assert.deepEqual(await get(bound), { result: "0", asked: [3], tookMs: 0 });
+    assert.deepEqual((await watch(() => client.multiGet(["a"], bound))).asked, [3]);
+    assert.deepEqual((await watch(() => client.scan(bound))).asked, [3]);
+    await time.advance(101);
+    assert.equal((await get(bound)).result, "1");
+  });
+
+  it("counts from when the replica asked its leader, not from when the answer came", async () => {
+    const { client, stores, time, get } = await makeZones(IN_ZONE_3);
+    stores.cutOff(3, false);
+    const slow = client.get("a", { maxStalenessMs: 100 });
+    await time.advance(10);
+    await time.finish(client.put("a", "1"));
+    await time.advance(190);
+    stores.reconnect();
+    await time.finish(slow);
+    stores.cutOff(3);
+    assert.deepEqual((await get({ maxStalenessMs: 300 })).asked, [3]);
+    assert.deepEqual((await get({ maxStalenessMs: 100 })).asked, [3, 1]);
+  });
+
+  it("holds on a leader that does not know yet that it was replaced", async () => {
+    const { stores, time, get } = await makeZones({});
+    await get({ maxStalenessMs: 60_000 });
+    stores.cutOff(1);
+    await time.advance(5_000);
+    await stores.write(["a"], "1");
+    await time.advance(101);
+    assert.equal((await get({ maxStalenessMs: 60_000 })).result, "0");
+    assert.equal((await get({ maxStalenessMs: 100 })).result, "1");
+  });
+
+  it("holds for keys that split off while the replica was away", async () => {
+    const { stores, time, get } = await makeZones(IN_ZONE_3);
+    const bound = { maxStalenessMs: 1_000 };
+    await get(bound);
+    stores.cutOff(3);
+    await stores.split(10, "m", 20, 1);
+    await stores.write(["x"], "1");
+    await time.advance(1_001);
+    stores.reconnect();
+    await time.advance(1_000);
+    await get(bound);
+    assert.equal((await get(bound, "x")).result, "1");
+  });
+});

@@ -9,8 +9,8 @@ import { isNearer, sharedLabels, type Distance, type Place } from "./nearest.js"
 import type { Carrier, Operation } from "./operation.js";
 import type { StoreConnection } from "./store-connection.js";
 
-/** A replica is waited for this long, or so many times as long as its store usually takes. */
-const PATIENCE = { leastMs: 250, ofUsual: 4 } as const;
+/** A replica is waited for this part of `attemptTimeoutMs`, or so many times as long as its store usually takes. */
+const PATIENCE = { ofAttempt: 1 / 4, ofUsual: 4 } as const;
 /** A replica that failed a read is passed over for so long: else every read would wait for it first. */
 const PASSED_OVER_MS = 5_000;
 
@@ -67,7 +67,7 @@ export class ReplicaReads {
 
 /** Whether a read has waited long enough for a replica. Half of the call's time is always left for the leader. */
 export function isOverdue(operation: Operation, replica: Carrier, now: number): boolean {
-  const usualMs = Math.max(PATIENCE.leastMs, PATIENCE.ofUsual * replica.usualMs);
+  const dueMs = Math.max(PATIENCE.ofAttempt * operation.attemptTimeoutMs, PATIENCE.ofUsual * replica.usualMs);
   const halfMs = (operation.deadlineMs - operation.sentAtMs) / 2;
-  return now - operation.sentAtMs >= Math.min(usualMs, operation.attemptTimeoutMs, halfMs);
+  return now - operation.sentAtMs >= Math.min(dueMs, operation.attemptTimeoutMs, halfMs);
 }

@@ -1,13 +1,22 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import type { ReadOptions } from "@rhea/client";
+import type { ReadOptions, RheaClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { checkLinearizable, createHistory, registerModel, type RegisterOp, type RegisterResult } from "@rhea/history";
 import { createRandom } from "@rhea/testkit";
 import { makeWorld } from "./testing/world.js";
 
 const KEYS = ["a", "h", "p", "x"];
-const PLACES = ["leader", "nearest", "any", "any"] as const;
+/** Each has a client of its own: one that has given up on a replica would keep the others away from it. */
+const READERS: readonly ReadOptions[] = [
+  { readFrom: "any" },
+  { readFrom: "any" },
+  { readFrom: "nearest" },
+  { readFrom: "any", maxStalenessMs: 400 },
+  { readFrom: "any", maxStalenessMs: 800 },
+  { readFrom: "nearest", maxStalenessMs: 300 },
+  { readFrom: "leader", maxStalenessMs: 100 },
+];
 
 /** Four stores, one with learners, under cuts, moves of leaders and splits. Each key has one writer, which counts up. */
 class Run {
@@ -30,7 +39,10 @@ class Run {
   async play(): Promise<void> {
     const { stores, time } = this.#world;
     const writers = KEYS.map((key) => this.#repeat(250, () => this.#write(key)));
-    const readers = [0, 1, 2, 3, 4, 5].map((i) => this.#repeat(120, () => this.#read(i % 2 === 0)));
+    const readers = READERS.map((options) => {
+      const client = this.#world.makeClient();
+      return this.#repeat(120, () => this.#read(client, options));
+    });
     const work = Promise.all([...writers, ...readers]);
     work.catch(() => undefined); // seen below
     const splits = [
@@ -77,16 +89,16 @@ class Run {
     times.push(time.nowMs);
   }
 
-  async #read(isBounded: boolean): Promise<void> {
-    const [key, readFrom] = [this.#random.pick(KEYS), this.#random.pick(PLACES)];
-    if (!isBounded) {
-      const id = this.history.invoke(readFrom, { kind: "get", key });
-      this.history.complete(id, await this.#get(key, { readFrom }));
+  async #read(client: RheaClient, options: ReadOptions): Promise<void> {
+    const key = this.#random.pick(KEYS);
+    const { maxStalenessMs } = options;
+    if (maxStalenessMs === undefined) {
+      const id = this.history.invoke("reader", { kind: "get", key });
+      this.history.complete(id, await this.#get(client, key, options));
       return;
     }
-    const maxStalenessMs = this.#random.pick([20, 100, 400, 1_500]);
     const calledMs = this.#world.time.nowMs;
-    const value = await this.#get(key, { readFrom, maxStalenessMs });
+    const value = await this.#get(client, key, options);
     const missedMs = this.#acknowledgedMs.get(key)?.[Number(value ?? -1) + 1] ?? Infinity;
     if (missedMs < calledMs) this.behind++;
     if (missedMs < calledMs - maxStalenessMs)
@@ -94,8 +106,7 @@ class Run {
   }
 
   /** Every read must succeed: a quorum is never away for long. */
-  async #get(key: string, options: ReadOptions): Promise<string | null> {
-    const { client } = this.#world;
+  async #get(client: RheaClient, key: string, options: ReadOptions): Promise<string | null> {
     const read = this.#random.pick([
       () => client.get(key, options),
       async () => (await client.multiGet(KEYS, options))[KEYS.indexOf(key)],

@@ -92,6 +92,14 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     test: ["sim/src/client/sender.test.ts", "finds the next leader soon"],
   },
   {
+    name: "freshFromTheAnswer",
+    file: "store/src/region/freshness.ts",
+    find: "Math.max(this.#asOfMs, beganMs)",
+    replace: "this.#clock.monotonicMs()",
+    breaks: "after a late answer of its leader, a replica serves reads that are older than their bound",
+    test: ["sim/src/client/replica-reads.test.ts", "counts from when the replica asked its leader"],
+  },
+  {
     name: "silentConnectionStays",
     file: "common/src/env-node/silence-watch.ts",
     find: "silent: 7",

@@ -64,8 +64,8 @@ export async function makeWorld(borders: readonly string[] = [], options: Partia
     return { cancel };
   };
   const environment = { net, clock: time.clock, scheduler: { ...time.scheduler, setTimer }, rng: createRandom(7) };
-  const client = createClient({ pd: [addressOf(PD)], ...options }, environment);
-  return { time, stores, front, sockets, timers, client };
+  const makeClient = () => createClient({ pd: [addressOf(PD)], ...options }, environment);
+  return { time, stores, front, sockets, timers, client: makeClient(), makeClient };
 }
 
 /** A world whose client has written "0" to "a", so it has a session, a route and a stream. */

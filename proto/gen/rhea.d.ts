@@ -230,6 +230,7 @@ export interface Read {
   keysOnly: boolean;
   stale: boolean;
   lockWait: LockWait | null;
+  maxStalenessMs: number;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -240,6 +241,7 @@ export interface ReadInit {
   readonly keysOnly?: boolean | undefined;
   readonly stale?: boolean | undefined;
   readonly lockWait?: LockWaitInit | null | undefined;
+  readonly maxStalenessMs?: number | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface KvOperation {

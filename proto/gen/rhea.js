@@ -355,6 +355,7 @@ function readRead(r) {
   let $keysOnly = false;
   let $stale = false;
   let $lockWait = null;
+  let $maxStalenessMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -366,12 +367,13 @@ function readRead(r) {
       case 48: $keysOnly = r.bool(); break;
       case 56: $stale = r.bool(); break;
       case 66: { const end = r.enter(); $lockWait = readLockWait(r); r.leave(end); break; }
+      case 72: $maxStalenessMs = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -380,6 +382,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($keysOnly != null && $keysOnly !== false) w.uint32(48).bool($keysOnly);
   if ($stale != null && $stale !== false) w.uint32(56).bool($stale);
   if ($lockWait != null) writeLockWait($lockWait, w.uint32(66).fork()).ldelim();
+  if ($maxStalenessMs != null && $maxStalenessMs !== 0) w.uint32(72).uint32($maxStalenessMs);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };

@@ -22,7 +22,8 @@ export type BatchOperation =
       readonly ttlMs?: number | undefined;
     }
   | { readonly type: "delete"; readonly key: Key }
-  | { readonly type: "getSequence"; readonly key: Key; readonly step?: number };
+  | { readonly type: "getSequence"; readonly key: Key; readonly step?: number }
+  | { readonly type: "getLatestSequence"; readonly key: Key };
 
 /** What an operation of a batch resolves to. */
 export type BatchValue = Buffer | boolean | number | Sequence | undefined;
@@ -40,8 +41,10 @@ export interface BatchCalls {
   ): Promise<PromiseSettledResult<BatchValue>[]>;
 }
 
+const READS: ReadonlySet<BatchOperation["type"]> = new Set(["get", "containsKey", "ttl", "getLatestSequence"]);
+
 function isRead(operation: BatchOperation): boolean {
-  return operation.type === "get" || operation.type === "containsKey" || operation.type === "ttl";
+  return READS.has(operation.type);
 }
 
 /** The operation with bytes of its own. */
@@ -99,6 +102,8 @@ function run(
       return calls.delete(operation.key, options).then(() => undefined);
     case "getSequence":
       return calls.getSequence(operation.key, operation.step, options);
+    case "getLatestSequence":
+      return calls.getLatestSequence(operation.key, options);
   }
 }
 

@@ -1,6 +1,7 @@
 /** One request to one region, from the call until its answer, over all its attempts. */
 import type { RheaError } from "@rhea/common";
 import type { KvResult, ReadInit } from "@rhea/proto";
+import type { ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import type { Session } from "./session.js";
 
@@ -64,6 +65,8 @@ export interface OperationInit {
   readonly isStale?: boolean;
   /** A read whose answer the store keeps back on purpose: how long it takes says nothing about the store. */
   readonly isParked?: boolean;
+  /** For reads: the replica to ask first; absent: the leader. */
+  readonly prefers?: ReadMode["prefers"];
   /** A call's state that {@link decode} needs. */
   readonly context?: unknown;
   /** Turns the answer into the call's result. Throwing rejects the call. */
@@ -119,6 +122,10 @@ export class Operation {
   hops = 0;
   /** Stores that failed since the last back-off or change of route. */
   tried: number[] | undefined = undefined;
+  /** Dropped once a preferred replica has failed it. */
+  prefers: ReadMode["prefers"];
+  /** Whether the present attempt is with a preferred replica that is not taken for the leader: what becomes of it says nothing about who leads. */
+  isAside = false;
   /** The store that another one named as the leader. */
   hint = 0;
   /** A store that was silent, and until when (monotonic ms) not even a hint leads back to it, unless it has said something after `avoidedSinceMs`. */
@@ -140,6 +147,7 @@ export class Operation {
     this.span = init.span;
     this.isStale = init.isStale ?? false;
     this.isParked = init.isParked ?? false;
+    this.prefers = init.prefers;
     this.context = init.context;
     this.decode = init.decode;
     this.resolve = init.resolve;

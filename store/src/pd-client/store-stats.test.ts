@@ -29,6 +29,18 @@ describe("what a store says that it holds", () => {
     assert.deepEqual(await look(), { peers: 0, isEmpty: true });
   });
 
+  it("reports no negative traffic when a replica has left", async () => {
+    const subject = await openBeside({ stores: [1, 2] });
+    const { env, engine, region, answers } = subject;
+    await put(subject, "a", "1");
+    const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data" });
+    await leave(subject);
+    answers.set(2, [region.descriptor]);
+    await env.time.advance(15_000);
+    const { keysWritten, bytesWritten } = await settled(env, measure());
+    assert.deepEqual([engine.region(REGION), keysWritten, bytesWritten], [undefined, 0, 0]);
+  });
+
   it("has a peer whose end is not on disk yet: its data are not among those that are kept", async () => {
     const { env, engine, look, goOn } = await leaving();
     const destroyGroup = engine.host.destroyGroup.bind(engine.host);

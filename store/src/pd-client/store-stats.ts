@@ -18,6 +18,8 @@ export function createStoreMeasure(options: {
     const space = await disk.space(dataDirectory);
     const host = engine.host.stats();
     const totals = engine.totals();
+    // A replica that leaves takes its counts out of the totals, and a negative number would arrive as nearly 2^64.
+    const growth = (name: keyof typeof totals): number => Math.max(0, totals[name] - last[name]);
     const intervalEnd = Math.floor(clock.wallMs());
     const stats: StoreStatsInit = {
       storeId: engine.storeId,
@@ -31,10 +33,10 @@ export function createStoreMeasure(options: {
       startTime,
       isBusy: engine.isBusy,
       usedSize: totals.approximateSize + engine.kept.bytes + engine.logStats().fileBytes,
-      bytesWritten: totals.bytesWritten - last.bytesWritten,
-      bytesRead: totals.bytesRead - last.bytesRead,
-      keysWritten: totals.keysWritten - last.keysWritten,
-      keysRead: totals.keysRead - last.keysRead,
+      bytesWritten: growth("bytesWritten"),
+      bytesRead: growth("bytesRead"),
+      keysWritten: growth("keysWritten"),
+      keysRead: growth("keysRead"),
       intervalStart,
       intervalEnd,
       faults: engine

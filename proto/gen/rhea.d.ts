@@ -1161,6 +1161,7 @@ export interface RegionHealth {
   reportedMsAgo: number;
   hasQuorum: boolean;
   fullyReplicated: boolean;
+  traffic: RegionTraffic | null;
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1171,8 +1172,24 @@ export interface RegionHealthInit {
   readonly reportedMsAgo?: number | undefined;
   readonly hasQuorum?: boolean | undefined;
   readonly fullyReplicated?: boolean | undefined;
+  readonly traffic?: RegionTrafficInit | null | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
+export interface RegionTraffic {
+  intervalMs: number;
+  keysWritten: number;
+  keysRead: number;
+  bytesWritten: number;
+  bytesRead: number;
+}
+export interface RegionTrafficInit {
+  readonly intervalMs?: number | undefined;
+  readonly keysWritten?: number | undefined;
+  readonly keysRead?: number | undefined;
+  readonly bytesWritten?: number | undefined;
+  readonly bytesRead?: number | undefined;
+}
+export declare const RegionTraffic: MessageCodec<RegionTraffic, RegionTrafficInit>;
 export interface GetStoresRequest {
   header: PdHeader | null;
   includeTombstones: boolean;

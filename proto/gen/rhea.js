@@ -2151,6 +2151,7 @@ function readRegionHealth(r) {
   let $reportedMsAgo = 0;
   let $hasQuorum = false;
   let $fullyReplicated = false;
+  let $traffic = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2164,12 +2165,13 @@ function readRegionHealth(r) {
       case 48: $reportedMsAgo = r.uint64(); break;
       case 56: $hasQuorum = r.bool(); break;
       case 64: $fullyReplicated = r.bool(); break;
+      case 74: { const end = r.enter(); $traffic = readRegionTraffic(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -2178,9 +2180,39 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($reportedMsAgo != null && $reportedMsAgo !== 0) w.uint32(48).uint64($reportedMsAgo);
   if ($hasQuorum != null && $hasQuorum !== false) w.uint32(56).bool($hasQuorum);
   if ($fullyReplicated != null && $fullyReplicated !== false) w.uint32(64).bool($fullyReplicated);
+  if ($traffic != null) writeRegionTraffic($traffic, w.uint32(74).fork()).ldelim();
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };
+
+function readRegionTraffic(r) {
+  let $intervalMs = 0;
+  let $keysWritten = 0;
+  let $keysRead = 0;
+  let $bytesWritten = 0;
+  let $bytesRead = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $intervalMs = r.uint64(); break;
+      case 16: $keysWritten = r.uint64(); break;
+      case 24: $keysRead = r.uint64(); break;
+      case 32: $bytesWritten = r.uint64(); break;
+      case 40: $bytesRead = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { intervalMs: $intervalMs, keysWritten: $keysWritten, keysRead: $keysRead, bytesWritten: $bytesWritten, bytesRead: $bytesRead };
+}
+function writeRegionTraffic({ intervalMs: $intervalMs, keysWritten: $keysWritten, keysRead: $keysRead, bytesWritten: $bytesWritten, bytesRead: $bytesRead }, w = new Writer()) {
+  if ($intervalMs != null && $intervalMs !== 0) w.uint32(8).uint64($intervalMs);
+  if ($keysWritten != null && $keysWritten !== 0) w.uint32(16).uint64($keysWritten);
+  if ($keysRead != null && $keysRead !== 0) w.uint32(24).uint64($keysRead);
+  if ($bytesWritten != null && $bytesWritten !== 0) w.uint32(32).uint64($bytesWritten);
+  if ($bytesRead != null && $bytesRead !== 0) w.uint32(40).uint64($bytesRead);
+  return w;
+}
+export const RegionTraffic = { encode: writeRegionTraffic, decode: (bytes) => readRegionTraffic(readerOf(bytes)) };
 
 function readGetStoresRequest(r) {
   let $header = null;

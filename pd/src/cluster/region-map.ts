@@ -25,6 +25,7 @@ export const UNREPORTED: RegionReportFields = {
   bytesRead: 0,
   keysWritten: 0,
   keysRead: 0,
+  intervalMs: 0,
   reportedAtMs: -1,
 };
 

@@ -37,6 +37,8 @@ export interface RegionView extends RegionDescriptor {
   readonly bytesRead: number;
   readonly keysWritten: number;
   readonly keysRead: number;
+  /** The time in which those four were counted; 0: not known. */
+  readonly intervalMs: number;
   /** Monotonic ms of the last report; -1: none since this PD leads. */
   readonly reportedAtMs: number;
   /** Monotonic ms since which the reports show a joint configuration; -1: none. */

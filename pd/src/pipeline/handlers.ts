@@ -129,6 +129,7 @@ function reportFields(stats: RegionStats, { storeId, nowMs }: RegionReport) {
     bytesRead: stats.bytesRead,
     keysWritten: stats.keysWritten,
     keysRead: stats.keysRead,
+    intervalMs: Math.max(0, stats.intervalEnd - stats.intervalStart), // the store's wall clock may step back
     reportedAtMs: nowMs,
   };
 }

@@ -18,6 +18,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
   const voters = votersOf(region);
   const live = voters.filter((peer) => !downPeerIds.includes(peer.peerId)).length;
   const { reportedAtMs, pendingPeerIds, approximateSize, approximateKeys } = region;
+  const { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead } = region;
   const isComplete = voters.length === view.settings.replicas && region.peers.every(isVoter);
   return {
     regionId: region.regionId,
@@ -28,6 +29,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     reportedMsAgo: reportedAtMs < 0 ? NEVER_MS : Math.max(0, Math.round(nowMs - reportedAtMs)),
     hasQuorum: live > voters.length / 2,
     fullyReplicated: isComplete && reportedAtMs >= 0 && downPeerIds.length === 0 && pendingPeerIds.length === 0,
+    traffic: keysWritten + keysRead === 0 ? null : { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead },
   };
 }
 

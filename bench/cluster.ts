@@ -7,10 +7,10 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { runLoad, type Operation } from "@rhea/cli/load";
 import { connect } from "@rhea/client/env-node";
 import { measure, withCluster, type Subject } from "./kv/subject.js";
 import { prepareWorkload } from "./kv/workload.js";
-import { runLoad, type Operation } from "./load.js";
 import { residentBytes } from "./processes.js";
 import { judge, row, say, sayMachine, wholeNumber, type Figure } from "./report.js";
 

@@ -1,12 +1,12 @@
 /** `npm run bench -- failover [--kills N]`: from SIGKILL of the leading store until the client can write again. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { runLoad, type Operation } from "@rhea/cli/load";
 import type { Admin } from "@rhea/client";
 import { until } from "../e2e/harness/process.js";
 import { median } from "./kv/results.js";
 import { withCluster, type LocalSubject } from "./kv/subject.js";
 import { prepareWorkload } from "./kv/workload.js";
-import { runLoad, type Operation } from "./load.js";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const PUTS_PER_SECOND = 100;
@@ -26,9 +26,9 @@ async function leaderName(admin: Admin): Promise<string | undefined> {
 async function killLeader({ client, cluster }: LocalSubject, put: Operation) {
   let [killedMs, answeredMs] = [Infinity, Infinity];
   const stop = new AbortController();
-  const call = async (): Promise<void> => {
+  const call = async (startMs: number): Promise<void> => {
     const isAfterKill = killedMs < Infinity;
-    await put.call();
+    await put.call(startMs);
     if (!isAfterKill) return;
     answeredMs = Math.min(answeredMs, performance.now());
     stop.abort();

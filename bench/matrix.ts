@@ -3,13 +3,13 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { runLoad, type Operation } from "@rhea/cli/load";
 import { renderChart } from "./kv/chart.js";
 import { probeMachine } from "./kv/machine.js";
 import { makeRegions } from "./kv/regions.js";
 import { renderTable, summarize } from "./kv/results.js";
 import { measure, storesMiB, withCluster, withTlsCluster, type Subject } from "./kv/subject.js";
 import { prepareWorkload } from "./kv/workload.js";
-import { runLoad, type Operation } from "./load.js";
 import { number, refuse, say, wholeNumber } from "./report.js";
 
 const { values: flags, positionals } = parseArgs({

@@ -1,8 +1,8 @@
 /** The process that benchmarks of raft fork: one raft host, told what to do by its parent. Not a command of its own. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Latencies } from "@rhea/cli/load";
 import { RheaError } from "@rhea/common";
 import type { CommittedEntry, RaftNode } from "@rhea/raft";
-import { Latencies } from "./latencies.js";
 import type { LoadAnswer, LoadRequest, MemberCalls, MemberMessage, MemberRequest } from "./raft/member-calls.js";
 import { openHost, type MemberHost } from "./raft/member-host.js";
 

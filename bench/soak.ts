@@ -1,8 +1,8 @@
 /** `npm run bench -- soak [--minutes N | --seconds N]`: memory and pauses under full put load. */
 import { parseArgs } from "node:util";
+import { runLoad } from "@rhea/cli/load";
 import { storesMiB, withCluster } from "./kv/subject.js";
 import { prepareWorkload } from "./kv/workload.js";
-import { runLoad } from "./load.js";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const OUTSTANDING = 256;

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
+import { runLoad, type Load, type Operation } from "@rhea/cli/load";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
-import { runLoad, type Load, type Operation } from "../load.js";
 import { residentBytes, withCpu } from "../processes.js";
 import { say } from "../report.js";
 

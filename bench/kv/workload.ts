@@ -1,12 +1,8 @@
 /** The keys, values and operations of every key-value benchmark. */
-import { randomBytes } from "node:crypto";
+import { createValues, type Operation } from "@rhea/cli/load";
 import type { RheaClient } from "@rhea/client";
-import type { Operation } from "../load.js";
 
 const WRITE_AT_ONCE = 256;
-/** Enough different values that LevelDB cannot compress a block. */
-const VALUES = 8192;
-const VALUE_STRIDE_BYTES = 128;
 
 const hex = (value: bigint): string => value.toString(16).padStart(16, "0");
 
@@ -29,17 +25,7 @@ export async function prepareWorkload(
 ): Promise<{ readonly put: Operation; readonly get: Operation }> {
   const names = Array.from({ length: keys }, (_, i) => prefix + keyOf(i));
   const anyKey = (): string => names[Math.floor(Math.random() * keys)] ?? "";
-  const pool = randomBytes(VALUES * VALUE_STRIDE_BYTES + valueBytes);
-  const values = Array.from({ length: VALUES }, (_, i) =>
-    pool.subarray(i * VALUE_STRIDE_BYTES).subarray(0, valueBytes),
-  );
-  let puts = 0;
-  const nextValue = (): Buffer => {
-    // The client copies a value before `put` returns, so it can be stamped and used again.
-    const value = values[++puts % VALUES] ?? pool;
-    if (valueBytes >= 4) value.writeUInt32LE(puts >>> 0);
-    return value;
-  };
+  const nextValue = createValues(valueBytes);
   for (let i = 0; i < keys; i += WRITE_AT_ONCE)
     await Promise.all(names.slice(i, i + WRITE_AT_ONCE).map((key) => client.put(key, nextValue())));
   return {

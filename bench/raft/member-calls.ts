@@ -1,5 +1,5 @@
 /** What a benchmark asks of a member: a process with one raft host. Requests and answers go over the channel that Node opens to a forked process. */
-import type { LoadResult } from "../load.js";
+import type { LoadResult } from "@rhea/cli/load";
 
 /** The store ids of the members. */
 export const STORES = [1, 2, 3];

@@ -25,4 +25,14 @@ export class Latencies {
     }
     return 0;
   }
+
+  /** Counts in bars, each twice as wide as the one before, from the first that has any to the last. */
+  histogram(): { readonly belowMs: number; readonly count: number }[] {
+    const bars = Array.from({ length: this.#buckets.length / BUCKETS_PER_DOUBLING }, (_, bar) => {
+      const buckets = this.#buckets.subarray(bar * BUCKETS_PER_DOUBLING, (bar + 1) * BUCKETS_PER_DOUBLING);
+      return { belowMs: SMALLEST_MS * 2 ** (bar + 1), count: buckets.reduce((sum, count) => sum + count, 0) };
+    });
+    const isUsed = ({ count }: { count: number }): boolean => count > 0;
+    return bars.slice(Math.max(0, bars.findIndex(isUsed)), bars.findLastIndex(isUsed) + 1);
+  }
 }

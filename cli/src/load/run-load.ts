@@ -1,9 +1,11 @@
 /** The load loop: closed (each answer starts the next call) or open (calls start on a schedule). */
+import { RheaError } from "@rhea/common";
 import { Latencies } from "./latencies.js";
 
 /** What is measured. */
 export interface Operation {
-  call(): Promise<unknown>;
+  /** `startMs`: when the call was due, by `performance.now()`. */
+  call(startMs: number): Promise<unknown>;
   /** Throws if the answer is wrong. Apart from `call`, to save a promise per operation. */
   check?(answer: unknown): void;
 }
@@ -39,19 +41,20 @@ export async function runLoad(load: Load, operation: Operation): Promise<LoadRes
   const idle: Slot[] = [];
   const beginMs = performance.now();
   const isClosed = "outstanding" in load;
-  let endMs = beginMs + load.seconds * 1000;
+  let endMs = load.signal?.aborted === true ? 0 : beginMs + load.seconds * 1000;
   let [lastAnswerMs, longestPauseMs, sent] = [beginMs, 0, 0];
   let timer: NodeJS.Timeout | undefined;
   load.signal?.addEventListener("abort", () => (endMs = 0));
   await new Promise<void>((resolve, reject) => {
     const fail = (cause: unknown): void => {
       endMs = 0;
-      reject(new Error(`an operation failed after ${latencies.count} had succeeded`, { cause }));
+      const { code, message } = RheaError.from(cause);
+      reject(new RheaError(code, `an operation failed after ${latencies.count} had succeeded: ${message}`, { cause }));
     };
     const send = (slot: Slot, startMs: number): void => {
       slot.startMs = startMs;
       sent++;
-      operation.call().then(slot.onAnswer, fail);
+      operation.call(startMs).then(slot.onAnswer, fail);
     };
     const newSlot = (): Slot => {
       const onAnswer = (answer: unknown): void => {

@@ -216,7 +216,7 @@ describe("a running cluster", function () {
       [["put", "k".repeat(4097), "x"], 2, /^error KEY_TOO_LARGE: /],
       [["put", "", "x"], 2, /^error KEY_TOO_LARGE: /],
       [["get", "nobody"], 1, /^error NOT_FOUND: /],
-      [["stores", "-o", "yaml"], 2, /Allowed choices are table, json/],
+      [["stores", "-o", "xml"], 2, /Allowed choices are table, json, yaml/],
     ] as const) {
       const ended = await ctl(args);
       assert.deepEqual([ended.code, ended.out], [code, ""]);

@@ -2,7 +2,9 @@
 import { createRequire } from "node:module";
 import { Command, CommanderError, Option } from "commander";
 import { ERROR_CODES, RheaError } from "@rhea/common";
+import { COMPLETE, renderCandidates } from "./completion/candidates.js";
 import type { CliEnvironment } from "./environment.js";
+import { OUTPUT_FORMATS, renderRecord, type OutputFormat } from "./output.js";
 
 export function createProgram(name: string, description: string): Command {
   const { version } = createRequire(import.meta.url)("../package.json") as { version: string };
@@ -10,21 +12,41 @@ export function createProgram(name: string, description: string): Command {
 }
 
 export function outputOption(): Option {
-  return new Option("-o, --output <format>", "output format").choices(["table", "json"]).default("table");
+  return new Option("-o, --output <format>", "output format").choices(OUTPUT_FORMATS).default("table");
 }
 
 function withChildren(command: Command): Command[] {
   return [command, ...command.commands.flatMap(withChildren)];
 }
 
-/** Prints an error as one line, and returns its exit code. */
-export function fail({ stderr }: CliEnvironment, error: RheaError): number {
-  stderr.write(`error ${error.code}: ${error.message.replace(/\s*\n\s*/g, "; ")}\n`);
-  return ERROR_CODES[error.code].exit;
+/** The format that a command line asks for. It is read apart from the rest, because a line that cannot be parsed gets its error in it too. */
+function formatIn(args: readonly string[]): OutputFormat {
+  let format: OutputFormat = "table";
+  for (const [at, word] of args.entries()) {
+    if (word === "--") break;
+    const value = word === "-o" || word === "--output" ? args[at + 1] : /^(?:-o|--output=)(.+)/.exec(word)?.[1];
+    format = OUTPUT_FORMATS.find((known) => known === value) ?? format;
+  }
+  return format;
+}
+
+/** Prints an error as one line, or as a record in the format that the command line `args` asks for. Returns its exit code. */
+export function fail({ stderr }: CliEnvironment, error: RheaError, args: readonly string[] = []): number {
+  const { code, retryable, details } = error;
+  const message = error.message.replace(/\s*\n\s*/g, "; ");
+  const exitCode = ERROR_CODES[code].exit;
+  const format = formatIn(args);
+  const record = { error: { code, message, exitCode, retryable, maybeApplied: details.maybeApplied } };
+  stderr.write(`${format === "table" ? `error ${code}: ${message}` : renderRecord(format, record)}\n`);
+  return exitCode;
 }
 
 /** Runs one command line (without the program's own name) and returns the exit code. Never throws. */
 export async function runProgram(program: Command, args: readonly string[], cli: CliEnvironment): Promise<number> {
+  if (args[0] === COMPLETE) {
+    cli.stdout.write(renderCandidates(program, args.slice(1)));
+    return 0;
+  }
   let help = "";
   for (const command of withChildren(program)) {
     command.exitOverride().configureOutput({
@@ -36,14 +58,17 @@ export async function runProgram(program: Command, args: readonly string[], cli:
     await program.parseAsync(args, { from: "user" });
     return 0;
   } catch (thrown) {
-    if (!(thrown instanceof CommanderError)) return fail(cli, RheaError.from(thrown));
+    if (!(thrown instanceof CommanderError)) return fail(cli, RheaError.from(thrown), args);
     if (thrown.exitCode === 0) return 0;
-    if (thrown.code === "commander.help") {
+    const isGroup = thrown.code === "commander.help";
+    if (isGroup && formatIn(args) === "table") {
       cli.stderr.write(help);
       return ERROR_CODES.INVALID_ARGUMENT.exit;
     }
     const advice = `see ${program.name().replace("-", " ")} --help`;
-    const what = thrown.message.replace(/^error: |\.$/g, "").replace("\n(Did", " (did");
-    return fail(cli, new RheaError("INVALID_ARGUMENT", `${what}: ${advice}`));
+    const what = isGroup
+      ? "a command is missing"
+      : thrown.message.replace(/^error: |\.$/g, "").replace("\n(Did", " (did");
+    return fail(cli, new RheaError("INVALID_ARGUMENT", `${what}: ${advice}`), args);
   }
 }

@@ -18,6 +18,15 @@ export interface Target {
   readonly timeoutMs: number;
 }
 
+/** A terminal that a command has taken over. */
+export interface Screen {
+  size(): { readonly columns: number; readonly rows: number };
+  /** Replaces all that is shown. */
+  draw(lines: readonly string[]): void;
+  /** Gives the terminal back as it was. */
+  close(): void;
+}
+
 export interface CliEnvironment {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
@@ -28,11 +37,18 @@ export interface CliEnvironment {
   readonly stderr: Writable;
   /** Whether progress may be drawn on stderr. */
   readonly isTerminal: boolean;
+  /** Takes the terminal over; `onQuit` is called when the user presses q. Absent: standard output is no terminal. */
+  readonly openScreen?: ((onQuit: () => void) => Screen) | undefined;
+  /** Calls `listener` on Ctrl-C or a request to end, instead of ending, until the returned function is called. Absent: nothing interrupts. */
+  onInterrupt?(listener: () => void): () => void;
   connect(target: Target): Promise<RheaClient>;
+  /** Makes a client with connections of its own, where `connect` lends the same one to all. */
+  connectAnother?(target: Target): Promise<RheaClient>;
   connectAdmin(target: Target): Promise<Admin>;
   /** Loads the commands that look into a stopped store's directory; absent: there are none here. */
   offline?(): Promise<typeof OfflineCommands>;
   /** Milliseconds of a clock that never goes back. */
   now(): number;
-  sleep(ms: number): Promise<void>;
+  /** Resolves early on `signal`. */
+  sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }

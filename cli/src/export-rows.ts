@@ -1,19 +1,29 @@
 /** The rows of a replica as JSON lines that `import` reads, whether a running store keeps them or a stopped one. */
-import type { Writable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { KeptRow } from "@rhea/client";
-import { jsonBytes, keyText, write } from "./output.js";
+import { startProgress, type Reporting } from "./notes.js";
+import { bytesText, jsonBytes, keyText, renderRecord, write } from "./output.js";
 
-/** Writes rows as JSON lines, and then says what was damaged. */
-export async function exportRows(stdout: Writable, slices: AsyncIterable<readonly KeptRow[]>): Promise<void> {
+/** Writes rows as JSON lines (or YAML, where asked for), and then says what was damaged. */
+export async function exportRows(context: Reporting, slices: AsyncIterable<readonly KeptRow[]>): Promise<void> {
   const damaged: string[] = [];
-  for await (const rows of slices) {
-    const lines = rows.flatMap((row) => {
-      const line = lineOf(row);
-      if (line === undefined) damaged.push(keyText(row.key));
-      return line === undefined ? [] : [`${JSON.stringify(line)}\n`];
-    });
-    await write(stdout, lines.join(""));
+  // On a terminal the rows would run into the progress line.
+  const progress = startProgress(context.cli.openScreen === undefined ? context : { ...context, progress: false });
+  let [count, bytes] = [0, 0];
+  try {
+    for await (const rows of slices) {
+      const lines = rows.flatMap((row) => {
+        const line = lineOf(row);
+        if (line === undefined) damaged.push(keyText(row.key));
+        return line === undefined ? [] : [`${renderRecord(context.output, line)}\n`];
+      });
+      await write(context.cli.stdout, lines.join(""));
+      count += lines.length;
+      for (const { key, value } of rows) bytes += key.length + (value?.length ?? 0);
+      progress.show(`${count} rows exported, ${bytesText(bytes)}`);
+    }
+  } finally {
+    progress.clear();
   }
   if (damaged.length === 0) return;
   throw new RheaError(

@@ -1,10 +1,16 @@
-/** What commands print: aligned tables for people, JSON for programs. */
+/** What commands print: aligned tables for people, JSON or YAML for programs. */
 import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
+import { createRequire } from "node:module";
 import type { Writable } from "node:stream";
+import type * as Yaml from "yaml";
 
-/** `-o`. */
-export type OutputFormat = "table" | "json";
+/** The values of `-o`. */
+export const OUTPUT_FORMATS = ["table", "json", "yaml"] as const;
+export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
+
+/** Loading it takes longer than most commands run, so only `-o yaml` does. */
+let yaml: typeof Yaml | undefined;
 
 /** Aligns columns; numbers to the right. The last column is not padded. */
 export function renderTable(headers: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
@@ -61,6 +67,32 @@ function escapeByte(byte: number): string {
 /** One JSON document per command. */
 export function renderJson(value: unknown): string {
   return JSON.stringify(value, undefined, 2) + "\n";
+}
+
+/** The data of {@link renderJson}. Strings are quoted and escaped so that YAML 1.1 reads them alike: to it, `no` is a boolean and U+2028 ends a line. */
+function renderYaml(value: unknown): string {
+  yaml ??= createRequire(import.meta.url)("yaml") as typeof Yaml;
+  const text = yaml.stringify(JSON.parse(JSON.stringify(value)), {
+    compat: "yaml-1.1",
+    defaultKeyType: "PLAIN",
+    defaultStringType: "QUOTE_DOUBLE",
+    doubleQuotedAsJSON: true,
+    lineWidth: 0,
+  });
+  return text.replace(
+    /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+/** A command's whole result for programs. */
+export function renderDocument(format: OutputFormat, value: unknown): string {
+  return format === "yaml" ? renderYaml(value) : renderJson(value);
+}
+
+/** One of many records for programs, without its last newline: a line of JSON, or a document of a YAML stream. */
+export function renderRecord(format: OutputFormat, value: unknown): string {
+  return format === "yaml" ? `---\n${renderYaml(value).slice(0, -1)}` : JSON.stringify(value);
 }
 
 /** Writes, waiting while the reader is slower. */

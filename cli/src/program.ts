@@ -1,5 +1,5 @@
 /** The commands of `rheactl` and their options. gRPC is loaded by `connect` of the environment, when a command needs it. */
-import type { Command } from "commander";
+import { Argument, Option, type Command } from "commander";
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import { findCluster } from "./cluster-file.js";
@@ -13,6 +13,7 @@ import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
 import { rebuild } from "./commands/rebuild.js";
 import { verify } from "./commands/verify.js";
+import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
 import type { OutputFormat } from "./output.js";
 
@@ -26,6 +27,7 @@ interface GlobalOptions {
   readonly keyFile?: string;
   readonly timeout: string;
   readonly output: OutputFormat;
+  readonly progress?: boolean;
 }
 
 /** Makes an action of a command, which gets the context, then its arguments, then its options. */
@@ -47,15 +49,23 @@ async function runCommand(
     timeoutMs,
   });
   const open: { client?: RheaClient; admin?: Admin } = {};
+  const others: RheaClient[] = [];
   try {
     await command({
       cli,
       output,
+      progress: options.progress,
       timeoutMs,
       client: async () => (open.client ??= await cli.connect(target())),
+      async anotherClient() {
+        const client = await (cli.connectAnother?.(target()) ?? cli.connect(target()));
+        others.push(client);
+        return client;
+      },
       admin: async () => (open.admin ??= await cli.connectAdmin(target())),
     });
   } finally {
+    for (const client of others) await client.close();
     await open.client?.close();
     open.admin?.close();
   }
@@ -72,6 +82,8 @@ function buildProgram(cli: CliEnvironment): Command {
     .option("--key-file <path>", "your private key; default: RHEA_KEY_FILE")
     .option("--timeout <ms>", "timeout of the command's calls", "10000")
     .addOption(outputOption())
+    .option("--progress", "report the progress of long work on standard error; default: on a terminal")
+    .option("--no-progress", "never report progress")
     .addHelpText("after", exitCodes());
 
   const run: Runner =
@@ -84,6 +96,7 @@ function buildProgram(cli: CliEnvironment): Command {
   addRepairCommands(program, run);
   addKeptCommands(program, run);
   addOfflineCommands(program, cli);
+  addToolCommands(program, run, cli);
   return program;
 }
 
@@ -188,7 +201,11 @@ function addChangeCommands(program: Command, run: Runner): void {
     .option("--peer <id>", "the peer, instead of a store")
     .option("--no-wait", "return once PD has accepted it")
     .action(run(removePeer));
-  program.command("drain <store>").description("move all regions off a store").action(run(drain));
+  program
+    .command("drain <store>")
+    .description("move all regions off a store")
+    .option("--wait", "return once the store is empty, however long that takes")
+    .action(run(drain));
   program.command("cancel-drain <store>").description("let a draining store keep its regions").action(run(cancelDrain));
   program
     .command("cancel-operation <id>")
@@ -241,7 +258,10 @@ function addOfflineCommands(program: Command, cli: CliEnvironment): void {
     if (cli.offline === undefined) throw new RheaError("INVALID_ARGUMENT", "there are no offline commands here");
     return cli.offline();
   };
-  const context = (isJson = false) => ({ ...cli, output: isJson ? "json" : program.opts<GlobalOptions>().output });
+  const context = (isJson = false) => {
+    const { output, progress } = program.opts<GlobalOptions>();
+    return { cli, progress, output: isJson ? "json" : output };
+  };
   const data = offline.command("data").description("the data of its replicas, and of former ones that it keeps");
   data
     .command("list <dir>")
@@ -281,6 +301,53 @@ function addOfflineCommands(program: Command, cli: CliEnvironment): void {
     );
 }
 
+/** A command whose code is loaded only when it runs, so that the others start no slower. */
+function lazy<Options>(load: () => Promise<(context: CommandContext, options: Options) => Promise<void>>) {
+  return async (context: CommandContext, options: Options) => (await load())(context, options);
+}
+
+function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): void {
+  const prefix = "work under a new prefix that begins with this one, for example one of your grants";
+  program
+    .command("top")
+    .description("watch the stores, the busiest regions and running operations; q quits")
+    .option("--once", "print one frame, as without a terminal")
+    .option("--interval <seconds>", "time between two looks", "2")
+    .option("--limit <n>", "maximum number of regions", "10")
+    .action(run(lazy(async () => (await import("./top/top.js")).top)));
+  program
+    .command("bench")
+    .description("measure throughput and latency on keys of its own, which it removes afterwards")
+    .option("--mix <shares>", "shares of put, get and scan", "put=50,get=50")
+    .addOption(
+      new Option("--distribution <name>", "how keys are chosen")
+        .choices(["uniform", "zipfian", "sequential"])
+        .default("uniform"),
+    )
+    .option("--keys <n>", "number of keys", "10000")
+    .option("--value-size <bytes>", "size of a value", "100")
+    .option("--scan-length <n>", "entries per scan", "100")
+    .option("--concurrency <n>", "calls at a time", "32")
+    .addOption(new Option("--rate <n>", "start this many calls a second, however many wait").conflicts("concurrency"))
+    .option("--duration <seconds>", "how long to measure", "10")
+    .option("--prefix <prefix>", prefix)
+    .action(run(lazy(async () => (await import("./bench/bench.js")).bench)));
+  program
+    .command("check")
+    .description(
+      "run random reads and writes on keys of its own and check that they are linearizable; exit code 6 if not, 4 if undecided",
+    )
+    .option("--duration <seconds>", "how long to work", "60")
+    .option("--clients <n>", "clients, each with its own connections", "5")
+    .option("--prefix <prefix>", prefix)
+    .action(run(lazy(async () => (await import("./check/check.js")).check)));
+  program
+    .command("completion")
+    .description("print a script that completes commands and options, for example: source <(rheactl completion bash)")
+    .addArgument(new Argument("<shell>").choices(Object.keys(COMPLETION_SCRIPTS)))
+    .action((shell: keyof typeof COMPLETION_SCRIPTS) => void cli.stdout.write(COMPLETION_SCRIPTS[shell]));
+}
+
 function exitCodes(): string {
   const byExit = new Map<number, string[]>();
   for (const [code, { exit }] of Object.entries(ERROR_CODES)) byExit.set(exit, [...(byExit.get(exit) ?? []), code]);
@@ -293,5 +360,5 @@ export async function runCli(args: readonly string[], cli: CliEnvironment): Prom
   // Node puts this character in the place of bytes that it cannot read: another key than was meant.
   if (!args.some((argument) => argument.includes("\u{fffd}"))) return runProgram(buildProgram(cli), args, cli);
   const advice = "give such keys and values in base64 (import --base64, put --base64)";
-  return fail(cli, new RheaError("INVALID_ARGUMENT", `an argument is not UTF-8 text: ${advice}`));
+  return fail(cli, new RheaError("INVALID_ARGUMENT", `an argument is not UTF-8 text: ${advice}`), args);
 }

@@ -23,7 +23,7 @@ function openKube({ namespace, ...choice }: KubeChoice): KubeAccess {
 }
 
 process.exitCode = await runPlugin(process.argv.slice(2), {
-  cli: processEnvironment(process.stdin.isTTY && process.stdout.isTTY),
+  cli: processEnvironment(process.stdin.isTTY && process.stdout.isTTY && process.stderr.isTTY),
   openKube,
   wallMs: () => Date.now(),
 });

@@ -1,8 +1,10 @@
 /** Commands that change regions and stores through PD: split, transfer-leader, add-peer, remove-peer, drain, ... */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";
+import { warn } from "../notes.js";
 import { OPERATION_HEADERS, operationJson, operationRow } from "./cluster.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
+import { waitUntilDrained } from "./drain-wait.js";
 import { storeIdOf } from "./which-store.js";
 
 const POLL_MS = 100;
@@ -36,7 +38,7 @@ async function change(context: CommandContext, request: OperationRequest, option
     throw new RheaError("OPERATION_REFUSED", `operation ${operationId} ended ${operation.state}: ${operation.message}`);
   }
   if (operation.state === "running" && options.wait !== false) {
-    cli.stderr.write(`operation ${operationId} is still running: see rheactl operations\n`);
+    warn(context, `operation ${operationId} is still running: see rheactl operations`);
   }
 }
 
@@ -105,10 +107,11 @@ async function printStore(context: CommandContext, info: StoreInfo): Promise<voi
   );
 }
 
-/** `drain STORE`: moves all regions off it; see `stores` for progress. */
-export async function drain(context: CommandContext, store: string): Promise<void> {
+/** `drain STORE`: moves all regions off it; `--wait` follows it to the end. */
+export async function drain(context: CommandContext, store: string, options: WaitOptions): Promise<void> {
   const storeId = await storeIdOf(context, store);
-  await printStore(context, await (await context.admin()).drainStore(storeId, { origin: "user" }));
+  const begun = await (await context.admin()).drainStore(storeId, { origin: "user" });
+  await printStore(context, options.wait === true ? await waitUntilDrained(context, storeId) : begun);
 }
 
 export async function cancelDrain(context: CommandContext, store: string): Promise<void> {

@@ -168,7 +168,8 @@ function peersText(region: NonNullable<RegionRoute["region"]>, health: RegionHea
     .join(" ");
 }
 
-function healthText(health: RegionHealth | undefined): string {
+/** A region's health in a word or two. */
+export function healthText(health: RegionHealth | undefined): string {
   if (health === undefined) return "unknown";
   if (!health.hasQuorum) return "no quorum";
   return health.fullyReplicated ? "healthy" : "under-replicated";

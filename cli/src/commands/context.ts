@@ -3,35 +3,39 @@ import { createInterface } from "node:readline";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { CliEnvironment } from "../environment.js";
-import { renderJson, renderTable, write, type OutputFormat } from "../output.js";
+import { renderDocument, renderTable, write, type OutputFormat } from "../output.js";
 
 export interface CommandContext {
   readonly cli: CliEnvironment;
   readonly output: OutputFormat;
+  /** `--progress` or `--no-progress`; absent: on a terminal. */
+  readonly progress?: boolean | undefined;
   readonly timeoutMs: number;
   /** Connects to the stores and PD; closed when the command ends. */
   client(): Promise<RheaClient>;
+  /** Connects a further client, which shares nothing with the others; closed when the command ends. */
+  anotherClient(): Promise<RheaClient>;
   /** Connects to PD alone; closed when the command ends. */
   admin(): Promise<Admin>;
 }
 
-/** Prints a result: the JSON value, or the text. */
+/** Prints a result: the value as JSON or YAML, or the text. */
 export async function printText(
   { cli, output }: Pick<CommandContext, "cli" | "output">,
   json: unknown,
   text: string | Uint8Array,
 ): Promise<void> {
-  await write(cli.stdout, output === "json" ? renderJson(json) : text);
+  await write(cli.stdout, output === "table" ? text : renderDocument(output, json));
 }
 
-/** Prints a result: the JSON value, or the table. */
+/** Prints a result: the value as JSON or YAML, or the table. */
 export async function print(
   context: CommandContext,
   json: unknown,
   headers: readonly string[],
   rows: readonly (readonly (string | number)[])[],
 ): Promise<void> {
-  const text = context.output === "json" ? renderJson(json) : renderTable(headers, rows);
+  const text = context.output === "table" ? renderTable(headers, rows) : renderDocument(context.output, json);
   await write(context.cli.stdout, text);
 }
 
@@ -47,6 +51,22 @@ export async function ask({ stderr, stdin }: CliEnvironment, question: string): 
   }
 }
 
+/** Runs work that Ctrl-C does not end but asks to stop, through `stop`. */
+export async function interruptible<T>(cli: CliEnvironment, work: (stop: AbortController) => Promise<T>): Promise<T> {
+  const stop = new AbortController();
+  const release = cli.onInterrupt?.(() => stop.abort());
+  try {
+    return await work(stop);
+  } finally {
+    release?.();
+  }
+}
+
+/** Whether an error comes from a fault that may pass, so that long work goes on after it. */
+export function mayPass({ code, retryable }: RheaError): boolean {
+  return retryable || code === "DEADLINE_EXCEEDED" || code === "SESSION_EXPIRED";
+}
+
 /** Reads a whole number of an argument. Throws INVALID_ARGUMENT. */
 export function wholeNumber(text: string, what: string, min = 1): number {
   const value = Number(text);
@@ -55,6 +75,13 @@ export function wholeNumber(text: string, what: string, min = 1): number {
     "INVALID_ARGUMENT",
     `${what}: ${JSON.stringify(text)} given, expected a whole number of at least ${min}`,
   );
+}
+
+/** As {@link wholeNumber}, with an upper bound. */
+export function numberWithin(text: string, what: string, min: number, max: number): number {
+  const value = wholeNumber(text, what, min);
+  if (value <= max) return value;
+  throw new RheaError("INVALID_ARGUMENT", `${what}: ${value} given, expected at most ${max}`);
 }
 
 /** As {@link wholeNumber}, for an option that may be absent. */

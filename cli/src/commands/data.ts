@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
-import { jsonBytes, keyText, write } from "../output.js";
+import { jsonBytes, keyText, renderRecord, write } from "../output.js";
 import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
 
 /** Options of commands that show or take bytes. */
@@ -136,9 +136,10 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
   });
   let lines: string[] = [];
   for await (const { key, value } of entries) {
-    if (context.output === "json") {
+    if (context.output !== "table") {
       const shown = jsonBytes("key", key, isBase64);
-      lines.push(JSON.stringify(isKeysOnly ? shown : { ...shown, ...jsonBytes("value", value, isBase64) }));
+      const record = isKeysOnly ? shown : { ...shown, ...jsonBytes("value", value, isBase64) };
+      lines.push(renderRecord(context.output, record));
     } else {
       const shown = isBase64 ? key.toString("base64") : keyText(key);
       lines.push(isKeysOnly ? shown : `${shown}\t${isBase64 ? value.toString("base64") : keyText(value)}`);

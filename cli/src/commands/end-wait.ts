@@ -1,5 +1,6 @@
 /** `end-wait STORE`: lets the regions of one store take part though nobody can say that its disk is the newest. Needs no PD where STORE is an address. */
 import { RheaError } from "@rhea/common";
+import { warn } from "../notes.js";
 import { ask, print, wholeNumber, type CommandContext } from "./context.js";
 import { storeAddressOf } from "./which-store.js";
 
@@ -15,10 +16,11 @@ export async function endWait(
   const { storeId, regions, missingStores } = await admin.storeWait(address);
   if (regions > 0) {
     const whom = missingStores.length === 0 ? "PD" : `stores ${missingStores.join(", ")}`;
-    cli.stderr.write(
+    warn(
+      context,
       `${regions} regions of store ${storeId} wait for ${whom} to confirm that its disk is current.\n` +
         "WARNING: if this disk was restored from a backup, a snapshot or a copy, ending the wait can lose acknowledged writes.\n" +
-        "If you can, start PD and those stores instead.\n",
+        "If you can, start PD and those stores instead.",
     );
     const typed = options.confirm ?? (await ask(cli, `Type the store's id (${storeId}) to end the wait: `));
     if (typed === undefined) {

@@ -6,12 +6,12 @@ import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";
+import { startProgress, type Progress } from "../notes.js";
 import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
 import type { BytesOptions } from "./data.js";
 
 /** Lines with errors that are shown one by one. */
 const MAX_SHOWN_ERRORS = 20;
-const PROGRESS_MS = 500;
 /** Length of the lines under way, and one more: stores take large writes one by one, and each deadline runs from the start. */
 const OPEN_LENGTH = 1 << 20;
 
@@ -67,7 +67,7 @@ class Import {
   imported = 0;
   failed = 0;
   firstError: RheaError | undefined;
-  readonly #context: CommandContext;
+  readonly #progress: Progress;
   readonly #client: RheaClient;
   readonly #isBase64: boolean;
   readonly #isIfAbsent: boolean;
@@ -75,28 +75,29 @@ class Import {
   #open = 0;
   #openLength = 0;
   #onRoom: (() => void) | undefined;
-  #shownAtMs: number;
 
   constructor(context: CommandContext, client: RheaClient, options: ImportOptions, concurrency: number) {
-    this.#context = context;
+    this.#progress = startProgress(context);
     this.#client = client;
     this.#isBase64 = options.base64 === true;
     this.#isIfAbsent = options.ifAbsent === true;
     this.#concurrency = concurrency;
-    this.#shownAtMs = context.cli.now();
   }
 
-  async run(input: Readable): Promise<void> {
+  run(input: Readable): Promise<void> {
+    return this.#writeAll(input).finally(() => this.#progress.clear());
+  }
+
+  async #writeAll(input: Readable): Promise<void> {
     let lineNumber = 0;
     for await (const line of linesOf(input)) {
       lineNumber++;
       if (line.trim() === "") continue;
       this.#start(line, lineNumber);
       while (this.#open >= this.#concurrency || this.#openLength > OPEN_LENGTH) await this.#room();
-      this.#showProgress();
+      this.#progress.show(`${this.imported} imported, ${this.failed} failed`);
     }
     while (this.#open > 0) await this.#room();
-    if (this.#context.cli.isTerminal) this.#context.cli.stderr.write("\r\x1b[K");
   }
 
   #start(line: string, lineNumber: number): void {
@@ -150,15 +151,7 @@ class Import {
     this.failed++;
     this.firstError ??= error;
     if (this.failed > MAX_SHOWN_ERRORS) return;
-    this.#context.cli.stderr.write(`line ${lineNumber}: ${error.code}: ${error.message}\n`);
-  }
-
-  #showProgress(): void {
-    const { cli } = this.#context;
-    const now = cli.now();
-    if (!cli.isTerminal || now - this.#shownAtMs < PROGRESS_MS) return;
-    this.#shownAtMs = now;
-    cli.stderr.write(`\r${this.imported} imported, ${this.failed} failed\x1b[K`);
+    this.#progress.warn(`line ${lineNumber}: ${error.code}: ${error.message}`, { line: lineNumber, code: error.code });
   }
 }
 

@@ -2,8 +2,9 @@
 import { RheaError } from "@rhea/common";
 import type { KeptRange, StoreKept } from "@rhea/client";
 import { exportRows } from "../export-rows.js";
+import { warn } from "../notes.js";
 import { bytesText, durationText, jsonBytes, keyText } from "../output.js";
-import { print, wholeNumber, type CommandContext } from "./context.js";
+import { print, printText, wholeNumber, type CommandContext } from "./context.js";
 import { storeAddressOf } from "./which-store.js";
 
 const HOUR_MS = 3_600_000;
@@ -38,7 +39,7 @@ export async function keptList(context: CommandContext, store: string | undefine
       const error = RheaError.from(thrown);
       if (store !== undefined) throw error;
       firstError ??= error;
-      context.cli.stderr.write(`store ${name}: ${error.code}: ${error.message}\n`);
+      warn(context, `store ${name}: ${error.code}: ${error.message}`, { store: name, code: error.code });
     }
   }
   const rows = found.map(({ store: name, kept }) => [
@@ -82,13 +83,15 @@ export async function keptKeep(
 ): Promise<void> {
   const ms = options.hours === undefined ? undefined : wholeNumber(options.hours, "--hours") * HOUR_MS;
   await withStore(context, store, (kept) => kept.keep(wholeNumber(id, "ID"), ms));
+  await printText(context, { store, id: Number(id), leftMs: ms ?? null }, "");
 }
 
 export async function keptDrop(context: CommandContext, store: string, id: string): Promise<void> {
   await withStore(context, store, (kept) => kept.drop(wholeNumber(id, "ID")));
+  await printText(context, { store, id: Number(id), dropped: true }, "");
 }
 
 /** `kept export STORE ID`: JSON lines that `import` reads. Rejects with CORRUPTION, after all that is good, where rows are damaged. */
 export async function keptExport(context: CommandContext, store: string, id: string): Promise<void> {
-  await withStore(context, store, (kept) => exportRows(context.cli.stdout, kept.rows(wholeNumber(id, "ID"))));
+  await withStore(context, store, (kept) => exportRows(context, kept.rows(wholeNumber(id, "ID"))));
 }

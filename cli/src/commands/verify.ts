@@ -1,6 +1,7 @@
 /** `verify`: has the replicas of regions compared with each other. */
 import { RheaError } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
+import { startProgress } from "../notes.js";
 import { bytesText } from "../output.js";
 import { print, wholeNumber, type CommandContext } from "./context.js";
 
@@ -44,17 +45,18 @@ async function listRegions(admin: Admin): Promise<number[]> {
   return regionIds;
 }
 
-async function compareAll({ cli }: CommandContext, admin: Admin, regionIds: readonly number[]): Promise<Finding[]> {
+async function compareAll(context: CommandContext, admin: Admin, regionIds: readonly number[]): Promise<Finding[]> {
   const findings = new Map<number, Finding>();
+  const progress = startProgress(context);
   const waiting = [...regionIds];
   const work = async (): Promise<void> => {
     for (let regionId = waiting.shift(); regionId !== undefined; regionId = waiting.shift()) {
       findings.set(regionId, await compare(admin, regionId));
-      if (cli.isTerminal) cli.stderr.write(`\r${findings.size} of ${regionIds.length} regions compared\x1b[K`);
+      progress.show(`${findings.size} of ${regionIds.length} regions compared`);
     }
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
-  if (cli.isTerminal) cli.stderr.write("\r\x1b[K");
+  progress.clear();
   return regionIds.flatMap((regionId) => findings.get(regionId) ?? []);
 }
 

@@ -1,7 +1,7 @@
 /** Commands that ask the operator for something: drain, undo, restart. They change what is wanted; the operator does it. */
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "@rhea/operator/kube";
-import { write } from "../output.js";
+import { printText } from "../commands/context.js";
 import { findRheaCluster, findRheaStore } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
 
@@ -11,8 +11,9 @@ const RESTARTED_AT = "rheakv.io/restarted-at";
 /** `drain NAME STORE`: empties a store and puts another in its place. */
 export async function drainStore(context: PluginContext, name: string, storeName: string): Promise<void> {
   await setDrain(context, name, storeName, true);
-  await write(
-    context.cli.stdout,
+  await printText(
+    context,
+    { cluster: name, store: storeName, drain: true },
     `${storeName} is being drained and replaced; kubectl rhea status ${name} shows progress, kubectl rhea undo ${name} ${storeName} cancels it\n`,
   );
 }
@@ -21,8 +22,9 @@ export async function drainStore(context: PluginContext, name: string, storeName
 export async function undoDrain(context: PluginContext, name: string, storeName: string): Promise<void> {
   const store = await setDrain(context, name, storeName, false);
   const wasAsked = store.spec.drain === true;
-  await write(
-    context.cli.stdout,
+  await printText(
+    context,
+    { cluster: name, store: storeName, drain: false, changed: wasAsked },
     wasAsked
       ? `${storeName} stays; a store that was added in its place is drained again\n`
       : `${storeName} was not being drained by a user: to cancel a scale-in, raise spec.stores.replicas\n`,
@@ -39,7 +41,8 @@ async function setDrain({ kube }: PluginContext, name: string, storeName: string
 }
 
 /** `restart NAME`: restarts PD and the stores one by one, leaders first moved away. */
-export async function restartAll({ kube, cli, wallMs }: PluginContext, name: string): Promise<void> {
+export async function restartAll(context: PluginContext, name: string): Promise<void> {
+  const { kube, wallMs } = context;
   const { namespace, object } = await findRheaCluster(kube, name);
   if (object.spec.mode === "Paused") {
     throw new RheaError("OPERATION_REFUSED", `cluster ${name}: spec.mode is Paused: set it to Reconcile first`);
@@ -50,8 +53,9 @@ export async function restartAll({ kube, cli, wallMs }: PluginContext, name: str
     { namespace, name },
     { metadata: { annotations: { [RESTARTED_AT]: at } } },
   );
-  await write(
-    cli.stdout,
+  await printText(
+    context,
+    { cluster: name, restartedAt: at },
     `${name}: its pods are restarted one by one; kubectl rhea plan ${name} shows the next step\n`,
   );
 }

@@ -6,6 +6,7 @@ import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import { RESOURCES } from "@rhea/operator/kube";
 import type { CliEnvironment, Target } from "../environment.js";
+import { warn } from "../notes.js";
 import { runCli } from "../program.js";
 import { findRheaCluster, listPods, type FoundCluster, type KubeAccess } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
@@ -29,7 +30,7 @@ export async function connectCluster(context: PluginContext, name: string): Prom
   const tls = await clientCertificate(kube, cluster);
   const tunnel = openTunnel(
     (pod, port, socket) => kube.forward(pod, port, socket),
-    (address, error) => cli.stderr.write(`tunnel to ${address}: ${RheaError.from(error).message}\n`),
+    (address, error) => warn(context, `tunnel to ${address}: ${RheaError.from(error).message}`),
   );
   const target: Target = {
     pd,
@@ -42,8 +43,13 @@ export async function connectCluster(context: PluginContext, name: string): Prom
   const kept = keepConnections(cli, target);
   const flags = ["--pd", pd.join(","), "--timeout", String(context.timeoutMs)];
   if (target.clusterId !== undefined) flags.push("--cluster-id", String(target.clusterId));
-  if (context.output === "json") flags.push("-o", "json");
-  const tunnelled = { ...cli, connect: () => kept.client(), connectAdmin: () => kept.admin() };
+  flags.push("-o", context.output);
+  const tunnelled = {
+    ...cli,
+    connect: () => kept.client(),
+    connectAnother: () => cli.connect(target),
+    connectAdmin: () => kept.admin(),
+  };
   return {
     run: (args) => runCli([...flags, ...args], tunnelled),
     async close() {

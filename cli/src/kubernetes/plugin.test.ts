@@ -243,6 +243,23 @@ describe("kubectl rhea", () => {
     assert.equal(targets.length, 1);
   });
 
+  it("prints every result and error as JSON when -o comes before or after the command", async () => {
+    const commands = ["status", "plan", "explain", "restart", "recover", "report"].map((command) => [command, "demo"]);
+    for (const args of [...commands, ["drain", "demo", "demo-store-0"], ["undo", "demo", "demo-store-0"]]) {
+      const { out } = await plugin(["-o", "json", ...args]);
+      assert.equal(typeof JSON.parse(out), "object");
+      assert.equal((await plugin([...args, "-o", "json"])).out, out);
+    }
+    for (const name of ["demo", "other"])
+      assert.match((await plugin(["get", name, "nope", "-o", "json"])).err, /^\{"error":\{"code":"NOT_FOUND"/);
+    assert.equal((await plugin(["-o", "yaml", "put", "demo", "a", "1"])).out, 'key: "a"\nbytes: 1\n');
+  });
+
+  it("gives each client of check a connection of its own", async () => {
+    await plugin(["check", "demo", "--clients", "3"]);
+    assert.equal(targets.length, 3);
+  });
+
   it("says that nothing needs recovery while every region has a quorum", async () => {
     assert.match((await plugin(["recover", "demo"])).out, /every region has a quorum \(1 in total\)/);
   });

@@ -24,6 +24,9 @@ const PASSED_ON: Readonly<Record<string, string>> = {
   operations: "list running operations",
   pd: "manage the placement driver: pd NAME rebuild after it has lost all its data",
   verify: "compare the replicas of regions: verify NAME [REGION...]",
+  top: "watch the stores, the busiest regions and running operations",
+  bench: "measure throughput and latency, through the port-forward",
+  check: "check that random reads and writes are linearizable",
   ctl: "run any other rheactl command: ctl NAME COMMAND ...",
 };
 
@@ -65,7 +68,13 @@ function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => v
         kube.close();
       }
     };
-  const command = (usage: string, description: string) => program.command(usage).description(description);
+  // As with kubectl, -o may also follow the command.
+  const command = (usage: string, description: string) =>
+    program
+      .command(usage)
+      .description(description)
+      .addOption(outputOption())
+      .on("option:output", (format: string) => program.setOptionValue("output", format));
 
   command("status <name>", "show conditions, members, stores and blocked actions").action(run(showStatus));
   command("plan <name>", "show the operator's next actions, why they are safe and how to undo them").action(

@@ -1,13 +1,18 @@
 /** `recover NAME`: what is lost when a quorum is gone for good, and what can still come back. It changes nothing. */
 import type { StoreStatus } from "@rhea/operator";
-import { write } from "../output.js";
+import { renderDocument, write } from "../output.js";
 import { findRheaCluster } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
 
 /** Prints the regions without a quorum and the stores whose return would give it back. */
-export async function previewRecovery({ kube, cli }: PluginContext, name: string): Promise<void> {
+export async function previewRecovery({ kube, cli, output }: PluginContext, name: string): Promise<void> {
   const { status } = await findRheaCluster(kube, name);
   const { regions, stores = [] } = status;
+  const missing = stores.filter(({ ready }) => !ready);
+  if (output !== "table") {
+    await write(cli.stdout, renderDocument(output, { regions: regions ?? null, missingStores: missing }));
+    return;
+  }
   if (regions === undefined) {
     await write(
       cli.stdout,
@@ -23,7 +28,7 @@ export async function previewRecovery({ kube, cli }: PluginContext, name: string
     return;
   }
   await write(cli.stdout, `${name}: ${regions.noQuorum} of ${regions.total} regions have no quorum and cannot write\n`);
-  for (const store of stores.filter(({ ready }) => !ready)) await write(cli.stdout, `${describe(store)}\n`);
+  for (const store of missing) await write(cli.stdout, `${describe(store)}\n`);
   await write(
     cli.stdout,
     "bring back one of these with its volume and the regions serve again without loss; a quorum that is lost for good cannot be forced by this version\n",

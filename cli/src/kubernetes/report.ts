@@ -3,7 +3,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
-import { renderJson, write } from "../output.js";
+import { printText } from "../commands/context.js";
+import { warn } from "../notes.js";
+import { renderJson } from "../output.js";
 import { findRheaCluster, listPods, listRheaStores } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
 
@@ -11,7 +13,7 @@ const LOG_LINES = 2_000;
 
 /** Writes the report into a directory, by default `rhea-report-NAME-TIME` where the command runs. */
 export async function writeReport(
-  { kube, cli, wallMs }: PluginContext,
+  { kube, cli, output, wallMs }: PluginContext,
   name: string,
   { directory }: { readonly directory?: string },
 ): Promise<void> {
@@ -62,6 +64,6 @@ export async function writeReport(
     }
   }
   if (missing.length > 0) save("missing.txt", `${missing.join("\n")}\n`);
-  await write(cli.stdout, `${root}\n`);
-  for (const line of missing) cli.stderr.write(`not in the report: ${line}\n`);
+  await printText({ cli, output }, { directory: root, missing }, `${root}\n`);
+  for (const line of missing) warn({ cli, output }, `not in the report: ${line}`);
 }

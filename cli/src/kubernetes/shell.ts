@@ -8,7 +8,7 @@ import type { PluginContext } from "./context.js";
 /** Runs until `exit`, Ctrl-D, or the end of the input. Returns the last command's exit code where nobody types. */
 export async function runShell(context: PluginContext, name: string): Promise<number> {
   const { cli } = context;
-  const connection = await connectCluster(context, name);
+  const connection = await connectCluster({ ...context, cli: { ...cli, onInterrupt } }, name);
   const lines = createInterface({
     input: cli.stdin,
     output: cli.stdout,
@@ -31,6 +31,16 @@ export async function runShell(context: PluginContext, name: string): Promise<nu
     await connection.close();
   }
   return cli.isTerminal ? 0 : code;
+
+  /** The prompt reads the keys, so Ctrl-C reaches it and not the process. */
+  function onInterrupt(listener: () => void): () => void {
+    const release = cli.onInterrupt?.(listener);
+    lines.on("SIGINT", listener);
+    return () => {
+      lines.off("SIGINT", listener);
+      release?.();
+    };
+  }
 
   async function runLine(words: string): Promise<number> {
     try {

@@ -2,7 +2,7 @@
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
-import { durationText, renderJson, renderTable, write } from "../output.js";
+import { durationText, renderDocument, renderTable, write } from "../output.js";
 import {
   findRheaCluster,
   findRheaStore,
@@ -17,8 +17,8 @@ import type { PluginContext } from "./context.js";
 export async function showStatus({ kube, cli, output, wallMs }: PluginContext, name: string): Promise<void> {
   const cluster = await findRheaCluster(kube, name);
   const stores = await listRheaStores(kube, cluster);
-  if (output === "json") {
-    await write(cli.stdout, renderJson({ status: cluster.status, stores }));
+  if (output !== "table") {
+    await write(cli.stdout, renderDocument(output, { status: cluster.status, stores }));
     return;
   }
   await write(cli.stdout, `${headline(cluster, wallMs)}\n\n`);
@@ -54,31 +54,37 @@ export async function showPlan(context: PluginContext, name: string): Promise<vo
 
 /** `explain NAME [STORE]`: why the cluster, or a store, is as it is: its conditions, its pod and the last events about it. */
 export async function explain(context: PluginContext, name: string, storeName: string | undefined): Promise<void> {
-  const { kube, cli, wallMs } = context;
+  const { kube, wallMs } = context;
   const cluster = await findRheaCluster(kube, name);
   const store = storeName === undefined ? undefined : await findRheaStore(kube, cluster, storeName);
   const pods = await listPods(kube, cluster);
   const names = storeName === undefined ? [name, ...pods.map(podName)] : [storeName];
   const { blocked = [], conditions = [], stores = [], plan = [] } = cluster.status;
-  if (store === undefined) {
-    for (const { type, status, message } of conditions) {
-      if ((status === "True") === (type === "Stalled" || type === "Blocked"))
-        await write(cli.stdout, `${type}=${status}: ${message}\n`);
-    }
-  } else {
-    await write(cli.stdout, `${explainStore(store, stores)}\n`);
-    const pod = pods.find((candidate) => podName(candidate) === storeName);
-    await write(cli.stdout, `${describePod(storeName ?? "", pod)}\n`);
-  }
-  const about = storeName === undefined ? blocked : blocked.filter(({ object }) => object === storeName);
-  for (const { object, reason, since } of about) {
-    await write(cli.stdout, `blocked: ${object}: ${reason} (for ${sinceText(since, wallMs)})\n`);
-  }
-  for (const { action, reason } of plan) {
-    if (storeName === undefined || action.includes(storeName)) await write(cli.stdout, `next: ${action}: ${reason}\n`);
-  }
+  const findings =
+    store === undefined
+      ? conditions
+          .filter(({ type, status }) => (status === "True") === (type === "Stalled" || type === "Blocked"))
+          .map(({ type, status, message }) => `${type}=${status}: ${message}`)
+      : [
+          explainStore(store, stores),
+          describePod(
+            storeName ?? "",
+            pods.find((pod) => podName(pod) === storeName),
+          ),
+        ];
+  const held = blocked.filter(({ object }) => storeName === undefined || object === storeName);
+  const next = plan.filter(({ action }) => storeName === undefined || action.includes(storeName));
   const events = await recentEvents(kube, names);
-  if (events.length > 0) await write(cli.stdout, `\n${events.join("\n")}\n`);
+  const lines = [
+    ...findings,
+    ...held.map(({ object, reason, since }) => `blocked: ${object}: ${reason} (for ${sinceText(since, wallMs)})`),
+    ...next.map(({ action, reason }) => `next: ${action}: ${reason}`),
+    ...(events.length === 0 ? [] : [""]),
+    ...events.map(
+      ({ time, type, object, reason, note }) => `${time.slice(0, 19)}  ${type}  ${object}  ${reason}: ${note}`,
+    ),
+  ];
+  await printText(context, { findings, blocked: held, plan: next, events }, lines.map((line) => `${line}\n`).join(""));
 }
 
 function explainStore({ metadata, spec }: RheaStore, stores: readonly StoreStatus[]): string {
@@ -105,7 +111,7 @@ function describePod(name: string, pod: Pod | undefined): string {
   return `pod ${name}: ${phase} on ${node}${waiting.trimEnd()}${ended}${held?.message === undefined ? "" : `, ${held.message}`}`;
 }
 
-async function recentEvents({ client, namespace }: KubeAccess, names: readonly string[]): Promise<readonly string[]> {
+async function recentEvents({ client, namespace }: KubeAccess, names: readonly string[]) {
   const { items } = await client.list(RESOURCES.events, { namespace });
   // Events of older components have no eventTime, those of newer ones no timestamp of their own.
   const timeOf = ({ series, deprecatedLastTimestamp, eventTime, metadata }: (typeof items)[number]) =>
@@ -114,10 +120,10 @@ async function recentEvents({ client, namespace }: KubeAccess, names: readonly s
     .filter(({ regarding }) => names.includes(regarding?.name ?? ""))
     .toSorted((a, b) => timeOf(a).localeCompare(timeOf(b)))
     .slice(-15)
-    .map(
-      (event) =>
-        `${timeOf(event).slice(0, 19)}  ${event.type ?? ""}  ${event.regarding?.name ?? ""}  ${event.reason ?? ""}: ${event.note ?? ""}`,
-    );
+    .map((event) => {
+      const { type = "", regarding, reason = "", note = "" } = event;
+      return { time: timeOf(event), type, object: regarding?.name ?? "", reason, note };
+    });
 }
 
 function headline({ name, namespace, object, status }: FoundCluster, wallMs: () => number): string {

@@ -4,18 +4,18 @@ import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog } from "@rhea/raft/offline";
 import { withStoppedData, type StoppedReplica } from "@rhea/store/offline";
 import { exportRows } from "../export-rows.js";
-import { bytesText, keyText, renderTable, write } from "../output.js";
-import type { OfflineContext } from "./log-commands.js";
+import { warn, type Reporting } from "../notes.js";
+import { bytesText, keyText, renderRecord, renderTable, write } from "../output.js";
 
 /**
  * `offline data list DIR`: the replicas whose data a stopped store has, and what it keeps of former ones.
  * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION.
  */
-export async function dataList(context: OfflineContext, directory: string): Promise<void> {
+export async function dataList(context: Reporting, directory: string): Promise<void> {
   await withStoppedData(directory, async (replicas) => {
-    if (context.output === "json") {
+    if (context.output !== "table") {
       const json = replicas.map(({ descriptor, rows: _rows, ...rest }) => ({ ...rest, ...descriptor }));
-      await write(context.stdout, `${JSON.stringify(json)}\n`);
+      await write(context.cli.stdout, `${renderRecord(context.output, json)}\n`);
       return;
     }
     const rows = replicas.map(({ kind, id, peerId, descriptor, appliedIndex, bytes }) => [
@@ -30,7 +30,7 @@ export async function dataList(context: OfflineContext, directory: string): Prom
       ...[`${descriptor.epoch.confVer}.${descriptor.epoch.version}`, appliedIndex, bytesText(bytes)],
     ]);
     const headers = ["KIND", "ID", "REGION", "PEER", "START", "END", "EPOCH", "APPLIED", "ESTIMATED SIZE"];
-    await write(context.stdout, renderTable(headers, rows));
+    await write(context.cli.stdout, renderTable(headers, rows));
   });
 }
 
@@ -38,7 +38,7 @@ export async function dataList(context: OfflineContext, directory: string): Prom
  * `offline data export DIR KIND ID`: the rows of one replica as JSON lines that `import` reads.
  * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION.
  */
-export async function dataExport(context: OfflineContext, directory: string, kind: string, id: number): Promise<void> {
+export async function dataExport(context: Reporting, directory: string, kind: string, id: number): Promise<void> {
   await withStoppedData(directory, async (replicas) => {
     const replica = replicas.find((one) => one.kind === kind && one.id === id);
     if (replica === undefined) {
@@ -46,11 +46,11 @@ export async function dataExport(context: OfflineContext, directory: string, kin
     }
     if (!replica.isWhole) {
       const advice = "rows may be missing or old; prefer the copy of another store";
-      context.stderr.write(`${kind} ${id}: the key-value engine has lost writes: ${advice}\n`);
+      warn(context, `${kind} ${id}: the key-value engine has lost writes: ${advice}`);
     }
     const lack = replica.kind === "region" ? await whatLacks(directory, replica) : undefined;
-    if (lack !== undefined) context.stderr.write(`region ${id}: ${lack}\n`);
-    await exportRows(context.stdout, wireRows(replica));
+    if (lack !== undefined) warn(context, `region ${id}: ${lack}`);
+    await exportRows(context, wireRows(replica));
   });
 }
 

@@ -1,17 +1,10 @@
 /** `rheactl offline log verify` and `dump`. */
-import type { Writable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog, readLog, type LogInspection, type ReadItem, type ReadRecord } from "@rhea/raft/offline";
-import { bytesText, renderTable, write, type OutputFormat } from "../output.js";
+import type { Reporting } from "../notes.js";
+import { bytesText, renderRecord, renderTable, write } from "../output.js";
 import { withStoppedLog, type StoppedLog } from "./stopped-log.js";
-
-/** What these commands print to, and how. */
-export interface OfflineContext {
-  readonly stdout: Writable;
-  readonly stderr: Writable;
-  readonly output: OutputFormat;
-}
 
 /** Options of both. */
 export interface LogOptions {
@@ -34,7 +27,7 @@ interface SegmentCount {
  * `offline log verify DIR`: what stands in each segment, and what an open would do with it.
  * @throws RheaError CORRUPTION when an open would refuse the store or a group; LOCKED, NOT_FOUND.
  */
-export async function logVerify(context: OfflineContext, directory: string, options: LogOptions): Promise<void> {
+export async function logVerify(context: Reporting, directory: string, options: LogOptions): Promise<void> {
   await withStoppedLog(directory, options.logDir, async (log) => {
     const segments = await countSegments(log.directory);
     const inspection = await inspectLog(nodeDisk, log.directory);
@@ -42,7 +35,7 @@ export async function logVerify(context: OfflineContext, directory: string, opti
     const condemned = groups.flatMap(({ groupId, lifecycle }) =>
       lifecycle.state === "condemned" ? [{ groupId, peerId: lifecycle.peerId, reason: lifecycle.reason }] : [],
     );
-    if (context.output === "json") {
+    if (context.output !== "table") {
       const json = {
         directory: log.directory,
         segments: segments.map(({ groups: each, ...rest }) => ({ ...rest, groups: each.size })),
@@ -52,8 +45,8 @@ export async function logVerify(context: OfflineContext, directory: string, opti
         condemned,
         refusal: refusal === undefined ? null : { code: refusal.code, message: refusal.message, ...refusal.details },
       };
-      await write(context.stdout, `${JSON.stringify(json)}\n`);
-    } else await write(context.stdout, verdictText(log, segments, inspection));
+      await write(context.cli.stdout, `${renderRecord(context.output, json)}\n`);
+    } else await write(context.cli.stdout, verdictText(log, segments, inspection));
     if (refusal !== undefined) throw refusal;
     if (condemned.length > 0) {
       const list = condemned.map(({ groupId, reason }) => `group ${groupId}: ${reason}`).join("\n");
@@ -126,7 +119,7 @@ export interface LogDumpOptions extends LogOptions {
  * `offline log dump DIR`: every frame and record, or those of one group; `from` and `to` leave out other entries. JSON: one document per line.
  * @throws RheaError CORRUPTION, after everything that can be read, when something could not; LOCKED, NOT_FOUND.
  */
-export async function logDump(context: OfflineContext, directory: string, options: LogDumpOptions): Promise<void> {
+export async function logDump(context: Reporting, directory: string, options: LogDumpOptions): Promise<void> {
   await withStoppedLog(directory, options.logDir, async (log) => {
     let damage: string | undefined;
     for await (const item of readLog(nodeDisk, log.directory)) {
@@ -134,8 +127,11 @@ export async function logDump(context: OfflineContext, directory: string, option
       const wanted = item.item === "frame" ? item.records.filter((record) => isWanted(record, options)) : [];
       const isFiltered = options.group !== undefined || options.from !== undefined || options.to !== undefined;
       if (item.item === "frame" && isFiltered && wanted.length === 0) continue;
-      const text = context.output === "json" ? jsonLines(item, wanted) : textLines(item, wanted);
-      await write(context.stdout, text);
+      const text =
+        context.output === "table"
+          ? textLines(item, wanted)
+          : `${renderRecord(context.output, jsonOf(item, wanted))}\n`;
+      await write(context.cli.stdout, text);
     }
     if (damage !== undefined) {
       const hint = "see rheactl offline log verify for what opening it would do";
@@ -162,9 +158,8 @@ function isWanted({ groupId, entry }: ReadRecord, { group, from, to }: LogDumpOp
   return entry.index >= (from ?? 0) && entry.index <= (to ?? Infinity);
 }
 
-function jsonLines(item: ReadItem, records: readonly ReadRecord[]): string {
-  if (item.item !== "frame") return `${JSON.stringify(item)}\n`;
-  return `${JSON.stringify({ ...item, groups: item.groups ?? null, records })}\n`;
+function jsonOf(item: ReadItem, records: readonly ReadRecord[]): unknown {
+  return item.item === "frame" ? { ...item, groups: item.groups ?? null, records } : item;
 }
 
 function textLines(item: ReadItem, records: readonly ReadRecord[]): string {

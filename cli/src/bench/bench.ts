@@ -1,0 +1,115 @@
+/** `bench`: puts a load on keys of its own, and prints throughput and latency. */
+import { RheaError } from "@rhea/common";
+import type { RheaClient } from "@rhea/client";
+import { mayPass, printText, type CommandContext } from "../commands/context.js";
+import { withScratch, type Scratch } from "../commands/scratch.js";
+import { createValues, runLoad } from "../load/index.js";
+import { renderReport, reportOf, Tally } from "./report.js";
+import { keyChooser, kindAt, workloadOf, type BenchOptions, type CallKind, type Workload } from "./workload.js";
+
+/** Writes at a time while the keys are filled, and their bytes: stores take large writes one by one, and each deadline runs from the start. */
+const FILL_CALLS = 256;
+const FILL_BYTES = 1 << 20;
+
+type Calls = Readonly<Record<CallKind, (keyNumber: number) => Promise<unknown>>>;
+
+/** Runs the command. After the result it throws the first failed call's error, or CANCELLED if it was interrupted. */
+export async function bench(context: CommandContext, options: BenchOptions): Promise<void> {
+  const workload = workloadOf(options);
+  const client = await context.client();
+  const tally = new Tally();
+  const where = { name: "bench", base: options.prefix };
+  const { result, isInterrupted, leftover } = await withScratch(context, where, async (scratch) => {
+    const calls = callsOf(client, workload, scratch);
+    if (workload.mix.put < 1) await fill(calls, workload, scratch);
+    const seconds = scratch.signal.aborted ? 0 : await measure(calls, workload, scratch, tally);
+    return reportOf(workload, scratch.prefix, tally, seconds);
+  });
+  await printText(context, { ...result, interrupted: isInterrupted }, renderReport(result));
+  const { firstError, failed, notSent } = tally;
+  if (isInterrupted) throw new RheaError("CANCELLED", `bench: interrupted after ${result.seconds} s`);
+  if (firstError !== undefined) {
+    throw new RheaError(firstError.code, `bench: ${failed.all} calls failed, the first with: ${firstError.message}`);
+  }
+  if (notSent > 0) {
+    const why = `${workload.maxOpen} were waiting for an answer`;
+    throw new RheaError("SERVER_BUSY", `bench: ${notSent} calls were not sent because ${why}: lower --rate`);
+  }
+  if (leftover !== undefined) throw leftover;
+}
+
+function callsOf(client: RheaClient, { keys, valueBytes, scanLength }: Workload, { prefix, end }: Scratch): Calls {
+  const digits = String(keys - 1).length;
+  const keyOf = (keyNumber: number): string => prefix + String(keyNumber).padStart(digits, "0");
+  const nextValue = createValues(valueBytes);
+  // A read that finds nothing is fast, and would flatter the figures.
+  const lost = (keyNumber: number) =>
+    new RheaError("NOT_FOUND", `bench: ${keyOf(keyNumber)} was written and is gone: see whether rheactl check passes`);
+  return {
+    put: (keyNumber) => client.put(keyOf(keyNumber), nextValue()),
+    async get(keyNumber) {
+      if ((await client.get(keyOf(keyNumber))) === undefined) throw lost(keyNumber);
+    },
+    async scan(keyNumber) {
+      if ((await client.scan({ start: keyOf(keyNumber), end, limit: scanLength })).length === 0) throw lost(keyNumber);
+    },
+  };
+}
+
+/** Writes every key once. */
+async function fill(calls: Calls, { keys, valueBytes }: Workload, scratch: Scratch): Promise<void> {
+  let next = 0;
+  let failure: RheaError | undefined;
+  const work = async (): Promise<void> => {
+    while (next < keys && failure === undefined && !scratch.signal.aborted) {
+      scratch.progress.show(`writing the keys: ${next} of ${keys}`);
+      await calls.put(next++).catch((thrown: unknown) => {
+        const error = RheaError.from(thrown);
+        scratch.writeFailed(error);
+        failure ??= error;
+      });
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(FILL_CALLS, Math.ceil(FILL_BYTES / (valueBytes + 1))) }, work));
+  if (failure !== undefined) throw failure;
+}
+
+/** Returns the seconds that it took. Faults that may pass are counted; any other ends the run, once all calls have ended. */
+async function measure(calls: Calls, workload: Workload, scratch: Scratch, tally: Tally): Promise<number> {
+  const { mix, pace, seconds, maxOpen } = workload;
+  const nextKey = keyChooser(workload.distribution, workload.keys, Math.random);
+  const stop = new AbortController();
+  scratch.signal.addEventListener("abort", () => stop.abort());
+  const beginMs = performance.now();
+  let [open, shownSecond] = [0, -1];
+  let failure: RheaError | undefined;
+  const call = async (startMs: number): Promise<void> => {
+    const second = Math.floor((startMs - beginMs) / 1_000);
+    if (second > shownSecond) {
+      shownSecond = second;
+      scratch.progress.show(
+        `${second} of ${seconds} s: ${tally.latencies.all.count} calls, ${tally.failed.all} failed`,
+      );
+    }
+    if (open >= maxOpen) {
+      tally.notSent++;
+      return;
+    }
+    const kind = kindAt(mix, Math.random());
+    open++;
+    try {
+      await calls[kind](nextKey());
+      tally.succeed(kind, performance.now() - startMs);
+    } catch (thrown) {
+      const error = RheaError.from(thrown);
+      tally.fail(kind, error);
+      if (kind === "put") scratch.writeFailed(error);
+      if (!mayPass(error)) failure ??= error;
+      if (failure !== undefined) stop.abort();
+    }
+    open--;
+  };
+  const result = await runLoad({ ...pace, seconds, signal: stop.signal }, { call });
+  if (failure !== undefined) throw failure;
+  return result.seconds;
+}

@@ -1,0 +1,42 @@
+/** `check`: random work on the running cluster, through the linearizability checker. */
+import { RheaError } from "@rhea/common";
+import { numberWithin, printText, type CommandContext } from "../commands/context.js";
+import { withScratch } from "../commands/scratch.js";
+import { runRounds } from "./rounds.js";
+
+export interface CheckOptions {
+  readonly duration: string;
+  readonly clients: string;
+  readonly prefix?: string;
+}
+
+/** Runs the command. After the result it throws CORRUPTION for a violation, CANCELLED if it was interrupted, UNAVAILABLE if undecided. */
+export async function check(context: CommandContext, options: CheckOptions): Promise<void> {
+  const { cli } = context;
+  const seconds = numberWithin(options.duration, "--duration", 1, 7 * 86_400);
+  const count = numberWithin(options.clients, "--clients", 1, 32);
+  const clients = [await context.client()];
+  while (clients.length < count) clients.push(await context.anotherClient());
+  const where = { name: "check", base: options.prefix };
+  const { result, isInterrupted, leftover } = await withScratch(context, where, async (scratch) => {
+    const beginMs = cli.now();
+    const judgement = await runRounds({ clients, seconds, scratch, time: cli, random: Math.random });
+    return {
+      ...judgement,
+      clients: count,
+      seconds: Math.round((cli.now() - beginMs) / 100) / 10,
+      prefix: scratch.prefix,
+    };
+  });
+  const { verdict, reason, witness } = result;
+  const { reads, writes, failed, unknown } = result.operations;
+  const work = `${reads} reads and ${writes} writes by ${count} clients in ${result.seconds} s`;
+  const summary = `${verdict}: ${work}; ${failed} more failed, ${unknown} have an unknown outcome`;
+  await printText(context, { ...result, interrupted: isInterrupted }, `${[summary, ...witness].join("\n")}\n`);
+  if (verdict === "violation") {
+    throw new RheaError("CORRUPTION", `check: ${reason}: keep this output and the logs, and run rheactl verify`);
+  }
+  if (isInterrupted) throw new RheaError("CANCELLED", `check: interrupted after ${result.seconds} s`);
+  if (verdict === "undecided") throw new RheaError("UNAVAILABLE", `check: undecided: ${reason}: run it again`);
+  if (leftover !== undefined) throw leftover;
+}

@@ -1,0 +1,76 @@
+/** Keys for `bench` and `check`, which run on clusters that hold real data: a new prefix of their own, removed afterwards. */
+import { randomBytes } from "node:crypto";
+import { RheaError } from "@rhea/common";
+import { startProgress, type Progress } from "../notes.js";
+import { interruptible, type CommandContext } from "./context.js";
+
+/** What the work is given. */
+export interface Scratch {
+  /** Every key of the work begins with it. No key did before. */
+  readonly prefix: string;
+  /** The least key above all of them. */
+  readonly end: string;
+  /** Ctrl-C: start nothing more. */
+  readonly signal: AbortSignal;
+  readonly progress: Progress;
+  /** Notes a write that failed. One that may still be applied can outlast the removal. */
+  writeFailed(error: RheaError): void;
+}
+
+/** How the work ended. */
+export interface ScratchEnd<Result> {
+  readonly result: Result;
+  readonly isInterrupted: boolean;
+  /** Why the keys could not be removed. The user has been warned; the command must not end with 0. */
+  readonly leftover: RheaError | undefined;
+}
+
+/**
+ * Runs `work` under a new prefix that begins with `base`, and removes all keys there when it ends, fails or is interrupted.
+ * `work` must not end before its last write has.
+ */
+export async function withScratch<Result>(
+  context: CommandContext,
+  { name, base = "" }: { readonly name: string; readonly base?: string | undefined },
+  work: (scratch: Scratch) => Promise<Result>,
+): Promise<ScratchEnd<Result>> {
+  const stem = `${base}rheactl-${name}-${randomBytes(8).toString("hex")}`;
+  const [prefix, end] = [`${stem}/`, `${stem}0`];
+  const client = await context.client();
+  const isEmpty = async () => (await client.scan({ start: prefix, end, limit: 1, returnValue: false })).length === 0;
+  if (!(await isEmpty())) throw new RheaError("ALREADY_EXISTS", `${name}: there are keys under ${prefix}: try again`);
+  const progress = startProgress(context);
+  const advice = `rheactl del --prefix '${prefix.replaceAll("'", "'\\''")}'`;
+  let doubtfulWrites = 0;
+  const writeFailed = ({ details }: RheaError): void => {
+    if (details.maybeApplied !== false) doubtfulWrites++;
+  };
+  const remove = async (): Promise<RheaError | undefined> => {
+    progress.clear();
+    try {
+      await client.deleteRange(prefix, end);
+    } catch (thrown) {
+      const { code, message } = RheaError.from(thrown);
+      // Whoever may only read has written nothing.
+      if (code === "PERMISSION_DENIED" && (await isEmpty().catch(() => false))) return undefined;
+      progress.warn(`the keys of this run are still there; to remove them: ${advice}`, { prefix });
+      return new RheaError(code, `${name}: its keys could not be removed: ${message}`, { cause: thrown });
+    }
+    if (doubtfulWrites > 0) {
+      progress.warn(`${doubtfulWrites} writes got no answer and may still arrive; to remove them: ${advice}`, {
+        prefix,
+      });
+    }
+    return undefined;
+  };
+  return interruptible(context.cli, async ({ signal }) => {
+    signal.addEventListener("abort", () =>
+      progress.warn(`stopping, then removing the keys under ${prefix}`, { prefix }),
+    );
+    const result = await work({ prefix, end, signal, progress, writeFailed }).catch(async (thrown: unknown) => {
+      await remove();
+      throw thrown;
+    });
+    return { result, isInterrupted: signal.aborted, leftover: await remove() };
+  });
+}

@@ -1,0 +1,69 @@
+/** What commands say on standard error beside their results: warnings and progress. With `-o json` or `yaml` these are records, as errors are. */
+import type { Writable } from "node:stream";
+import { renderRecord, type OutputFormat } from "./output.js";
+
+const REDRAW_MS = 250;
+/** Without a terminal each report is a line that stays. */
+const LINE_MS = 2_000;
+
+/** Where a command prints, and how. */
+export interface Reporting {
+  /** The part of the `CliEnvironment` that printing needs. */
+  readonly cli: {
+    readonly stdout: Writable;
+    readonly stderr: Writable;
+    readonly isTerminal: boolean;
+    readonly openScreen?: unknown;
+    now(): number;
+  };
+  readonly output: OutputFormat;
+  /** `--progress` or `--no-progress`; absent: on a terminal. */
+  readonly progress?: boolean | undefined;
+}
+
+type Fields = Readonly<Record<string, string | number>>;
+
+function note({ cli, output }: Reporting, kind: "warning" | "progress", message: string, fields?: Fields): void {
+  cli.stderr.write(`${output === "table" ? message : renderRecord(output, { [kind]: { message, ...fields } })}\n`);
+}
+
+/** Says something that does not end the command. `fields` repeat parts of the message for programs. */
+export function warn(context: Reporting, message: string, fields?: Fields): void {
+  note(context, "warning", message, fields);
+}
+
+/** The progress of long work. */
+export interface Progress {
+  /** Cheap: call it as often as you like, it prints only now and then. */
+  show(message: string): void;
+  /** As {@link warn}, without running into the progress line. */
+  warn(message: string, fields?: Fields): void;
+  /** Takes the line off the terminal. Call it before a result or an error is printed. */
+  clear(): void;
+}
+
+/** On a terminal, progress is one line that is redrawn; elsewhere it is lines, and only if asked for. */
+export function startProgress(context: Reporting): Progress {
+  const { cli, progress: isWanted = cli.isTerminal } = context;
+  let dueMs = -Infinity;
+  let isDrawn = false;
+  const clear = (): void => {
+    if (isDrawn) cli.stderr.write("\r\x1b[K");
+    isDrawn = false;
+  };
+  return {
+    show(message) {
+      if (!isWanted || cli.now() < dueMs) return;
+      dueMs = cli.now() + (cli.isTerminal ? REDRAW_MS : LINE_MS);
+      isDrawn = cli.isTerminal;
+      // Wrapping is off meanwhile: a line that has wrapped cannot be drawn over.
+      if (isDrawn) cli.stderr.write(`\r\x1b[K\x1b[?7l${message}\x1b[?7h`);
+      else note(context, "progress", message);
+    },
+    warn(message, fields) {
+      clear();
+      warn(context, message, fields);
+    },
+    clear,
+  };
+}

@@ -1,0 +1,66 @@
+/** One frame of `top` as lines of text. Pure. */
+import { OPERATION_HEADERS, operationRow } from "../commands/cluster.js";
+import { bytesText, renderTable } from "../output.js";
+import type { Rates, TopView } from "./view.js";
+
+interface Size {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+const UNLIMITED: Size = { columns: Infinity, rows: Infinity };
+const RATE_HEADERS = ["WRITES/S", "READS/S"];
+
+const keyRates = ({ keysWritten, keysRead }: Rates): number[] => [Math.round(keysWritten), Math.round(keysRead)];
+const byteRate = (bytes: number): string => `${bytesText(Math.round(bytes))}/s`;
+
+function summaryOf({ stores, regionCount, underReplicated, withoutQuorum, operations, perSecond }: TopView): string[] {
+  const { keysWritten, keysRead, bytesWritten, bytesRead } = perSecond;
+  const health = `${underReplicated} under-replicated, ${withoutQuorum} without a quorum`;
+  return [
+    `stores: ${stores.length}   regions: ${regionCount} (${health})   operations: ${operations.length}`,
+    `keys written: ${Math.round(keysWritten)}/s (${byteRate(bytesWritten)})   keys read: ${Math.round(keysRead)}/s (${byteRate(bytesRead)})`,
+  ];
+}
+
+/** Each table as lines, after an empty one. */
+function tablesOf({ stores, regions, operations }: TopView): string[][] {
+  const table = (headers: readonly string[], rows: readonly (string | number)[][]): string[][] =>
+    rows.length === 0 ? [] : [["", ...renderTable(headers, rows).trimEnd().split("\n")]];
+  return [
+    ...table(
+      ["STORE", "NAME", "STATE", "LEADERS", "REGIONS", ...RATE_HEADERS, "USED", "FREE"],
+      stores.map(({ storeId, name, state, notes, leaders, regions: count, perSecond, usedBytes, freeBytes }) => [
+        ...[storeId, name, [state, ...notes].join(", "), leaders, count],
+        ...[...keyRates(perSecond), bytesText(usedBytes), bytesText(freeBytes)],
+      ]),
+    ),
+    ...table(
+      ["REGION", "LEADER", ...RATE_HEADERS, "SIZE", "KEYS", "HEALTH", "START"],
+      regions.map(({ regionId, leaderStoreId, perSecond, bytes, keys, health, startKey }) => [
+        ...[regionId, String(leaderStoreId ?? "-"), ...keyRates(perSecond)],
+        ...[bytesText(bytes), keys, health, startKey],
+      ]),
+    ),
+    ...table(["OPERATION", ...OPERATION_HEADERS.slice(1)], operations.map(operationRow)),
+  ];
+}
+
+/** Shortens the longest tables until all fit into `rows` lines; each says how many rows it leaves out. */
+function fit(tables: readonly string[][], rows: number): string[] {
+  const heightAt = (most: number): number => tables.reduce((sum, { length }) => sum + Math.min(length, most), 0);
+  let most = Math.min(rows, Math.max(0, ...tables.map(({ length }) => length)));
+  // An empty line, the header, one row and the count of the others.
+  while (most > 4 && heightAt(most) > rows) most--;
+  most = Math.max(most, 4);
+  return tables.flatMap((lines) =>
+    lines.length <= most ? lines : [...lines.slice(0, most - 1), `... and ${lines.length - most + 1} more`],
+  );
+}
+
+/** `notice` comes first, if there is one. No line is wider than the size, and none has a control character. */
+export function renderFrame(view: TopView | undefined, notice?: string, { columns, rows }: Size = UNLIMITED): string[] {
+  const head = [...(notice === undefined ? [] : [notice]), ...(view === undefined ? [] : summaryOf(view))];
+  const lines = [...head, ...(view === undefined ? [] : fit(tablesOf(view), rows - head.length))];
+  return lines.slice(0, rows).map((line) => line.replace(/\p{Cc}/gu, " ").slice(0, columns));
+}

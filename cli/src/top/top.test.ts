@@ -1,0 +1,153 @@
+import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
+import type { Admin, RegionHealth, RegionRoute, StoreInfo } from "@rhea/client";
+import { Keyboard, rheactl } from "../testing/command-run.js";
+import { renderFrame } from "./frame.js";
+import { viewOf, type Look } from "./view.js";
+
+const COUNTS = { keysWritten: 1_000, keysRead: 500, bytesWritten: 102_400, bytesRead: 0 };
+
+function lookAt(regionCount: number, name = "store-0"): Look {
+  const ids = Array.from({ length: regionCount }, (_, at) => at + 1);
+  const stats = { ...COUNTS, intervalStart: 1_000, intervalEnd: 3_000, usedSize: 2_048, available: 2 ** 30 };
+  const store = { store: { storeId: 7, name, state: 0 }, stats, leaderCount: 3, regionCount, lastHeartbeatMsAgo: 5 };
+  const range = (id: number) => ({
+    startKey: Buffer.from(`k${id}`),
+    endKey: Buffer.from(id < regionCount ? `k${id + 1}` : ""),
+  });
+  return {
+    stores: [
+      { ...store, connected: true },
+      { ...store, connected: false },
+    ] as StoreInfo[],
+    routes: ids.map(
+      (regionId) => ({ region: { regionId, ...range(regionId) }, leader: { storeId: 7 } }) as unknown as RegionRoute,
+    ),
+    // Region 1 was busy a minute ago, 2 is busy now, and 3 lacks a replica.
+    health: ids.map(
+      (regionId) =>
+        ({
+          regionId,
+          hasQuorum: true,
+          fullyReplicated: regionId !== 3,
+          approximateSize: 100,
+          reportedMsAgo: regionId === 1 ? 60_000 : 1_000,
+          traffic: regionId <= 2 ? { ...COUNTS, intervalMs: 5_000 } : null,
+        }) as RegionHealth,
+    ),
+    operations: [],
+  };
+}
+
+describe("a frame of top", () => {
+  it("shows rates only from fresh reports, and the busiest regions first", () => {
+    assert.deepEqual(renderFrame(viewOf(lookAt(4), 3)), [
+      "stores: 2   regions: 4 (1 under-replicated, 0 without a quorum)   operations: 0",
+      "keys written: 200/s (20.0 KiB/s)   keys read: 100/s (0 B/s)",
+      "",
+      "STORE  NAME     STATE       LEADERS  REGIONS  WRITES/S  READS/S  USED     FREE",
+      "    7  store-0  up                3        4       500      250  2.0 KiB  1.0 GiB",
+      "    7  store-0  up, silent        3        4         0        0  2.0 KiB  1.0 GiB",
+      "",
+      "REGION  LEADER  WRITES/S  READS/S  SIZE   KEYS  HEALTH            START",
+      "     2  7            200      100  100 B     0  healthy           k2",
+      "     3  7              0        0  100 B     0  under-replicated  k3",
+      "     1  7              0        0  100 B     0  healthy           k1",
+    ]);
+  });
+
+  it("fits any window, and says how many rows it leaves out", () => {
+    const view = viewOf(lookAt(100), 100);
+    for (let rows = 1; rows < 30; rows++) {
+      const lines = renderFrame(view, "notice", { columns: 40, rows });
+      assert.ok(lines.length === rows && lines.every(({ length }) => length <= 40), `${rows} rows`);
+    }
+    assert.equal(renderFrame(view, undefined, { columns: 80, rows: 12 }).at(-1), "... and 97 more");
+  });
+
+  it("passes no control character of a name on to the terminal", () => {
+    assert.ok(
+      !renderFrame(viewOf(lookAt(1, "a\x1b[2J"), 1))
+        .join("")
+        .includes("\x1b"),
+    );
+  });
+});
+
+describe("rheactl top", () => {
+  /** A PD that gives one region a page; `before` runs at each look. */
+  const pd = (before: () => unknown = () => undefined) => {
+    const { stores, routes, health } = lookAt(3);
+    const admin: Partial<Admin> = {
+      stores: async () => {
+        await before();
+        return [...stores];
+      },
+      operations: async () => [],
+      regions: async ({ startKey = "k1" } = {}) => {
+        const at = routes.findIndex(({ region }) => String(region?.startKey) === String(startKey));
+        return { routes: routes.slice(at, at + 1), health: health.slice(at, at + 1), stores: [] };
+      },
+      close: () => undefined,
+    };
+    return { connectAdmin: async () => admin as Admin };
+  };
+  const watch = async (before: () => unknown, isEnough: (firstLines: string[]) => boolean) => {
+    const keyboard = new Keyboard();
+    const frames: (readonly string[])[] = [];
+    let open = 0;
+    const screen = {
+      size: () => ({ columns: 100, rows: 20 }),
+      draw(lines: readonly string[]) {
+        frames.push(lines);
+        if (isEnough(frames.map(([first = ""]) => first))) keyboard.interrupt();
+      },
+      close: () => (open -= 1),
+    };
+    const openScreen = () => {
+      open++;
+      return screen;
+    };
+    const ended = await rheactl("top", { ...pd(before), onInterrupt: keyboard.onInterrupt, openScreen });
+    assert.deepEqual([open, keyboard.listeners.size], [0, 0], "the terminal is given back");
+    return { ...ended, frames };
+  };
+
+  it("prints one frame without a terminal, with --once, or for a program", async () => {
+    const openScreen = () => assert.fail("the terminal is not needed");
+    assert.match((await rheactl("top", pd())).out, /^stores: 2 {3}regions: 3 /);
+    assert.match((await rheactl("top --once", { ...pd(), openScreen })).out, /^stores: 2 {3}regions: 3 /);
+    assert.match((await rheactl("top -o yaml", { ...pd(), openScreen })).out, /^regionCount: 3\n/);
+  });
+
+  it("keeps the last view while PD is away, says so, and goes on when it is back", async () => {
+    let looks = 0;
+    const { code, frames } = await watch(
+      () => ++looks === 2 && Promise.reject(new RheaError("DEADLINE_EXCEEDED", "refused")),
+      () => looks === 4,
+    );
+    assert.equal(code, 0);
+    assert.match(
+      frames.map((lines) => lines.join("\n")).join("\n"),
+      /PD does not answer; this is 2 s old: refused\nstores: 2/,
+    );
+    assert.match(frames.at(-1)?.[0] ?? "", /^stores: 2/);
+  });
+
+  it("says that PD is silent before the call has timed out", async () => {
+    let looks = 0;
+    const { code } = await watch(
+      () => ++looks === 2 && new Promise(() => undefined),
+      (firstLines) => firstLines.includes("PD does not answer; this is 5 s old"),
+    );
+    assert.deepEqual([code, looks], [0, 2]);
+  });
+
+  it("ends with an error that will not pass", async () => {
+    const { code, err } = await watch(
+      () => Promise.reject(new RheaError("PERMISSION_DENIED", "only for admin")),
+      () => false,
+    );
+    assert.deepEqual([code, err], [1, "error PERMISSION_DENIED: only for admin\n"]);
+  });
+});

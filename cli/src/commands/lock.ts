@@ -6,6 +6,7 @@ import type { Writable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { Lock } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
+import { warn } from "../notes.js";
 import { wholeNumber, type CommandContext } from "./context.js";
 
 interface LockFlags {
@@ -29,11 +30,9 @@ export async function lock(context: CommandContext, name: string, command: strin
     if (!held.isHeld) throw RheaError.from(held.signal.reason);
   } finally {
     // The command has had its effect, so its exit code counts for more than this.
-    const warn = (error: unknown) =>
-      context.cli.stderr.write(
-        `warning: the lock is free only when its lease ends: ${RheaError.from(error).message}\n`,
-      );
-    if (held.isHeld) await held.unlock().catch(warn);
+    const onFailed = (error: unknown) =>
+      warn(context, `warning: the lock is free only when its lease ends: ${RheaError.from(error).message}`);
+    if (held.isHeld) await held.unlock().catch(onFailed);
   }
   if (code !== 0) throw new ExitStatus(code);
 }

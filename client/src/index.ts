@@ -5,6 +5,8 @@
  */
 export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";
+export { RheaError } from "@rhea/common";
+export type { ErrorCode, ErrorDetails, TlsFiles } from "@rhea/common";
 export type { ClientEnvironment } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions } from "./options.js";
 export type { Key, Value } from "./keys.js";

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { errorFromJson, errorToJson } from "./error-json.js";
 import { errorFromWire, errorToWire } from "./error-wire.js";
-import { ERROR_CODES, RheaError, type ErrorCode, type ErrorDetails } from "./errors.js";
+import { ERROR_CODES, InvariantError, RheaError, type ErrorCode, type ErrorDetails } from "./errors.js";
+import type * as Errors from "./errors.js";
 
 const CODES = Object.keys(ERROR_CODES) as ErrorCode[];
 const details: ErrorDetails = {
@@ -59,5 +60,19 @@ describe("error table", () => {
     const error = errorFromWire(wire);
     assert.equal(error.code, "INTERNAL");
     assert.equal(error.message, "OF_TOMORROW: gone");
+  });
+});
+
+describe("instanceof", () => {
+  it("knows the errors of another copy of the package, and no others", async () => {
+    const copy = (await import(new URL("errors.ts?copy", import.meta.url).href)) as typeof Errors;
+    assert.notEqual(copy.RheaError, RheaError);
+    class Unnamed extends InvariantError {}
+    const classes = [RheaError, InvariantError, Unnamed];
+    const kinds = (value: unknown) => classes.filter((kind) => value instanceof kind).length;
+    assert.equal(kinds(Object.assign(new Error(), { name: "RheaError" })) + kinds(null) + kinds("RheaError"), 0);
+    assert.equal(kinds(new copy.RheaError("INTERNAL", "")), 1);
+    assert.equal(kinds(new copy.InvariantError("")), 2);
+    assert.equal(kinds(new Unnamed("")), 3);
   });
 });

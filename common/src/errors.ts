@@ -177,8 +177,21 @@ export interface ErrorDetails {
   readonly kube?: { readonly httpStatus: number; readonly reason: string; readonly message: string };
 }
 
+/** The same in every copy of this file. */
+const MARK = Symbol.for("rhea.error");
+
 /** The error of every failure Rhea foresees. */
 export class RheaError extends Error {
+  static {
+    Object.defineProperty(this.prototype, MARK, { value: true });
+  }
+
+  /** Each installed package has a copy of these classes, and an application may use several. A subclass is known by its errors' `name`. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (!(value instanceof Error && MARK in value)) return false;
+    return this === RheaError || value.name === this.name || Object.prototype.isPrototypeOf.call(this.prototype, value);
+  }
+
   readonly code: ErrorCode;
   readonly details: ErrorDetails;
 

@@ -17,6 +17,8 @@ export interface ConfigKey {
   readonly max?: number;
   /** The allowed strings. */
   readonly values?: readonly string[];
+  /** The one value that a boolean may have; `doc` says why. */
+  readonly only?: boolean;
   /** What strings must look like; `strings`: each of them. Default: anything. */
   readonly format?: "address" | "name";
   /** What it is, with its unit. */
@@ -84,6 +86,7 @@ function isWellFormed(key: ConfigKey, text: unknown): text is string {
 }
 
 function describe(key: ConfigKey): string {
+  if (key.only !== undefined) return String(key.only);
   if (key.values !== undefined) return `one of ${key.values.join(", ")}`;
   if (key.type === "integer")
     return `a whole number in ${String(key.min ?? 0)}..${String(key.max ?? Number.MAX_SAFE_INTEGER)}`;
@@ -114,7 +117,7 @@ function conform(key: ConfigKey, value: unknown): ConfigValue | undefined {
         ? Number(value)
         : undefined;
     case "boolean":
-      return typeof value === "boolean" ? value : undefined;
+      return typeof value === "boolean" && value === (key.only ?? value) ? value : undefined;
     case "string":
       return isWellFormed(key, value) && (key.values?.includes(value) ?? true) ? value : undefined;
     case "strings":
@@ -256,4 +259,39 @@ export function loadConfig<S extends ConfigSchema>(schema: S, sources: ConfigSou
     result[name] = value;
   }
   return Object.freeze(result) as ConfigOf<S>;
+}
+
+/**
+ * The same checks for options in code: nested objects, as the file would have them. A key that is undefined is absent. Throws INVALID_CONFIG.
+ *
+ * @param source who is given the options, for messages
+ * @param others keys that the caller checks itself
+ */
+export function checkConfig<S extends ConfigSchema>(
+  schema: S,
+  options: unknown,
+  { source, others }: { readonly source: string; readonly others: readonly string[] },
+): ConfigOf<S> {
+  const known = Object.keys(schema);
+  const found = new Map<string, ConfigValue>();
+  const visit = (group: unknown, prefix: string): void => {
+    if (typeof group !== "object" || group === null || Array.isArray(group))
+      refuse(`${source}: expected an object${prefix === "" ? " of options" : ` under "${prefix.slice(0, -1)}"`}`);
+    for (const [step, given] of Object.entries(group)) {
+      const name = prefix + step;
+      const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
+      if (given === undefined || others.includes(name)) continue;
+      if (key !== undefined)
+        found.set(name, conform(key, given) ?? refuse(`${source}: "${name}" must be ${describe(key)}: ${key.doc}`));
+      else if (known.some((one) => one.startsWith(`${name}.`))) visit(given, `${name}.`);
+      else refuse(`${source}: unknown key "${name}"; known: ${[...known, ...others].join(", ")}`);
+    }
+  };
+  visit(options, "");
+  const values = Object.entries(schema).map(([name, key]) => {
+    const value = found.get(name) ?? key.default;
+    if (value === undefined && key.required === true) refuse(`${source}: "${name}" is missing (${key.doc})`);
+    return [name, value];
+  });
+  return Object.freeze(Object.fromEntries(values)) as ConfigOf<S>;
 }

@@ -35,6 +35,6 @@ export { seldomLogger } from "./seldom-logger.js";
 export { writeError } from "./write-error.js";
 export type { LogLevel, Logger } from "./logger.js";
 export { errorFromWire, errorToWire } from "./error-wire.js";
-export { flagName, loadConfig } from "./config.js";
+export { checkConfig, flagName, loadConfig } from "./config.js";
 export type { ConfigKey, ConfigOf, ConfigSchema } from "./config.js";
 export { LONG_STEP_BYTES, inOwnTurn, ownTurn } from "./own-turn.js";

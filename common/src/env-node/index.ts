@@ -5,6 +5,7 @@ export { createLogger } from "./log.js";
 export type { ProcessLogger } from "./log.js";
 export { grpcNet } from "./grpc-net.js";
 export type { GrpcNetOptions } from "./grpc-net.js";
+export { ClusterKey } from "./cluster-key.js";
 export { memberNet } from "./member-net.js";
 export { startStatusServer } from "./status-server.js";
 export type { StatusPage } from "./status-server.js";

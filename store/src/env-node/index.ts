@@ -1,2 +1,3 @@
 /** Node's side of the store, for packages that embed the engine: classic-level. */
 export { openLevelKv } from "./leveldb-engine.js";
+export { openStoreKv } from "./open-kv.js";

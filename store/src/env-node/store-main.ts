@@ -18,10 +18,8 @@ import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
 import { parseFakePd } from "../process/fake-pd.js";
 import { startStore, type RunningStore } from "../process/start-store.js";
 import { createPages } from "../status/pages.js";
-import type { KvEngine } from "../kv/engine.js";
-import { openMemoryKv } from "../kv/memory-engine.js";
 import { keepHeapSmall } from "./small-heap.js";
-import { openLevelKv } from "./leveldb-engine.js";
+import { openStoreKv } from "./open-kv.js";
 
 /** A store that was told that its disk is an older image. */
 interface Refused {
@@ -66,7 +64,7 @@ async function runStore(config: StoreConfig, context: MainContext): Promise<void
       env,
       fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readConfigFile(config.fakePd)),
       statusAddress: status.address,
-      openKv: (directory) => ballast.during(() => openKv(config, directory)),
+      openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),
       onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
       onPhase,
       onFatal: (error) => {
@@ -111,20 +109,4 @@ async function abandon(config: StoreConfig, store: RunningStore, refusal: RheaEr
   const isPinned = store.engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
   await store.abandon();
   return { store, isPinned, refusal };
-}
-
-async function openKv(config: StoreConfig, directory: string): Promise<KvEngine> {
-  if (config.engine === "leveldb") {
-    const { totalBytes } = await nodeDisk.space(config.dataDir);
-    return openLevelKv({
-      directory,
-      cacheBytes: config["leveldb.cacheBytes"],
-      // A start writes up to two of them out before it deletes anything: they must fit into the ballast.
-      writeBufferBytes: Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
-      compression: config["leveldb.compression"],
-    });
-  }
-  // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
-  const lock = await openLevelKv({ directory: `${directory}-lock`, cacheBytes: 0, writeBufferBytes: 65_536 });
-  return openMemoryKv({ disk: nodeDisk, directory, lock });
 }

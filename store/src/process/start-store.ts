@@ -105,6 +105,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       onFatal: (error) => watch.fail(error),
     });
     closers.keep(engine);
+    if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
     const { ports, store } = await openPorts(config, dependencies, claimed, engine);
     books.addresses.update([fullStore(store)]);
 

@@ -1,0 +1,22 @@
+import { nodeDisk } from "@rhea/common/env-node";
+import type { KvEngine } from "../kv/engine.js";
+import { openMemoryKv } from "../kv/memory-engine.js";
+import type { StoreConfig } from "../process/config.js";
+import { openLevelKv } from "./leveldb-engine.js";
+
+/** Opens the engine that a store's configuration names, and locks its directory. */
+export async function openStoreKv(config: StoreConfig, directory: string): Promise<KvEngine> {
+  if (config.engine === "leveldb") {
+    const { totalBytes } = await nodeDisk.space(config.dataDir);
+    return openLevelKv({
+      directory,
+      cacheBytes: config["leveldb.cacheBytes"],
+      // A start writes up to two of them out before it deletes anything: they must fit into the ballast.
+      writeBufferBytes: Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
+      compression: config["leveldb.compression"],
+    });
+  }
+  // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
+  const lock = await openLevelKv({ directory: `${directory}-lock`, cacheBytes: 0, writeBufferBytes: 65_536 });
+  return openMemoryKv({ disk: nodeDisk, directory, lock });
+}

@@ -11,6 +11,7 @@ const ARROWS = {
   store: ["raft", "common", "proto"],
   pd: ["store", "raft", "common", "proto"],
   client: ["common", "proto"],
+  embedded: ["client", "store", "pd", "raft", "common", "proto"],
   history: ["common"],
   operator: ["client", "common", "proto"],
   cli: ["client", "operator", "history", "common"],

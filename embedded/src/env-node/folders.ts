@@ -1,0 +1,103 @@
+/** The files of an embedded node beside its store's: its folders, the record of the layout, and the cluster's key. */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { link, mkdir, open, readFile, realpath, rm, stat } from "node:fs/promises";
+import { homedir } from "node:os";
+import { dirname, isAbsolute, join } from "node:path";
+import { RheaError } from "@rhea/common";
+import { nodeDisk } from "@rhea/common/env-node";
+import { requireSameLayout, type NodePlan } from "../plan.js";
+
+const LAYOUT_FILE = "layout.json";
+const KEY_FILE = "cluster.key";
+const KEY_BYTES = 32;
+
+/** The folders of running nodes. LevelDB's lock is the process's: a second attempt from within it fails, but gives the lock up. */
+const taken = new Set<string>();
+
+/** Absolute, so that a change of the working directory does no harm. */
+export interface Folders {
+  readonly dataDir: string;
+  readonly logDir: string;
+  /** Lets another node of this process have them. */
+  release(): void;
+}
+
+/** Throws LOCKED, INVALID_CONFIG for another layout, DISK_FAILED. */
+export async function takeFolders({ name, dbPath, raftDataPath, layout }: NodePlan): Promise<Folders> {
+  const [dataDir, logHome] = await explained("dbPath and raftDataPath must be writable folders", async () => {
+    // Before any folder is made: with another list this node may have another name, and would begin without its data.
+    const file = join(dbPath, LAYOUT_FILE);
+    await nodeDisk.mkdir(dbPath);
+    await createOnce(file, `${JSON.stringify(layout)}\n`);
+    requireSameLayout(layout, file, await readFile(file, "utf8"));
+    return [await privateFolder(join(dbPath, name)), await privateFolder(join(raftDataPath, name))] as const;
+  });
+  const busy = [dataDir, logHome].find((folder) => taken.has(folder));
+  if (busy !== undefined)
+    throw new RheaError("LOCKED", `embed: another node of this process uses ${busy}: close it first`);
+  taken.add(dataDir).add(logHome);
+  const release = (): void => {
+    taken.delete(dataDir);
+    taken.delete(logHome);
+  };
+  return { dataDir, logDir: join(logHome, "log"), release };
+}
+
+/**
+ * Returns the key's file where the options name none, and makes it at the first start. Nodes on loopback are on one machine but need not share
+ * a folder, so the key is their user's. Throws INVALID_CONFIG if others can use it, DISK_FAILED.
+ */
+export function defaultKeyFile({ layout }: NodePlan, { dataDir }: Folders): Promise<string> {
+  return explained("set clusterKeyFile to a file of at least 16 random bytes, the same for all nodes", async () => {
+    const folder = layout.initialServerList.length === 0 ? dataDir : await privateFolder(join(stateHome(), "rhea"));
+    const file = join(folder, KEY_FILE);
+    await createOnce(file, randomBytes(KEY_BYTES));
+    const { uid, mode } = await stat(file);
+    if (process.geteuid === undefined || (uid === process.geteuid() && (mode & 0o077) === 0)) return file;
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `embed: other users have access to ${file}: delete it, and a new one is made`,
+    );
+  });
+}
+
+function stateHome(): string {
+  const { XDG_STATE_HOME: given = "" } = process.env;
+  return isAbsolute(given) ? given : join(homedir(), ".local", "state");
+}
+
+/** The process's umask is not ours to change, so it is the folder that keeps others out. */
+async function privateFolder(path: string): Promise<string> {
+  await nodeDisk.mkdir(dirname(path));
+  await mkdir(path, { mode: 0o700, recursive: true });
+  await nodeDisk.syncDir(dirname(path));
+  return realpath(path);
+}
+
+/** Of nodes that start together the first one wins, and none sees half a file. */
+async function createOnce(path: string, content: string | Buffer): Promise<void> {
+  if (existsSync(path)) return;
+  const temporary = `${path}.${randomBytes(8).toString("hex")}.tmp`;
+  const file = await open(temporary, "wx", 0o600);
+  try {
+    await file.writeFile(content);
+    await file.datasync();
+    await link(temporary, path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+  } finally {
+    await file.close();
+    await rm(temporary, { force: true });
+  }
+  await nodeDisk.syncDir(dirname(path));
+}
+
+async function explained<T>(advice: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (cause instanceof RheaError) throw cause;
+    throw new RheaError("DISK_FAILED", `embed: ${RheaError.from(cause).message}: ${advice}`, { cause });
+  }
+}

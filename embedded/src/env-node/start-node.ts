@@ -1,0 +1,89 @@
+/** The store of an embedded node: started, watched, and stopped in order or as by a crash. */
+import { resolve } from "node:path";
+import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, type RheaError } from "@rhea/common";
+import { ClusterKey, grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
+import { openStoreKv } from "@rhea/store/env-node";
+import { Fuse } from "../fuse.js";
+import { fusedDisk, fusedNet, openFusedKv } from "../fused.js";
+import { LocalServer, alsoOnPort } from "../local-server.js";
+import type { NodePlan } from "../plan.js";
+import { defaultKeyFile, takeFolders, type Folders } from "./folders.js";
+
+const FOR_EVER_MS = 2 ** 31 - 1;
+
+/** A store that has started. */
+export interface RunningNode {
+  readonly address: string;
+  readonly local: LocalServer;
+  /** Rejects with a RheaError if the store stops by itself. */
+  readonly failed: Promise<never>;
+  /** Resolves when port and folders are free. Rejects if the store could not stop in order, unless it had failed before. */
+  close(): Promise<void>;
+}
+
+/** If it fails, nothing stays open. */
+export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Promise<RunningNode> {
+  const folders = await takeFolders(plan);
+  const local = new LocalServer(nodeScheduler);
+  const failure = deferred();
+  const failed = failure.promise as Promise<never>;
+  // A store's own timers do not keep the process alive, and without a port nothing else would.
+  const keepAlive = setInterval(() => undefined, FOR_EVER_MS);
+  let releasing: Promise<void> | undefined;
+  const release = async (): Promise<void> => {
+    for (const { code, message } of await fuse.blow()) logger.log("warn", `while stopping: ${message}`, { code });
+    folders.release();
+    clearInterval(keepAlive);
+  };
+  const onFatal = (error: RheaError): void => {
+    if (fuse.isBlown) return;
+    local.cut(`${error.code}: ${error.message}`);
+    releasing = release();
+    failure.reject(error);
+  };
+  const fuse = new Fuse(nodeScheduler, onFatal);
+  /** A store that has failed finishes nothing. */
+  const unlessFailed = <T>(work: Promise<T>): Promise<T> => Promise.race([work, failed]);
+
+  let store: RunningStore;
+  try {
+    const config = configOf(plan, folders);
+    const net = fusedNet(fuse, await netOf(plan, folders, local, logger));
+    const env = { clock: nodeClock, scheduler: fuse.scheduler, rng: nodeRng, disk: fusedDisk(fuse, disk), net, logger };
+    const openKv = (directory: string) => openFusedKv(fuse, () => openStoreKv(config, directory));
+    store = await unlessFailed(startStore(config, { env, openKv, fakePd: plan.fakePd, statusAddress: "", onFatal }));
+  } catch (thrown) {
+    await (releasing ??= release());
+    throw writeError("starting", thrown);
+  }
+  const close = async (): Promise<void> => {
+    try {
+      if (!fuse.isBlown) await unlessFailed(store.close());
+    } catch (thrown) {
+      throw writeError("closing", thrown);
+    } finally {
+      // Also after an orderly close: what the store still does in the background must not touch folders that are another's by then.
+      await (releasing ??= release());
+    }
+  };
+  return { address: store.address, local, failed, close };
+}
+
+function configOf({ name, address, engine, fakePd }: NodePlan, { dataDir, logDir }: Folders): StoreConfig {
+  // The defaults of rhea-store, but not its environment variables: those of this process are the application's.
+  const defaults = loadConfig(STORE_CONFIG, { argv: ["--name", name, "--data-dir", dataDir], env: {} });
+  return { ...defaults, clusterId: fakePd.clusterId, address, engine, logDir };
+}
+
+async function netOf(plan: NodePlan, folders: Folders, local: LocalServer, logger: Logger): Promise<Net> {
+  const { security, name } = plan;
+  if (security.kind === "closed") return { connect: (address) => local.connect(address), createServer: () => local };
+  const keyFile = security.kind === "key" ? (security.file ?? (await defaultKeyFile(plan, folders))) : undefined;
+  const key = keyFile === undefined ? undefined : new ClusterKey(resolve(keyFile), "store", name);
+  const net = grpcNet({ tls: security.kind === "tls" ? security.store : undefined, key, logger });
+  return {
+    connect: (address) => net.connect(address),
+    createServer: (rules) => alsoOnPort(local, net.createServer(rules)),
+  };
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { deferred, type RheaError } from "@rhea/common";
+import { TestDisk, VirtualTime } from "@rhea/testkit";
+import { Fuse } from "./fuse.js";
+import { fusedDisk } from "./fused.js";
+
+describe("a fuse", () => {
+  function make() {
+    const time = new VirtualTime();
+    const thrown: RheaError[] = [];
+    return { time, thrown, fuse: new Fuse(time.scheduler, (error) => thrown.push(error)) };
+  }
+
+  it("reports what a scheduled callback throws", async () => {
+    const { time, thrown, fuse } = make();
+    fuse.scheduler.nextTurn(() => assert.fail("a turn"));
+    fuse.scheduler.setTimer(1, () => assert.fail("a timer"));
+    await time.advance(1);
+    assert.equal(thrown.map(({ message }) => message).join(), "a turn,a timer");
+  });
+
+  it("runs nothing once it is blown", async () => {
+    const { time, thrown, fuse } = make();
+    fuse.scheduler.nextTurn(() => assert.fail("a turn"));
+    fuse.scheduler.setTimer(1, () => assert.fail("a timer"));
+    await fuse.blow();
+    fuse.scheduler.setTimer(1, () => assert.fail("a later timer"));
+    await time.advance(10);
+    assert.deepEqual(thrown, []);
+  });
+
+  it("begins no write, reports none that was under way, and closes files only after it", async () => {
+    const { time, fuse } = make();
+    const disk = new TestDisk();
+    const file = await fusedDisk(fuse, disk).open("log", { create: true });
+    const slow = deferred();
+    disk.intercept = () => slow.promise;
+    let reports = 0;
+    const write = (text: string, at: number) => file.write(at, [Buffer.from(text)]).finally(() => reports++);
+    void write("a", 0);
+    const released = fuse.blow();
+    void write("b", 1);
+    await time.settle();
+    assert.equal(disk.openFiles, 1);
+    slow.resolve();
+    await time.finish(released);
+    assert.deepEqual([String(disk.files.get("log")?.bytes), reports, disk.openFiles], ["a", 0, 0]);
+  });
+});

@@ -1,0 +1,90 @@
+/**
+ * Stops a store as the end of its process would, without ending the process. After a failed sync or a broken invariant nothing more may be
+ * written or said, so an orderly close, which flushes, is out of the question. The store gets its whole environment through a fuse
+ * (`fused.ts`). Once that is blown no timer fires, no I/O begins and none that was under way reports back; then what was open is released.
+ */
+import { RheaError, type Scheduler } from "@rhea/common";
+
+/** Connections go first and at once; files and engines once the I/O on them has ended. */
+type Holding = "connection" | "storage";
+
+export class Fuse {
+  /** Runs nothing once the fuse is blown. */
+  readonly scheduler: Scheduler;
+  readonly #held: Record<Holding, Set<() => unknown>> = { connection: new Set(), storage: new Set() };
+  #pending = 0;
+  #onIdle: (() => void) | undefined;
+  #isBlown = false;
+  #releasing: Promise<RheaError[]> | undefined;
+
+  /** `onThrown` hears what a scheduled callback throws, which would else end the process. */
+  constructor(scheduler: Scheduler, onThrown: (error: RheaError) => void) {
+    const call = (run: () => void): void => {
+      try {
+        if (!this.#isBlown) run();
+      } catch (thrown) {
+        onThrown(RheaError.from(thrown));
+      }
+    };
+    this.scheduler = {
+      nextTurn: (run) => scheduler.nextTurn(() => call(run)),
+      setTimer: (delayMs, run) => {
+        if (this.#isBlown) return { cancel: () => undefined };
+        const timer = scheduler.setTimer(delayMs, () => {
+          forget();
+          call(run);
+        });
+        // A timer of hours would keep the whole store in memory.
+        const forget = this.hold("connection", () => timer.cancel());
+        const cancel = (): void => {
+          forget();
+          timer.cancel();
+        };
+        return { cancel };
+      },
+    };
+  }
+
+  get isBlown(): boolean {
+    return this.#isBlown;
+  }
+
+  /** Runs I/O. Once the fuse is blown the result never comes: a rejection might find nobody to catch it, and end the process. */
+  pass<T>(start: () => Promise<T>): Promise<T> {
+    return new Promise((resolve) => {
+      if (this.#isBlown) return;
+      const running = start();
+      this.#pending++;
+      const end = (): void => {
+        if (!this.#isBlown) resolve(running);
+        if (--this.#pending === 0) this.#onIdle?.();
+      };
+      running.then(end, end);
+    });
+  }
+
+  /** Has something released when the fuse blows. Returns how to take that back. */
+  hold(kind: Holding, release: () => unknown): () => void {
+    this.#held[kind].add(release);
+    return () => void this.#held[kind].delete(release);
+  }
+
+  /** Takes effect at once. Resolves when all is released, with the errors of doing so. Idempotent. */
+  blow(): Promise<RheaError[]> {
+    this.#isBlown = true;
+    return (this.#releasing ??= this.#releaseAll());
+  }
+
+  async #releaseAll(): Promise<RheaError[]> {
+    const errors = await this.#release("connection");
+    if (this.#pending > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    return [...errors, ...(await this.#release("connection")), ...(await this.#release("storage"))];
+  }
+
+  async #release(kind: Holding): Promise<RheaError[]> {
+    const releases = [...this.#held[kind]];
+    this.#held[kind].clear();
+    const outcomes = await Promise.allSettled(releases.map(async (release) => await release()));
+    return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? RheaError.from(outcome.reason) : []));
+  }
+}

@@ -1,0 +1,184 @@
+/** The store's services for callers in its own process. They need no role: they could as well read its files. */
+import {
+  RheaError,
+  UNKNOWN_CALL,
+  type RpcChannel,
+  type RpcContext,
+  type RpcMethod,
+  type RpcServer,
+  type RpcStream,
+  type Scheduler,
+} from "@rhea/common";
+import { openLocalStream } from "./local-stream.js";
+
+/** As with gRPC. */
+const MAX_MESSAGE_BYTES = 16 << 20;
+const CONTEXT: RpcContext = { remote: "this process" };
+
+/** A call that has not ended; the function ends it. */
+type OpenCall = (error: RheaError) => void;
+/** Notes an open call, and returns how to forget it. A call that cannot be made is ended at once. */
+type Enter = (call: OpenCall) => () => void;
+
+interface StreamService {
+  /** The server's own view of the method: it may decode differently from its callers. */
+  readonly method: RpcMethod<unknown, unknown, unknown, unknown>;
+  readonly serve: (stream: RpcStream<unknown, unknown>) => void;
+}
+
+export class LocalServer implements RpcServer {
+  readonly #scheduler: Scheduler;
+  readonly #unary = new Map<string, (request: Uint8Array) => Promise<Uint8Array>>();
+  readonly #streams = new Map<string, StreamService>();
+  readonly #calls = new Set<OpenCall>();
+  /** Why calls are refused; undefined while it listens. */
+  #refusal: RheaError | undefined = new RheaError("UNAVAILABLE", "the store in this process has not started");
+  #isClosed = false;
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  unary<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    handler: (request: Req, context: RpcContext) => Promise<ResInit>,
+  ): void {
+    this.#unary.set(method.path, async (bytes) =>
+      method.encodeResponse(await handler(method.decodeRequest(bytes), CONTEXT)),
+    );
+  }
+
+  stream<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    handler: (stream: RpcStream<Req, ResInit>) => void,
+  ): void {
+    this.#streams.set(method.path, { method, serve: handler });
+  }
+
+  async listen(address: string): Promise<string> {
+    if (!this.#isClosed) this.#refusal = undefined;
+    return address;
+  }
+
+  async close(): Promise<void> {
+    this.cut("it was closed");
+  }
+
+  /** Ends all calls and refuses new ones, for good. The first reason stays. */
+  cut(why: string): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const refusal = (this.#refusal = new RheaError("UNAVAILABLE", `the store in this process has stopped: ${why}`));
+    for (const end of [...this.#calls]) end(refusal);
+  }
+
+  /** Opens a channel to this server; `address` is only its name. */
+  connect(address: string): RpcChannel {
+    const own = new Set<OpenCall>();
+    let closed: RheaError | undefined;
+    const enter: Enter = (call) => {
+      const refusal = closed ?? this.#refusal;
+      if (refusal !== undefined) this.#scheduler.nextTurn(() => call(refusal));
+      else for (const calls of [own, this.#calls]) calls.add(call);
+      return () => {
+        for (const calls of [own, this.#calls]) calls.delete(call);
+      };
+    };
+    const isOpen = () => (closed ?? this.#refusal) === undefined;
+    return {
+      address,
+      unary: (method, request, options) => this.#call(method, request, options, enter),
+      stream: (method) => this.#open(method, enter, isOpen()),
+      close: () => {
+        closed ??= new RheaError("UNAVAILABLE", `the channel to ${address} was closed`);
+        for (const end of [...own]) end(closed);
+      },
+    };
+  }
+
+  #call<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    request: ReqInit,
+    { timeoutMs, signal }: { timeoutMs: number; signal?: AbortSignal },
+    enter: Enter,
+  ): Promise<Res> {
+    return new Promise((resolve, reject) => {
+      const { path } = method;
+      const bytes = method.encodeRequest(request);
+      const release = (): void => {
+        leave();
+        timer.cancel();
+        signal?.removeEventListener("abort", cancel);
+      };
+      const fail: OpenCall = (error) => {
+        release();
+        reject(error);
+      };
+      const cancel = () => fail(new RheaError("CANCELLED", `${path}: cancelled by the caller`));
+      const expire = () => fail(new RheaError("DEADLINE_EXCEEDED", `${path}: no answer within ${timeoutMs} ms`));
+      const timer = this.#scheduler.setTimer(timeoutMs, expire);
+      const leave = enter(fail);
+      if (signal?.aborted === true) cancel();
+      else signal?.addEventListener("abort", cancel, { once: true });
+      this.#scheduler.nextTurn(() => {
+        if (!this.#calls.has(fail)) return;
+        const answering = this.#unary.get(path)?.(bytes) ?? Promise.reject(unknownCall(path));
+        answering
+          .then((answer) => {
+            resolve(method.decodeResponse(answer));
+            release();
+          })
+          .catch((thrown: unknown) => fail(RheaError.from(thrown)));
+      });
+    });
+  }
+
+  #open<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    enter: Enter,
+    isOpen: boolean,
+  ): RpcStream<Res, ReqInit> {
+    const service = this.#streams.get(method.path);
+    const served: StreamService["method"] = service?.method ?? method;
+    const { caller, server, cut } = openLocalStream<ReqInit, unknown, unknown, Res>(
+      this.#scheduler,
+      {
+        caller: {
+          encode: (message) => method.encodeRequest(message),
+          decode: (bytes) => method.decodeResponse(bytes),
+          maxBytes: served.maxRequestBytes ?? MAX_MESSAGE_BYTES,
+        },
+        server: {
+          encode: (message) => served.encodeResponse(message),
+          decode: (bytes) => served.decodeRequest(bytes),
+          maxBytes: MAX_MESSAGE_BYTES,
+        },
+      },
+      () => leave(),
+    );
+    const leave = enter(cut);
+    if (isOpen && service === undefined) cut(unknownCall(method.path));
+    else if (isOpen) service?.serve(server);
+    return caller;
+  }
+}
+
+const unknownCall = (path: string): RheaError => new RheaError("VERSION_UNSUPPORTED", `${path}: ${UNKNOWN_CALL}`);
+
+/** One server whose services are reached both from within the process and through a port. */
+export function alsoOnPort(local: RpcServer, port: RpcServer): RpcServer {
+  return {
+    unary: (method, handler) => {
+      local.unary(method, handler);
+      port.unary(method, handler);
+    },
+    stream: (method, handler) => {
+      local.stream(method, handler);
+      port.stream(method, handler);
+    },
+    listen: async (address) => local.listen(await port.listen(address)),
+    close: async (graceMs) => {
+      await Promise.all([local.close(graceMs), port.close(graceMs)]);
+    },
+  };
+}

@@ -1,0 +1,117 @@
+/** The options of an embedded node. They have the names of RheaKV's, in a YAML file and in code alike. */
+import type { ConnectOptions } from "@rhea/client";
+import { checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel, type RheaError } from "@rhea/common";
+
+/** Where a node keeps its data, and where it listens. Relative paths start at the working directory. */
+export interface StoreOptions {
+  /** Default "RocksDB", which is LevelDB here. "Memory" keeps all data in memory, and a journal on disk. It cannot be changed later. */
+  readonly storageType?: "RocksDB" | "Memory";
+  readonly rocksDBOptions: {
+    /** The folder for the data, with either storage type. Each node has a folder of its own in it, so nodes may share one. */
+    readonly dbPath: string;
+    /** Every write is on disk before it is acknowledged; that cannot be turned off. */
+    readonly sync?: true;
+  };
+  /** The folder for the raft log; default: `dbPath`. */
+  readonly raftDataPath?: string;
+  /** The node's one port, for clients and other nodes. `ip` defaults to 127.0.0.1. Absent: a single node that opens no port. */
+  readonly serverAddress?: { readonly ip?: string; readonly port: number };
+}
+
+/** PEM files for mutual TLS. They are read again when they change. SECURITY.md describes the roles. */
+export interface TlsOptions {
+  readonly caFile: string;
+  /** For the node's host, with the URI `rhea://<clusterId>/store/store-<N>`. N is the place of its address in the sorted server list, from 1. */
+  readonly certFile: string;
+  readonly keyFile: string;
+  /** With the URI `rhea://<clusterId>/admin/<any name>`: the client shows it to the other nodes. A single node needs none. */
+  readonly clientCertFile?: string;
+  readonly clientKeyFile?: string;
+}
+
+/** What `embed` starts. `clusterId`, `clusterName`, `initialServerList` and `splitKeys` are the same on all nodes, and never change. */
+export interface EmbedOptions {
+  /** Default 1. */
+  readonly clusterId?: number;
+  /** Default "rhea". */
+  readonly clusterName?: string;
+  /** An embedded cluster has no PD. */
+  readonly placementDriverOptions?: { readonly fake?: true };
+  readonly storeEngineOptions: StoreOptions;
+  /** `host:port` of all nodes, this one too, separated by commas, in any order; 9 at most. Default: this node alone. */
+  readonly initialServerList?: string;
+  /** The keys at which the keyspace is divided into regions; 99 at most. Default: one region. */
+  readonly splitKeys?: readonly string[];
+  /** Default true. False: any replica may serve a read, which is linearizable all the same. */
+  readonly onlyLeaderRead?: boolean;
+  /** A call is retried for 5 s, and 5 s more for each of these. Default: 10 s in all. */
+  readonly failoverRetries?: number;
+  /** Needed off loopback, unless `insecure` is set. */
+  readonly tls?: TlsOptions;
+  /** Without TLS, nodes know each other by this file of at least 16 random bytes. Default: one that is made for the user who runs the process. */
+  readonly clusterKeyFile?: string;
+  /** Allows plain text on any address: whoever reaches the port has full access. Default false. */
+  readonly insecure?: boolean;
+  /** The least level that is written to standard error; default "warn". */
+  readonly logLevel?: LogLevel;
+  /** Takes the log instead of standard error. Not in a file. */
+  readonly logger?: Logger;
+  /** More options for the client; they override `onlyLeaderRead` and `failoverRetries`. Not in a file. */
+  readonly client?: Omit<ConnectOptions, "pd" | "stores" | "clusterId">;
+  /** Called once if the store stops by itself after its start, for example on a failed disk. The error is logged either way. Not in a file. */
+  readonly onFatal?: (error: RheaError) => void;
+}
+
+/** No key has a default here, so that options which were read from a file are what the file says. */
+const SETTINGS = {
+  clusterId: { type: "integer", min: 1, doc: "the cluster's id" },
+  clusterName: { type: "string", format: "name", doc: "the cluster's name" },
+  "placementDriverOptions.fake": {
+    type: "boolean",
+    only: true,
+    doc: "an embedded cluster has no PD; to use a cluster that has one, call connect of @rhea/client",
+  },
+  "storeEngineOptions.storageType": { type: "string", values: ["RocksDB", "Memory"], doc: "the key-value engine" },
+  "storeEngineOptions.rocksDBOptions.dbPath": { type: "string", doc: "the folder for the data" },
+  "storeEngineOptions.rocksDBOptions.sync": {
+    type: "boolean",
+    only: true,
+    doc: "raft trims its log once the engine has the data, so without sync a power cut would lose acknowledged writes; writes share their syncs",
+  },
+  "storeEngineOptions.raftDataPath": { type: "string", doc: "the folder for the raft log" },
+  "storeEngineOptions.serverAddress.ip": { type: "string", doc: "the host to listen on" },
+  "storeEngineOptions.serverAddress.port": { type: "integer", min: 0, max: 65_535, doc: "the port to listen on" },
+  initialServerList: { type: "string", doc: "host:port of all nodes, separated by commas" },
+  splitKeys: { type: "strings", doc: "the keys at which regions begin" },
+  onlyLeaderRead: { type: "boolean", doc: "whether only leaders serve reads" },
+  failoverRetries: { type: "integer", min: 0, max: 1_000, doc: "each gives a call 5 s more" },
+  "tls.caFile": { type: "string", doc: "PEM file of the CAs" },
+  "tls.certFile": { type: "string", doc: "PEM file of the store's certificate" },
+  "tls.keyFile": { type: "string", doc: "PEM file of the store's private key" },
+  "tls.clientCertFile": { type: "string", doc: "PEM file of the client's certificate" },
+  "tls.clientKeyFile": { type: "string", doc: "PEM file of the client's private key" },
+  clusterKeyFile: { type: "string", doc: "file of at least 16 random bytes, the same for all nodes" },
+  insecure: { type: "boolean", doc: "whether plain text is allowed on any address" },
+  logLevel: { type: "string", values: ["error", "warn", "info", "debug"], doc: "minimum log level" },
+} as const;
+
+/** The options that a file can have, by dotted name, with their types checked. */
+export type Settings = ConfigOf<typeof SETTINGS>;
+
+/** Throws INVALID_CONFIG for unknown keys and wrong types: not every caller has a compiler. */
+export function settingsOf(options: EmbedOptions): Settings {
+  return checkConfig(SETTINGS, options, { source: "embed", others: ["logger", "client", "onFatal"] });
+}
+
+/** Reads the text of a YAML file. Throws INVALID_CONFIG with the file's name, line and column. */
+export function parseOptions(name: string, text: string): EmbedOptions {
+  const options: Record<string, unknown> = {};
+  for (const [dotted, value] of Object.entries(loadConfig(SETTINGS, { file: { name, text }, argv: [], env: {} }))) {
+    if (value === undefined) continue;
+    const path = dotted.split(".");
+    const key = path.pop() ?? "";
+    path.reduce((group, step) => (group[step] ??= {}) as Record<string, unknown>, options)[key] = value;
+  }
+  // What is missing is found by `embed`: the caller may still add it.
+  return options as unknown as EmbedOptions;
+}

@@ -1,0 +1,167 @@
+/** From checked options to what a node is: its place in the cluster, its regions, its security and its client. Pure. */
+import type { ConnectOptions } from "@rhea/client";
+import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
+import type { FakePd, InitialRegion } from "@rhea/store";
+import type { Settings } from "./options.js";
+
+/** The address of a node without a port. No connection is ever made to it. */
+const NO_PORT = "in-process:0";
+const MAX_NODES = 9;
+const MAX_SPLIT_KEYS = 99;
+const MAX_KEY_BYTES = 4_096;
+/** RheaKV's time for one attempt. */
+const ATTEMPT_MS = 5_000;
+/** No embedded node was ever older, so this level needs no survey: a majority can use all of it, and roles are in force from the first start. */
+const FIRST_FEATURE_LEVEL = 4;
+const ADDRESS = /^(?:[a-z0-9._-]+|\[[0-9a-f:.]+\]):(\d{1,5})$/;
+const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
+
+/** What all nodes of a cluster agree on for ever. Nodes that differed in it could form two majorities. */
+export interface Layout {
+  readonly clusterName: string;
+  /** Sorted; store N is the N-th. Empty for a single node, whose address may change. */
+  readonly initialServerList: readonly string[];
+  /** In the order of their bytes. */
+  readonly splitKeys: readonly string[];
+}
+
+export type Security =
+  /** There is no port to guard. */
+  | { readonly kind: "closed" }
+  | { readonly kind: "tls"; readonly store: TlsFiles; readonly client: TlsFiles | undefined }
+  /** Plain text; other nodes prove themselves by a key. Without a file: the default one. */
+  | { readonly kind: "key"; readonly file: string | undefined }
+  | { readonly kind: "insecure" };
+
+export interface NodePlan {
+  /** `store-N`: in its certificate, and of its folders. */
+  readonly name: string;
+  readonly address: string;
+  readonly engine: "leveldb" | "memory";
+  readonly dbPath: string;
+  readonly raftDataPath: string;
+  readonly layout: Layout;
+  readonly fakePd: FakePd;
+  readonly security: Security;
+  readonly client: ConnectOptions;
+}
+
+function refuse(message: string): never {
+  throw new RheaError("INVALID_CONFIG", `embed: ${message}`);
+}
+
+/** Throws INVALID_CONFIG for options that do not fit together. */
+export function planNode(settings: Settings): NodePlan {
+  const dbPath = settings["storeEngineOptions.rocksDBOptions.dbPath"] ?? "";
+  if (dbPath === "") refuse("storeEngineOptions.rocksDBOptions.dbPath is missing: name a folder for the data");
+  const raftDataPath = settings["storeEngineOptions.raftDataPath"] ?? dbPath;
+  if (raftDataPath === "") refuse("storeEngineOptions.raftDataPath is empty: name a folder, or leave it out");
+  const own = ownAddress(settings);
+  const servers = serversOf(settings.initialServerList, own);
+  const address = own ?? NO_PORT;
+  const layout: Layout = {
+    clusterName: settings.clusterName ?? "rhea",
+    initialServerList: servers.length > 1 ? servers : [],
+    splitKeys: sortedKeys(settings.splitKeys ?? []),
+  };
+  const clusterId = settings.clusterId ?? 1;
+  const stores = servers.map((at, i) => ({ storeId: i + 1, name: `store-${i + 1}`, address: at }));
+  const regions = regionsOf(layout, stores.length);
+  return {
+    name: `store-${servers.indexOf(address) + 1}`,
+    address,
+    engine: settings["storeEngineOptions.storageType"] === "Memory" ? "memory" : "leveldb",
+    dbPath,
+    raftDataPath,
+    layout,
+    fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: FIRST_FEATURE_LEVEL },
+    security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),
+    client: { clusterId, ...readsOf(settings), ...patienceOf(settings) },
+  };
+}
+
+/** The client's options for `onlyLeaderRead`. */
+function readsOf(_settings: Settings): ConnectOptions {
+  // The client reads from leaders only, which `false` allows as well.
+  return {};
+}
+
+/** The client counts time, not attempts: two quick retries would be over long before an election is. */
+function patienceOf({ failoverRetries }: Settings): ConnectOptions {
+  return failoverRetries === undefined ? {} : { timeoutMs: (failoverRetries + 1) * ATTEMPT_MS };
+}
+
+/** The port of a well-formed address, else NaN. */
+const portOf = (address: string): number => Number(ADDRESS.exec(address)?.[1]);
+
+function ownAddress(settings: Settings): string | undefined {
+  const { "storeEngineOptions.serverAddress.ip": ip, "storeEngineOptions.serverAddress.port": port } = settings;
+  if (port === undefined) return ip === undefined ? undefined : refuse("serverAddress has an ip but no port");
+  const host = (ip ?? "127.0.0.1").toLowerCase();
+  const address = `${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${port}`;
+  return ADDRESS.test(address) ? address : refuse(`serverAddress.ip "${host}" is no host name or IP address`);
+}
+
+function serversOf(list: string | undefined, own: string | undefined): string[] {
+  if (list === undefined) return [own ?? NO_PORT];
+  const servers = list.split(",").map((one) => one.trim().toLowerCase());
+  if (servers.length > MAX_NODES) refuse(`initialServerList has ${servers.length} nodes, ${MAX_NODES} are allowed`);
+  for (const [i, server] of servers.entries()) {
+    if (!(portOf(server) >= 1 && portOf(server) <= 65_535))
+      refuse(`initialServerList: "${server}" is not host:port with a port in 1..65535`);
+    if (servers.indexOf(server) !== i) refuse(`initialServerList has ${server} twice`);
+  }
+  if (own === undefined) refuse("initialServerList needs a serverAddress, which says which of the nodes this is");
+  if (!servers.includes(own)) refuse(`serverAddress ${own} is not in initialServerList (${servers.join(", ")})`);
+  return servers.sort();
+}
+
+function sortedKeys(keys: readonly string[]): string[] {
+  if (keys.length > MAX_SPLIT_KEYS) refuse(`splitKeys has ${keys.length} keys, ${MAX_SPLIT_KEYS} are allowed`);
+  for (const [i, key] of keys.entries()) {
+    if (key === "" || !key.isWellFormed() || Buffer.byteLength(key) > MAX_KEY_BYTES)
+      refuse(`splitKeys[${i}] is no key: it must be text of 1 to ${MAX_KEY_BYTES} bytes`);
+    if (keys.indexOf(key) !== i) refuse(`splitKeys has "${key}" twice`);
+  }
+  return keys.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+}
+
+/** Regions count from 2, as under PD. */
+function regionsOf(layout: Layout, nodes: number): InitialRegion[] {
+  // A node that was given another layout has other peer ids, so its votes and entries count for nothing here.
+  const base = (crc32(Buffer.from(JSON.stringify(layout))) % 2_000_000) * 1_000;
+  return ["", ...layout.splitKeys].map((start, i) => ({
+    regionId: 2 + i,
+    startKey: Buffer.from(start),
+    endKey: Buffer.from(layout.splitKeys[i] ?? ""),
+    voters: Array.from({ length: nodes }, (_, n) => ({ storeId: n + 1, peerId: base + 10 * i + n + 1 })),
+  }));
+}
+
+function securityOf(settings: Settings, servers: readonly string[]): Security {
+  const { "tls.caFile": caFile, "tls.clientCertFile": certFile, "tls.clientKeyFile": keyFile } = settings;
+  const store = tlsFiles({ caFile, certFile: settings["tls.certFile"], keyFile: settings["tls.keyFile"] });
+  if (store !== undefined) {
+    if (certFile !== undefined && keyFile !== undefined)
+      return { kind: "tls", store, client: { caFile: store.caFile, certFile, keyFile } };
+    if (servers.length === 1) return { kind: "tls", store, client: undefined };
+    refuse("tls.clientCertFile and tls.clientKeyFile are needed too: a store's certificate may not read or write keys");
+  }
+  if ((certFile ?? keyFile) !== undefined) refuse("TLS needs tls.caFile, tls.certFile and tls.keyFile too");
+  const { clusterKeyFile: file, insecure = false } = settings;
+  if (insecure) return file === undefined ? { kind: "insecure" } : { kind: "key", file };
+  const open = servers.find((server) => !LOOPBACK.test(server));
+  if (open === undefined) return { kind: "key", file };
+  refuse(`without TLS anybody who reaches ${open} could read and delete all data: set tls, or insecure: true`);
+}
+
+/** Throws INVALID_CONFIG unless `layout` is the one that `file` has recorded as `text`. */
+export function requireSameLayout(layout: Layout, file: string, text: string): void {
+  if (text.trim() === JSON.stringify(layout)) return;
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `embed: these data were created with ${text.trim()} (${file}), but the options say ${JSON.stringify(layout)}. ` +
+      "Nodes and regions cannot change: restore the options, or start a new cluster in empty folders",
+    { details: { file } },
+  );
+}

@@ -17,32 +17,6 @@ async function partialFailure(call: Promise<unknown>): Promise<PartialWriteError
 }
 
 describe("calls on one key", () => {
-  it("mean what they say", async () => {
-    const { client, time } = await makeWorld(["m"]);
-    const run = <T>(call: Promise<T>): Promise<T> => time.finish(call);
-    await run(client.put("user/1", "Ada"));
-    assert.equal(text(await run(client.get("user/1"))), "Ada");
-    assert.equal(await run(client.get("nobody")), undefined);
-    assert.equal(await run(client.containsKey("user/1")), true);
-    assert.equal(await run(client.putIfAbsent("a", "1")), undefined);
-    assert.equal(text(await run(client.putIfAbsent("a", "2"))), "1");
-    assert.equal(text(await run(client.getAndPut("a", "3"))), "1");
-    assert.equal(await run(client.compareAndPut("a", "1", "x")), false);
-    assert.equal(await run(client.compareAndPut("a", "3", "4")), true);
-    assert.equal(await run(client.compareAndPut("new", undefined, "1")), true);
-    assert.equal(await run(client.compareAndPut("a", "4", undefined)), true);
-    assert.equal(await run(client.get("a")), undefined);
-    await run(client.put("empty", ""));
-    assert.equal((await run(client.get("empty")))?.length, 0);
-    await run(client.delete("user/1"));
-    assert.equal(await run(client.containsKey("user/1")), false);
-    assert.deepEqual(await run(client.getSequence("seq", 10)), { start: 0, end: 10 });
-    assert.deepEqual(await run(client.getSequence("seq")), { start: 10, end: 11 });
-    assert.equal(await run(client.getLatestSequence("seq")), 11);
-    await run(client.resetSequence("seq"));
-    assert.equal(await run(client.getLatestSequence("seq")), 0);
-  });
-
   it("refuse bad keys and values before anything is sent", async () => {
     const { client, front } = await makeWorld();
     await assert.rejects(client.put("", "x"), { code: "KEY_TOO_LARGE" });
@@ -299,13 +273,6 @@ describe("scans", () => {
       front.seen.map(({ regionId }) => regionId),
       [10],
     );
-  });
-
-  it("return keys alone when asked to", async () => {
-    const { client, time } = await makeWorld();
-    await time.finish(client.put("a", "value"));
-    const [entry] = await time.finish(client.scan({ returnValue: false }));
-    assert.deepEqual([entry?.key.toString(), entry?.value.length], ["a", 0]);
   });
 
   it("iterate lazily, with the next page on its way", async () => {

@@ -1,0 +1,87 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { withClosers, type Closers } from "@rhea/common";
+import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { embed } from "@rhea/embedded";
+import { openClientWorld } from "@rhea/sim";
+import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
+import { killAll, until } from "../harness/process.js";
+import { untilReplicated } from "../harness/tls-cluster.js";
+import { describeClient, type Backend } from "./client-suite.js";
+
+const timeoutMs = 30_000;
+
+/** A backend in real time, in a folder of its own. */
+function real(start: (folder: string, closers: Closers) => Promise<[RheaClient, RheaClient]>): Promise<Backend> {
+  return withClosers(async (closers) => {
+    const folder = mkdtempSync(join(tmpdir(), "rhea-client-"));
+    closers.add(() => rmSync(folder, { recursive: true }));
+    const clients = await start(folder, closers);
+    return { clients, clock: nodeClock, scheduler: nodeScheduler, run: (work) => work, close: () => closers.close() };
+  });
+}
+
+describeClient("one embedded node in memory", (splitKeys) =>
+  real(async (dbPath, closers) => {
+    const storeEngineOptions = {
+      storageType: "Memory",
+      rocksDBOptions: { dbPath },
+      serverAddress: { port: 0 },
+    } as const;
+    const node = closers.keep(await embed({ storeEngineOptions, splitKeys, logLevel: "error", client: { timeoutMs } }));
+    return [node, await connect({ stores: [node.address ?? ""], timeoutMs })];
+  }),
+);
+
+describeClient("three embedded nodes on LevelDB", (splitKeys) =>
+  real(async (dbPath, closers) => {
+    const addresses = await freeAddresses(3);
+    const cluster = { initialServerList: addresses.join(), splitKeys, insecure: true, client: { timeoutMs } };
+    const nodes: RheaClient[] = [];
+    for (const address of addresses) {
+      const storeEngineOptions = { rocksDBOptions: { dbPath }, serverAddress: { port: Number(address.split(":")[1]) } };
+      nodes.push(closers.keep(await embed({ ...cluster, storeEngineOptions, logLevel: "error" })));
+    }
+    return [nodes[0]!, nodes[1]!];
+  }),
+);
+
+describeClient("processes with PD", (borders) =>
+  real(async (folder, closers) => {
+    closers.add(killAll);
+    const cluster = closers.keep(new HandCluster(folder, "a", 1));
+    const addresses = await freeAddresses(cluster.members.length);
+    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
+    const kv = await cluster.client();
+    await untilReplicated(kv);
+    for (const splitKey of borders) {
+      const isSplit = async () => {
+        const { routes } = await kv.admin.regions();
+        if (routes.some(({ region }) => String(region?.startKey) === splitKey)) return true;
+        // Refused while PD has another operation on the region, this one among them.
+        const regionId = routes.at(-1)?.region?.regionId ?? 0;
+        await kv.admin.addOperation({ kind: "split", regionId, splitKey }).catch(() => undefined);
+        return false;
+      };
+      await until(`a region begins at ${splitKey}`, isSplit, 60_000);
+    }
+    // A client that has seen no route yet, so that every case meets the three regions.
+    const pd = addresses.slice(0, 1);
+    return [await connect({ pd, timeoutMs }), await connect({ pd, timeoutMs })];
+  }),
+);
+
+describeClient("the simulator", async (borders) => {
+  const { time, connect: newClient } = await openClientWorld(borders);
+  const { clock, scheduler } = time;
+  return {
+    clients: [newClient(), newClient()],
+    clock,
+    scheduler,
+    run: (work) => time.finish(work),
+    close: () => time.settle(),
+  };
+});

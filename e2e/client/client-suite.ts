@@ -1,0 +1,199 @@
+/** What the client's calls mean, whatever serves them. */
+import assert from "node:assert/strict";
+import { RheaError, type Entry, type RheaClient } from "@rhea/client";
+import type { Clock, Scheduler } from "@rhea/common";
+import { polling } from "@rhea/testkit";
+
+/** A running cluster. */
+export interface Backend {
+  /** Two clients with sessions of their own. */
+  readonly clients: readonly [RheaClient, RheaClient];
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Waits for work, and lets time pass for it where that is virtual. */
+  run<T>(work: Promise<T>): Promise<T>;
+  /** Stops the cluster. The clients are closed by then. */
+  close(): Promise<void>;
+}
+
+/** What a case works with. There are no keys at its start; sequences and locks are as earlier cases left them. */
+interface Scene {
+  readonly kv: RheaClient;
+  readonly other: RheaClient;
+  readonly clock: Clock;
+  /** Tries until it gets something. */
+  readonly until: ReturnType<typeof polling>;
+}
+
+/** Three regions. */
+const BORDERS = ["g", "p"];
+const ALPHABET = Array.from("abcdefghijklmnopqrstuvwxyz");
+const MIB = 1 << 20;
+
+const text = (value: Buffer | undefined): string | undefined => value?.toString();
+const keysOf = (entries: readonly Entry[]): string => entries.map(({ key }) => key).join("");
+const fill = (kv: RheaClient) => kv.putAll(ALPHABET.map((key) => ({ key, value: key.toUpperCase() })));
+
+/** `open` starts a cluster whose regions meet at `borders`; all cases share it. */
+export function describeClient(name: string, open: (borders: readonly string[]) => Promise<Backend>): void {
+  describe(`the client on ${name}`, function () {
+    this.timeout(120_000);
+    let backend: Backend | undefined;
+
+    before(async () => (backend = await open(BORDERS)));
+    after(async () => {
+      for (const client of backend?.clients ?? []) await backend?.run(client.close());
+      await backend?.close();
+    });
+
+    const test = (title: string, body: (scene: Scene) => Promise<void>): void => {
+      it(title, async () => {
+        assert.ok(backend !== undefined);
+        const { clients, clock, scheduler } = backend;
+        const [kv, other] = clients;
+        await backend.run(kv.deleteRange(undefined, undefined));
+        await backend.run(body({ kv, other, clock, until: polling(scheduler, 30_000) }));
+      });
+    };
+
+    test("shows one client's writes and deletes to the other at once", async ({ kv, other }) => {
+      await kv.put("user/1", "Ada");
+      assert.equal(text(await other.get("user/1")), "Ada");
+      assert.equal(await other.containsKey("user/1"), true);
+      await other.delete("user/1");
+      assert.equal(await kv.get("user/1"), undefined);
+      assert.equal(await kv.containsKey("user/1"), false);
+    });
+
+    test("tells an empty value from none", async ({ kv }) => {
+      await kv.put("a", "");
+      assert.equal(text(await kv.get("a")), "");
+      assert.equal(await kv.compareAndPut("a", undefined, "1"), false);
+      assert.equal(await kv.compareAndPut("b", "", "1"), false);
+    });
+
+    test("writes on conditions", async ({ kv }) => {
+      assert.equal(await kv.putIfAbsent("a", "1"), undefined);
+      assert.equal(text(await kv.putIfAbsent("a", "2")), "1");
+      assert.equal(text(await kv.getAndPut("a", "3")), "1");
+      assert.equal(await kv.compareAndPut("a", "1", "x"), false);
+      assert.equal(await kv.compareAndPut("a", "3", "4"), true);
+      assert.equal(await kv.compareAndPut("new", undefined, "1"), true);
+      assert.equal(await kv.compareAndPut("a", "4", undefined), true);
+      assert.equal(await kv.get("a"), undefined);
+    });
+
+    test("lets one of many win a race for a key", async ({ kv, other }) => {
+      const won = await Promise.all(
+        ALPHABET.map((name, i) => (i % 2 ? kv : other).compareAndPut("k", undefined, name)),
+      );
+      assert.deepEqual(
+        ALPHABET.filter((_, i) => won[i]),
+        [text(await kv.get("k"))],
+      );
+    });
+
+    test("counts sequences apart from keys, and starts them anew", async ({ kv, other }) => {
+      assert.deepEqual(await kv.getSequence("seq", 10), { start: 0, end: 10 });
+      assert.equal(await kv.get("seq"), undefined);
+      await kv.deleteRange(undefined, undefined);
+      assert.deepEqual(await other.getSequence("seq"), { start: 10, end: 11 });
+      assert.equal(await kv.getLatestSequence("seq"), 11);
+      await kv.resetSequence("seq");
+      assert.equal(await other.getLatestSequence("seq"), 0);
+    });
+
+    test("gives each number of a sequence out once", async ({ kv, other }) => {
+      const blocks = await Promise.all(Array.from({ length: 500 }, (_, i) => (i % 2 ? kv : other).getSequence("ids")));
+      assert.deepEqual(
+        blocks.map(({ start }) => start).sort((a, b) => a - b),
+        [...blocks.keys()],
+      );
+    });
+
+    test("writes, reads and deletes lists and ranges over regions", async ({ kv, other }) => {
+      await fill(kv);
+      const values = await other.multiGet(["z", "missing", "a", "g", "a"]);
+      assert.deepEqual(values.map(text), ["Z", undefined, "A", "G", "A"]);
+      await kv.deleteAll(["a", "h", "z"]);
+      await kv.deleteRange("e", "t");
+      assert.equal(keysOf(await other.scan()), "bcdtuvwxy");
+    });
+
+    test("compares and puts all within one region, and refuses several", async ({ kv }) => {
+      const pair = (expect: string | undefined, update: string) => ["a", "b"].map((key) => ({ key, expect, update }));
+      assert.equal(await kv.compareAndPutAll(pair(undefined, "1")), true);
+      assert.equal(await kv.compareAndPutAll([...pair("1", "2"), { key: "c", expect: "0", update: "2" }]), false);
+      const across = [...pair("1", "3"), { key: "x", update: "3" }];
+      await assert.rejects(kv.compareAndPutAll(across), { code: "INVALID_ARGUMENT" });
+      assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["1", "1", undefined]);
+      assert.equal(await kv.compareAndPutAll(across, { perRegion: true }), true);
+      assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["3", "3", "3"]);
+    });
+
+    test("scans over regions both ways, with limits, pages and without values", async ({ kv }) => {
+      await fill(kv);
+      assert.equal(keysOf(await kv.scan({ start: "e", end: "r" })), "efghijklmnopq");
+      assert.equal(keysOf(await kv.reverseScan({ end: "r", limit: 4 })), "qpon");
+      const bare = await kv.scan({ start: "f", limit: 2, returnValue: false });
+      assert.deepEqual([keysOf(bare), bare.map(({ value }) => value.length)], ["fg", [0, 0]]);
+      let values = "";
+      for await (const { value } of kv.iterator({ bufSize: 4 })) values += value.toString();
+      assert.equal(values, ALPHABET.join("").toUpperCase());
+    });
+
+    test("orders keys by their bytes", async ({ kv }) => {
+      const keys = ["00", "0000", "67", "6700", "7f", "80", "ff", "ffff"];
+      await kv.putAll(keys.toReversed().map((key) => ({ key: Buffer.from(key, "hex"), value: "" })));
+      assert.deepEqual(
+        (await kv.scan()).map(({ key }) => key.toString("hex")),
+        keys,
+      );
+    });
+
+    test("keeps the order of a batch on one key", async ({ kv }) => {
+      const results = await kv.batch([
+        { type: "put", key: "a", value: "1" },
+        { type: "getAndPut", key: "a", value: "2" },
+        { type: "get", key: "a" },
+        { type: "containsKey", key: "x" },
+      ]);
+      const expected = [undefined, Buffer.from("1"), Buffer.from("2"), false];
+      assert.deepEqual(
+        results,
+        expected.map((value) => ({ status: "fulfilled", value })),
+      );
+    });
+
+    test("shares no buffer with its caller", async ({ kv, other }) => {
+      for (const bytes of [1, 100_000]) {
+        const value = Buffer.alloc(bytes, "1");
+        const writing = kv.put("a", value);
+        value.fill("2");
+        await writing;
+        (await kv.get("a"))?.fill("3");
+        (await kv.scan())[0]?.value.fill("4");
+        for (const client of [kv, other]) assert.ok(Buffer.alloc(bytes, "1").equals((await client.get("a"))!));
+      }
+    });
+
+    test("carries the largest value, and refuses a larger one", async ({ kv, other }) => {
+      const value = Buffer.alloc(6 * MIB, "value");
+      await kv.put("a", value);
+      assert.ok(value.equals((await other.get("a"))!));
+      await assert.rejects(kv.put("a", Buffer.alloc(6 * MIB + 1)), (error) => {
+        return error instanceof RheaError && error.code === "VALUE_TOO_LARGE";
+      });
+    });
+
+    test("shows a write to reads without a quorum in the end", async ({ kv, other, until }) => {
+      await kv.put("stale", "1");
+      assert.equal(text(await until("a replica has it", () => other.get("stale", { readOnlySafe: false }))), "1");
+    });
+
+    test("sends nothing of a call that was cancelled before", async ({ kv }) => {
+      await assert.rejects(kv.put("a", "1", { signal: AbortSignal.abort() }), { code: "CANCELLED" });
+      assert.equal(await kv.get("a"), undefined);
+    });
+  });
+}

@@ -1,0 +1,88 @@
+/** The tarballs of `npm run packages`, each installed alone in an empty folder. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { folderPerTest } from "@rhea/testkit";
+import { freeAddresses } from "./harness/hand-cluster.js";
+
+const inClone = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
+const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
+const NO_REGISTRY = /code (?:ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUNREACH|ETIMEDOUT|ENOTCACHED|FETCH_ERROR)/;
+const INSTALL = ["install", "--prefix=.", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+
+/** Plain JavaScript, which the compiler checks too. A line that is expected to be wrong shows that the types are not `any`. */
+const PROGRAMS = {
+  client: `
+    export { RheaError } from "@rhea/client";
+    import { connect } from "@rhea/client/env-node";
+    /** @param {string} address */
+    export const open = (address) => connect({ stores: [address] });
+    // @ts-expect-error
+    () => open("").then((kv) => kv.put(1, 2));`,
+  raft: `
+    import { parsePeer } from "@rhea/raft";
+    import { RheaError } from "@rhea/raft/common";
+    import { startRaftServer } from "@rhea/raft/env-node";
+    const server = await startRaftServer({ address: process.argv[2] ?? "", dataDirectory: "data", join: true, groups: [] });
+    await server.close();
+    try { parsePeer("?"); } catch (error) { console.log(error instanceof RheaError && error.code); }
+    // @ts-expect-error
+    () => new RheaError("NO_SUCH_CODE", "");`,
+  embedded: `
+    import { writeFileSync } from "node:fs";
+    import { embed, readOptions, RheaError } from "@rhea/embedded";
+    import * as client from "../client/main.mjs";
+    writeFileSync("a.yaml", "storeEngineOptions: { rocksDBOptions: { dbPath: data }, serverAddress: { port: 0 } }");
+    const kv = await embed(readOptions("a.yaml"));
+    await kv.put("a", "1");
+    const outside = await client.open(kv.address ?? "");
+    const error = await kv.put("", "").catch((thrown) => thrown);
+    console.log(String(await outside.get("a")), error instanceof RheaError, error instanceof client.RheaError);
+    await outside.close();
+    await kv.close();
+    // @ts-expect-error
+    () => kv.get(1);`,
+};
+
+describe("npm run packages", function () {
+  this.timeout(600_000);
+  const at = folderPerTest();
+
+  function exec(folder: string, program: string, ...args: string[]) {
+    const { status, stdout, stderr } = spawnSync(program, args, {
+      cwd: at(folder),
+      encoding: "utf8",
+      timeout: 120_000,
+    });
+    return { status, said: stdout + stderr };
+  }
+  const node = (folder: string, ...args: string[]) => exec(folder, process.execPath, ...args);
+
+  it("writes tarballs that work alone, with their types (skipped if no registry answers)", async function () {
+    const packed = node("", inClone("scripts/packages.mjs"), at());
+    assert.equal(packed.status, 0, packed.said);
+    for (const name of [...Object.keys(PROGRAMS), "rheactl"]) {
+      mkdirSync(at(name));
+      const tarball = at(`${name === "rheactl" ? "" : "rhea-"}${name}-${version}.tgz`);
+      const { status, said } = exec(name, "npm", ...INSTALL, "--fetch-retries=0", "--fetch-timeout=30000", tarball);
+      if (status !== 0 && NO_REGISTRY.test(said)) this.skip();
+      assert.equal(status, 0, said);
+    }
+    for (const [name, code] of Object.entries(PROGRAMS)) writeFileSync(at(name, "main.mjs"), code);
+    assert.deepEqual(node("raft", "main.mjs", ...(await freeAddresses(1))), { status: 0, said: "INVALID_ARGUMENT\n" });
+    assert.deepEqual(node("embedded", "main.mjs"), { status: 0, said: "1 true true\n" });
+
+    const rheactl = (...args: string[]) => exec("rheactl", at("rheactl/node_modules/.bin/rheactl"), ...args).said;
+    assert.equal(rheactl("--version"), `${version}\n`);
+    // Both load their code when they are called.
+    assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100", "get", "a"), /^error DEADLINE_EXCEEDED: /);
+    assert.match(rheactl("offline", "log", "verify", "nowhere"), /^error (?!INTERNAL)\w+: .*nowhere/);
+
+    const flags = ["--noEmit", "--strict", "--allowJs", "--checkJs", "--skipLibCheck", "--module", "nodenext"];
+    const types = ["--types", "node", "--typeRoots", inClone("node_modules/@types")];
+    const mains = Object.keys(PROGRAMS).map((name) => at(name, "main.mjs"));
+    const tsc = inClone("node_modules/typescript/bin/tsc");
+    assert.deepEqual(node("", tsc, ...flags, ...types, ...mains), { status: 0, said: "" });
+  });
+});

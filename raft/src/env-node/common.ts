@@ -1,0 +1,5 @@
+/** `@rhea/raft/common`: what users of the library need of `@rhea/common`, which is not installed by itself. */
+export { ERROR_CODES, InvariantError, RheaError, silentLogger } from "@rhea/common";
+export type { Clock, Disk, DiskFile, ErrorCode, ErrorDetails, Logger, Rng, Scheduler, TlsFiles } from "@rhea/common";
+export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream } from "@rhea/common";
+export { createLogger, grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler, runMain } from "@rhea/common/env-node";

@@ -65,6 +65,35 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       assert.equal(await kv.containsKey("user/1"), false);
     });
 
+    test("appends with a comma, and deletes on conditions", async ({ kv, other }) => {
+      await kv.merge("a", "aa");
+      await other.merge("a", "bb");
+      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "aa", update: undefined }]), false);
+      assert.equal(await kv.compareAndPutAll([{ key: "a", expect: "aa,bb", update: undefined }]), true);
+      assert.equal(await other.get("a"), undefined);
+    });
+
+    test("lets a key expire, not early and on every replica", async ({ kv, other, clock, until }) => {
+      const beganMs = clock.monotonicMs();
+      await kv.put("a", "1", { ttlMs: 300 });
+      await kv.put("b", "2", { ttlMs: 3_600_000 });
+      await until("it expires", async () => (await other.get("a", { readFrom: "any" })) === undefined || undefined);
+      assert.ok(clock.monotonicMs() - beganMs >= 299);
+      for (let i = 0; i < 3; i++) assert.equal(keysOf(await kv.scan({ readFrom: "any" })), "b");
+      assert.ok(((await other.ttl("b")) ?? 0) > 3_000_000);
+    });
+
+    test("hands a lock to who waits for it, with a higher token", async ({ kv, other }) => {
+      const [mine, theirs] = [kv.lock("job", { leaseMs: 60_000 }), other.lock("job", { leaseMs: 60_000 })];
+      await mine.lock({ context: "me" });
+      assert.equal(await theirs.tryLock(), false);
+      assert.equal(text(theirs.owner?.context), "me");
+      await assert.rejects(theirs.unlock(), { code: "INVALID_LOCK_ACQUIRER" });
+      await Promise.all([theirs.lock({ timeoutMs: 30_000 }), mine.unlock()]);
+      assert.ok(theirs.fencingToken > mine.fencingToken);
+      await theirs.unlock();
+    });
+
     test("tells an empty value from none", async ({ kv }) => {
       await kv.put("a", "");
       assert.equal(text(await kv.get("a")), "");

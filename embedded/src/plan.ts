@@ -81,9 +81,8 @@ export function planNode(settings: Settings): NodePlan {
 }
 
 /** The client's options for `onlyLeaderRead`. */
-function readsOf(_settings: Settings): ConnectOptions {
-  // The client reads from leaders only, which `false` allows as well.
-  return {};
+function readsOf({ onlyLeaderRead = true }: Settings): ConnectOptions {
+  return onlyLeaderRead ? {} : { readFrom: "any" };
 }
 
 /** The client counts time, not attempts: two quick retries would be over long before an election is. */

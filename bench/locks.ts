@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import type { Lock } from "@rhea/client";
 import { measure, withCluster, type Subject } from "./kv/subject.js";
-import { runLoad, type Operation } from "./load.js";
+import { runLoad, type Operation } from "@rhea/cli/load";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const WARM_UP_SECONDS = 2;

@@ -38,6 +38,8 @@ describe("locks on real processes", function () {
     assert.deepEqual([code, Number(out) > first.token, err], [7, true, ""]);
 
     assert.equal((await lock("a", "--lease", "600000", "--", "/no/such/program").ended).code, 2);
+    const left = await lock("a", "--", "sh", "-c", "sleep 600 >/dev/null 2>&1 & echo $!").ended;
+    await until("what it left in the background has ended", async () => !isAlive(Number(left.out)));
     const killed = await hold("a", "--wait", "0", "--lease", "600000");
     // Passing a signal on shows that rheactl is through with starting the command.
     killed.holder.kill("SIGINT");

@@ -26,11 +26,10 @@ export async function launch(main, { threads } = {}) {
     await import(pathToFileURL(path).href);
     return;
   }
-  const child = spawn(process.execPath, [path, ...process.argv.slice(2)], {
+  const child = spawn(process.execPath, ["--max-semi-space-size=8", path, ...process.argv.slice(2)], {
     stdio: "inherit",
     env: {
       GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
-      NODE_OPTIONS: "--max-semi-space-size=8",
       UV_THREADPOOL_SIZE: String(threads),
       ...process.env,
     },

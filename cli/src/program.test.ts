@@ -53,7 +53,7 @@ describe("rheactl", () => {
   let connected: RheaClient | undefined;
   let admin: Partial<Admin>;
 
-  async function rheactl(args: readonly string[], input = ""): Promise<Result> {
+  async function rheactl(args: readonly string[], input: string | Buffer = ""): Promise<Result> {
     const stdout = new PassThrough();
     const stderr = new PassThrough();
     const targets: Target[] = [];
@@ -234,6 +234,13 @@ describe("rheactl", () => {
     values.clear();
     const { code } = await rheactl(["import"], `${out.trimEnd()}\r\n{"key":"b","value":"1"}`);
     assert.deepEqual([code, values.get("a"), String(values.get("b"))], [0, value, "1"]);
+  });
+
+  it("refuses a line that is not UTF-8, as it would be another key, and takes the others", async () => {
+    const lines = '\xef\xbb\xbf{"key":"caf\xc3\xa9","value":"1"}\n{"key":"caf\xe8","value":"2"}\n';
+    const { code, err } = await rheactl(["import"], Buffer.from(lines, "latin1"));
+    assert.deepEqual([code, values.size], [2, 1]);
+    assert.match(err, /line 2.*not UTF-8/);
   });
 
   it("loses no byte of a value that is no text, in JSON and back", async () => {

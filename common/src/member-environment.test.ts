@@ -6,7 +6,7 @@ describe("a member's environment", () => {
   for (const [file, names] of [
     ["images/Dockerfile", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
     ["images/build.mjs", ["GLIBC_TUNABLES", "UV_THREADPOOL_SIZE"]],
-    ["scripts/launch.mjs", ["GLIBC_TUNABLES", "NODE_OPTIONS"]],
+    ["scripts/launch.mjs", ["GLIBC_TUNABLES"]],
   ] as const) {
     it(`is the same in ${file}, which cannot import it`, () => {
       const text = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
@@ -14,4 +14,9 @@ describe("a member's environment", () => {
         assert.deepEqual(text.match(new RegExp(`(?<=${name}(?:=|: "))[^\\s"]+`, "g")), [MEMBER_ENVIRONMENT[name]]);
     });
   }
+
+  it("has the options of Node that scripts/launch.mjs passes", () => {
+    const text = readFileSync(new URL("../../scripts/launch.mjs", import.meta.url), "utf8");
+    assert.ok(text.includes(`"${MEMBER_ENVIRONMENT.NODE_OPTIONS}"`));
+  });
 });

@@ -4,7 +4,7 @@
  */
 import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
-import { RheaError } from "@rhea/common";
+import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";
 import { startProgress, type Progress } from "../notes.js";
 import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
@@ -50,13 +50,11 @@ function bytesOf(fields: Readonly<Record<string, unknown>>, name: string, isBase
   throw new RheaError("INVALID_ARGUMENT", `"${name}" is not a string`);
 }
 
-/** JSON leaves U+2028 and U+2029 in its strings as they are; to Node's readline they end a line, from version 24 on. */
+/** Gives each line's bytes as Latin-1. JSON leaves U+2028 and U+2029 in its strings as they are; to Node's readline they end a line, from version 24 on. */
 async function* linesOf(input: Readable): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
   let rest = "";
   for await (const chunk of input as AsyncIterable<string | Uint8Array>) {
-    const text = typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
-    const [first = "", ...more] = text.split("\n");
+    const [first = "", ...more] = toLatin1(typeof chunk === "string" ? Buffer.from(chunk) : chunk).split("\n");
     rest += first;
     for (const next of more) {
       yield rest;
@@ -64,6 +62,20 @@ async function* linesOf(input: Readable): AsyncGenerator<string> {
     }
   }
   yield rest;
+}
+
+/** Drops a byte order mark. */
+const UTF8 = new TextDecoder("utf-8", { fatal: true });
+
+/** Bytes that are no UTF-8 would all become U+FFFD: different keys, the same text. */
+function textOf(line: string): string {
+  try {
+    return UTF8.decode(fromLatin1(line));
+  } catch (cause) {
+    throw new RheaError("INVALID_ARGUMENT", "it is not UTF-8: convert the file, or use keyBase64 and valueBase64", {
+      cause,
+    });
+  }
 }
 
 class Import {
@@ -95,7 +107,6 @@ class Import {
     let lineNumber = 0;
     for await (const line of linesOf(input)) {
       lineNumber++;
-      if (line.trim() === "") continue;
       this.#start(line, lineNumber);
       while (this.#open >= this.#concurrency || this.#openLength > OPEN_LENGTH) await this.#room();
       this.#progress.show(`${this.imported} imported, ${this.failed} failed`);
@@ -106,7 +117,9 @@ class Import {
   #start(line: string, lineNumber: number): void {
     let record: ImportRecord;
     try {
-      record = parseLine(line, this.#isBase64);
+      const text = textOf(line);
+      if (text.trim() === "") return;
+      record = parseLine(text, this.#isBase64);
     } catch (error) {
       this.#fail(lineNumber, error);
       return;

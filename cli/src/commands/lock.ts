@@ -68,7 +68,8 @@ async function runUnder(
     group = child.pid;
     if (group !== undefined) guard.write(`${group}\n`);
     const [code, ending] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
-    if (!held.isHeld) kill();
+    // What it has left in the background would go on without the lock.
+    kill();
     return ending === null ? code : 128 + constants.signals[ending];
   } catch (cause) {
     const why = RheaError.from(cause).message;

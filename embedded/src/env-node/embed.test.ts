@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, readdirSync, readlinkSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { connect } from "@rhea/client/env-node";
 import { silentLogger, type Disk, type RheaError } from "@rhea/common";
-import { grpcNet, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet, lockDirectory, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { RaftMethods } from "@rhea/proto";
 import { folderPerTest, freePort, polling } from "@rhea/testkit";
 import type { EmbedOptions, StoreOptions } from "../options.js";
@@ -93,6 +93,16 @@ describe("embed", function () {
     symlinkSync(at("db"), at("alias"));
     await assert.rejects(start({ rocksDBOptions: { dbPath: at("alias") } }), { code: "LOCKED" });
     await first.put("a", "1");
+  });
+
+  it("holds its folders by a lock that other threads see, and takes none that they hold", async () => {
+    const first = await start();
+    for (const folder of ["db", "raft"]) await assert.rejects(lockDirectory(at(folder, "store-1")), { code: "LOCKED" });
+    await first.close();
+    const held = await lockDirectory(at("raft", "store-1"));
+    await assert.rejects(start(), { code: "LOCKED" });
+    await held.release();
+    await (await start()).put("a", "1");
   });
 
   it("refuses its folders to another layout, cluster, engine or log", async () => {

@@ -5,22 +5,19 @@ import { link, mkdir, open, readFile, realpath, rm, stat } from "node:fs/promise
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { RheaError } from "@rhea/common";
-import { nodeDisk } from "@rhea/common/env-node";
+import { lockDirectory, nodeDisk, type DirectoryLock } from "@rhea/common/env-node";
 import { requireSameLayout, type NodePlan } from "../plan.js";
 
 const LAYOUT_FILE = "layout.json";
 const KEY_FILE = "cluster.key";
 const KEY_BYTES = 32;
 
-/** The folders of running nodes. LevelDB's lock is the process's: a second attempt from within it fails, but gives the lock up. */
-const taken = new Set<string>();
-
 /** Absolute, so that a change of the working directory does no harm. */
 export interface Folders {
   readonly dataDir: string;
   readonly logDir: string;
-  /** Lets another node of this process have them. */
-  release(): void;
+  /** Lets another node have them. */
+  release(): Promise<void>;
 }
 
 /** Throws LOCKED, INVALID_CONFIG for another layout, DISK_FAILED. */
@@ -33,14 +30,17 @@ export async function takeFolders({ name, dbPath, raftDataPath, layout }: NodePl
     requireSameLayout(layout, file, await readFile(file, "utf8"));
     return [await privateFolder(join(dbPath, name)), await privateFolder(join(raftDataPath, name))] as const;
   });
-  const busy = [dataDir, logHome].find((folder) => taken.has(folder));
-  if (busy !== undefined)
-    throw new RheaError("LOCKED", `embed: another node of this process uses ${busy}: close it first`);
-  taken.add(dataDir).add(logHome);
-  const release = (): void => {
-    taken.delete(dataDir);
-    taken.delete(logHome);
+  // LevelDB's own lock is not enough: it is the process's, and a second attempt from any of its threads fails but gives it up.
+  const locks: DirectoryLock[] = [];
+  const release = async (): Promise<void> => {
+    for (const lock of locks) await lock.release();
   };
+  try {
+    for (const folder of new Set([dataDir, logHome])) locks.push(await lockDirectory(folder));
+  } catch (error) {
+    await release();
+    throw error;
+  }
   return { dataDir, logDir: join(logHome, "log"), release };
 }
 

@@ -33,7 +33,7 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
   let releasing: Promise<void> | undefined;
   const release = async (): Promise<void> => {
     for (const { code, message } of await fuse.blow()) logger.log("warn", `while stopping: ${message}`, { code });
-    folders.release();
+    await folders.release().catch((error: unknown) => logger.log("warn", `while stopping: ${String(error)}`));
     clearInterval(keepAlive);
   };
   const onFatal = (error: RheaError): void => {

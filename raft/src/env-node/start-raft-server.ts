@@ -1,14 +1,13 @@
 /** The one call for embedders: a process of raft groups on Node. */
 import { silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
-import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet, lockDirectory, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import type { RaftServer, RaftServerOptions } from "../standalone/server/api.js";
 import { openRaftServer } from "../standalone/server/open-raft-server.js";
 import { resolveSettings } from "../standalone/server/settings.js";
-import { lockDirectory } from "./directory-lock.js";
 
 /** {@link RaftServerOptions}, and what concerns Node. */
 export interface NodeRaftServerOptions extends RaftServerOptions {
-  /** Default: silence. `createLogger` of `@rhea/common/env-node` writes lines on standard error. */
+  /** Default: silence. `createLogger` of `@rhea/raft/common` writes lines on standard error. */
   readonly logger?: Logger;
   /** Mutual TLS for all connections, of the server made here too. Default: plain text. */
   readonly tls?: TlsFiles;

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { open, readdir, rm, stat } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
-import { RheaError } from "@rhea/common";
+import { RheaError } from "../errors.js";
 
 const PREFIX = "lock.";
 const SUFFIX = ".sock";

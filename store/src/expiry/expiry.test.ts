@@ -148,6 +148,8 @@ describe("the sweep", () => {
     const { env, kv } = subject;
     for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));
     for (let second = 0; second < 40; second++) await putFor(subject, `t${second}`, 500 + second * 1_000);
+    // Else the size meter would walk it too.
+    subject.internal.load.measured({ bytes: 64 << 20, keys: 56 }, subject.internal.load.total);
     const iterate = kv.iterate.bind(kv);
     let walks = 0;
     kv.iterate = (range) => {
@@ -262,4 +264,23 @@ describe("an export of a replica", () => {
       { kind: "value", key: bytes("c"), value: bytes("v") },
     ]);
   });
+});
+
+describe("a comparison of many large values that have expired", () => {
+  for (const [what, value] of [
+    ["short", bytes("v")],
+    ["long", Buffer.alloc(2 << 20)],
+  ] as const) {
+    it(`is refused until they are swept, as a ${what} command`, async () => {
+      const subject = await open();
+      const keys = ["a", "b", "c"];
+      for (const key of keys) await putFor(subject, key, 100, "x".repeat(3 << 19));
+      await subject.env.time.advance(150);
+      const entries = keys.map((key) => ({ key: bytes(key), value }));
+      const compare = () => execute(subject, { kind: CMD_COMPARE_AND_WRITE_ALL, entries });
+      await refused(compare(), "PROPOSAL_DROPPED");
+      await sweep(subject, { rows: [bytes("da")] });
+      assert.equal((await compare()).applied, true);
+    });
+  }
 });

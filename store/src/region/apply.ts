@@ -235,6 +235,12 @@ async function applyInSteps(
   view: EntryView,
 ): Promise<void> {
   const { env } = region.context;
+  const { command, pending } = application;
+  if (!view.admits(command, 0)) {
+    pending?.sink.error(pending.id, tooMuchRead(region));
+    region.advance(entry.index, entry.term);
+    return;
+  }
   const { result, changes } = decideAndCount(region, view, application);
   const rows: (readonly [string, Buffer | undefined])[] = [];
   for (const { key, value, expiresAt } of changes) {

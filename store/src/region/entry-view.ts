@@ -26,6 +26,7 @@ export class EntryView {
   /** Keys for which the bound left no room. */
   readonly #unread = new Set<string>();
   #returnedBytes = 0;
+  #isFirstRefused = false;
 
   /** `stamp`: region time at the entry. */
   constructor(overlay: Overlay, featureLevel: number, stamp: number) {
@@ -50,10 +51,18 @@ export class EntryView {
     for (const command of others) if (command !== undefined) for (const key of viewedKeys(command)) ofOthers.add(key);
     const viewed = first === undefined ? [] : viewedKeys(first);
     const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
-    let [firstBytes, bytes] = [0, 0];
+    let [firstBytes, expiredBytes, bytes] = [0, 0, 0];
+    // Its comparisons end at the first value that differs, so at the latest when they are longer than the entry. But any expired value equals "absent".
+    const readForFirst = (key: string): void => {
+      if (firstBytes > entryBytes) return;
+      this.#isFirstRefused ||= expiredBytes > this.#maxBytes;
+      if (this.#isFirstRefused) return;
+      const value = this.get(key);
+      if (value === undefined) expiredBytes += this.#expiredBytes(key);
+      else firstBytes += value.length;
+    };
     const read = (key: string, at: number): void => {
-      // The first command is never refused. Its comparisons end at the first value that differs, so at the latest when they are longer than the entry.
-      if (at < ofFirst.length) firstBytes += firstBytes > entryBytes ? 0 : (this.get(key)?.length ?? 0);
+      if (at < ofFirst.length) readForFirst(key);
       else if (bytes > this.#maxBytes) this.#unread.add(key);
       else bytes += this.get(key)?.length ?? this.#expiredBytes(key);
     };
@@ -63,7 +72,8 @@ export class EntryView {
   /** Whether the command at this position of the entry is decided; else it is refused for now. */
   admits(command: Command, position: number): boolean {
     const hasRoom = this.#returnedBytes <= this.#maxBytes;
-    if (position === 0 || (hasRoom && this.#unread.size === 0)) return true;
+    if (position === 0) return !this.#isFirstRefused;
+    if (hasRoom && this.#unread.size === 0) return true;
     return viewedKeys(command).every((key) => hasRoom && !this.#unread.has(key));
   }
 

@@ -1,9 +1,17 @@
 import assert from "node:assert/strict";
-import { Command, CommandKind, KvRequests, ReadKind, type KvOperationInit, type KvResponsesInit } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  FEATURE_LEVEL,
+  KvRequests,
+  ReadKind,
+  type KvOperationInit,
+  type KvResponsesInit,
+} from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import { TurnQueue } from "../engine/turn-queue.js";
 import { encodeEntry } from "../format/entry.js";
-import { REGION, bytes, execute, open, put, settled } from "../testing/test-engine.js";
+import { REGION, bytes, execute, openAtLevel, put, settled } from "../testing/test-engine.js";
 import { ClientStream } from "./client-stream.js";
 import { FairTurns } from "./fair-turns.js";
 import { UserShares } from "./user-share.js";
@@ -15,7 +23,7 @@ const gets = (count: number, key: string) => many(count, { read: { kind: ReadKin
 
 /** A store on which each step of a stream takes 0.1 ms. */
 async function openStore() {
-  const subject = await open();
+  const subject = await openAtLevel(FEATURE_LEVEL);
   await put(subject, "large", "x".repeat(MIB));
   const { env, engine } = subject;
   let looks = 0;
@@ -63,6 +71,25 @@ async function openStore() {
 }
 
 describe("clients' streams", () => {
+  it("let one user's merges rewrite 2 MiB at a time, and any number of small values", async () => {
+    const { ask, pass } = await openStore();
+    const merges = (count: number, key: string) =>
+      many(count, {
+        command: Command.encode({ kind: CommandKind.CMD_MERGE, key: bytes(key), value: bytes("") }).finish(),
+      });
+    const [greedy, modest] = [ask("greedy", merges(1, "large")), ask("modest", merges(100, "small"))];
+    await pass(0);
+    for (let i = 0; i < 4; i++) {
+      greedy.send(merges(1, "large"));
+      await pass(1);
+    }
+    assert.equal(greedy.wire.answers, 2);
+    await pass(5_000);
+    greedy.send(merges(1, "large"));
+    await pass(5_000);
+    assert.deepEqual([greedy.wire.answers, modest.wire.answers], [3, 100]);
+  });
+
   it("answer one request beside 3,000 of another client long before those, whose network waits meanwhile", async () => {
     const { ask, order, pass } = await openStore();
     const { wire } = ask("heavy", gets(3_000, "k"));

@@ -10,6 +10,7 @@ import type { Region } from "../region/region.js";
 import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
 import { admitCommand, answerHello, refusalOfRead, tooManyKeys } from "./admit.js";
 import { Answers } from "./answers.js";
+import { admitCopy } from "./copies.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
 import { ParkedReads } from "./parked-reads.js";
 import type { ServedEngine } from "./served-engine.js";
@@ -241,7 +242,9 @@ export class ClientStream implements Worker {
     sink.grow?.(KEY_BYTES * command.entries.length);
     const keys = command.entries.length;
     if (this.#open + keys > HEAVY.open) this.#charge(LATER_MS.command + keys * LATER_MS.key);
-    region.proposals.submit({ id, sink, command, bytes: asBuffer(bytes), user: this.#share.user }, epoch);
+    const counted = admitCopy(region, command, this.#share, sink);
+    if (counted instanceof RheaError) return counted;
+    region.proposals.submit({ id, sink: counted, command, bytes: asBuffer(bytes), user: this.#share.user }, epoch);
     return undefined;
   }
 

@@ -61,3 +61,14 @@ describe("grants", () => {
     assert.deepEqual([Buffer.from("ÿx"), Buffer.from([255]), Buffer.from("Ā")].map(may), [true, false, false]);
   });
 });
+
+describe("the line of a lock", () => {
+  it("is only for who may take the lock", () => {
+    const reads = [undefined, { waitMs: 1 }].map((lockWait) =>
+      Read.decode(Read.encode({ kind: ReadKind.READ_LOCK, key: Buffer.from("a"), lockWait }).finish()),
+    );
+    const verdicts = (access: string) => reads.map((read) => mayRead(reachOf([{ prefix: "a", access }]), read));
+    assert.deepEqual(verdicts("read"), [true, false]);
+    assert.deepEqual(verdicts("write"), [true, true]);
+  });
+});

@@ -32,10 +32,12 @@ export function mayWrite({ writable }: Reach, command: Command): boolean {
 }
 
 /** Whether all keys that the read may show can be read. A scan is refused, never cut: a part must not pass for the whole. */
-export function mayRead({ readable }: Reach, read: Read): boolean {
+export function mayRead({ readable, writable }: Reach, read: Read): boolean {
   switch (read.kind) {
-    case ReadKind.READ_GET:
     case ReadKind.READ_LOCK:
+      // Who waits takes a place in the line of those who may acquire it.
+      return hasKey(read.lockWait === null ? readable : writable, read.key);
+    case ReadKind.READ_GET:
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_TTL:
     case ReadKind.READ_LATEST_SEQUENCE:

@@ -16,11 +16,11 @@ const wait = (waitedMs = 0, waitMs = 60_000): ReadInit => ({
 });
 const waits = (count: number) => Array.from({ length: count }, () => wait());
 
-/** A store on which lock "x" is held for 3 s. Its users may read the keys that begin with "x". */
+/** A store on which lock "x" is held for 3 s. Its users may write the keys that begin with "x". */
 async function openStore() {
   const subject = await openAtLevel(4);
   const { env, engine } = subject;
-  const reach = reachOf([{ prefix: "x", access: "read" } satisfies Grant]);
+  const reach = reachOf([{ prefix: "x", access: "write" } satisfies Grant]);
   const options = { env, clusterId: 1, storeId: 1, reachOf: () => reach } as unknown as StoreEngineOptions;
   const shares = new UserShares(env, engine.writers);
   const store = { engine, options, shares, turns: new FairTurns(env), replies: new TurnQueue(env.scheduler) };

@@ -63,6 +63,8 @@ export class UserShare {
   /** Operations without an answer, and the bytes of their messages. */
   open = 0;
   openBytes = 0;
+  /** Of the stored values that its merges are rewriting (`copies.ts`). */
+  copiedBytes = 0;
   /** Reads that wait for a lock. */
   parked = 0;
   /** When its last message came; monotonic ms. */

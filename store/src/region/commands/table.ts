@@ -33,6 +33,8 @@ export interface CommandRule {
   readonly grows: boolean;
   /** Present: it takes `ttlMs`. Says what becomes of a key's earlier expiry when it has none. */
   readonly ttl?: "clears" | "keeps";
+  /** Whether it writes the values that it views anew. */
+  readonly copies?: boolean;
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
   /** The engine keys that `decide` reads. */
@@ -136,6 +138,7 @@ const RULES = {
     ...WRITES,
     level: 4,
     ttl: "keeps",
+    copies: true,
     keys: "key",
     check: ({ key, value }) => {
       checkKey(key);

@@ -1,6 +1,6 @@
 /** The options of an embedded node. They have the names of RheaKV's, in a YAML file and in code alike. */
 import type { ConnectOptions } from "@rhea/client";
-import { checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel, type RheaError } from "@rhea/common";
+import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
 
 /** Where a node keeps its data, and where it listens. Relative paths start at the working directory. */
 export interface StoreOptions {
@@ -100,7 +100,17 @@ export type Settings = ConfigOf<typeof SETTINGS>;
 
 /** Throws INVALID_CONFIG for unknown keys and wrong types: not every caller has a compiler. */
 export function settingsOf(options: EmbedOptions): Settings {
-  return checkConfig(SETTINGS, options, { source: "embed", others: ["logger", "client", "onFatal"] });
+  const settings = checkConfig(SETTINGS, options, { source: "embed", others: ["logger", "client", "onFatal"] });
+  const flaw = flawOf(options, settings);
+  if (flaw !== undefined) throw new RheaError("INVALID_CONFIG", `embed: ${flaw}`);
+  return settings;
+}
+
+function flawOf({ tls, logger, onFatal }: EmbedOptions, settings: Settings): string | undefined {
+  // Paths from environment variables that are not set must not mean plain text.
+  if (tls !== undefined && settings["tls.caFile"] === undefined) return "tls has no caFile: give it, or leave tls out";
+  if (logger !== undefined && typeof logger.log !== "function") return "logger has no method log";
+  return onFatal === undefined || typeof onFatal === "function" ? undefined : "onFatal is no function";
 }
 
 /** Reads the text of a YAML file. Throws INVALID_CONFIG with the file's name, line and column. */

@@ -171,9 +171,11 @@ export class PdClient {
   }
 
   #outOfTime(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {
+    const isSilent = last.code === "UNAVAILABLE" || last.code === "DEADLINE_EXCEEDED";
+    const outcome = isSilent ? "no answer from PD" : "not accepted by PD";
     return new RheaError(
       "DEADLINE_EXCEEDED",
-      `${path}: no answer from PD (${this.#addresses.join(", ")}) within ${timeoutMs} ms, ${attempts} attempts; last error: ${last.code}: ${last.message}`,
+      `${path}: ${outcome} (${this.#addresses.join(", ")}) within ${timeoutMs} ms, ${attempts} attempts; last error: ${last.code}: ${last.message}`,
       { cause: last },
     );
   }

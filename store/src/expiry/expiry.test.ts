@@ -271,7 +271,7 @@ describe("a comparison of many large values that have expired", () => {
     ["short", bytes("v")],
     ["long", Buffer.alloc(2 << 20)],
   ] as const) {
-    it(`is refused until they are swept, as a ${what} command`, async () => {
+    it(`is put off, and gets further at its next attempt, as a ${what} command`, async () => {
       const subject = await open();
       const keys = ["a", "b", "c"];
       for (const key of keys) await putFor(subject, key, 100, "x".repeat(3 << 19));
@@ -279,8 +279,18 @@ describe("a comparison of many large values that have expired", () => {
       const entries = keys.map((key) => ({ key: bytes(key), value }));
       const compare = () => execute(subject, { kind: CMD_COMPARE_AND_WRITE_ALL, entries });
       await refused(compare(), "PROPOSAL_DROPPED");
-      await sweep(subject, { rows: [bytes("da")] });
       assert.equal((await compare()).applied, true);
     });
   }
+});
+
+describe("a read with a bound on its age", () => {
+  it("hides a key whose time is up without an entry, so that it needs no quorum", async () => {
+    const subject = await open();
+    await putFor(subject, "a", 100);
+    await subject.env.time.advance(150);
+    const { appliedIndex } = subject.internal;
+    const read = subject.region.read({ kind: ReadKind.READ_GET, key: bytes("a"), maxStalenessMs: 1_000 });
+    assert.deepEqual([(await settled(subject.env, read)).exists, subject.internal.appliedIndex], [false, appliedIndex]);
+  });
 });

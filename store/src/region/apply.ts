@@ -168,6 +168,7 @@ function applyUserCommands(
   for (const application of applications) {
     const { command, pending, stray } = application;
     if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
+    else if (position === 0 && !view.admits(command, 0)) putOff(region, application, view);
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
     else if (answeredFromSession(region, application, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
     else applyUserCommand(region, application, view);
@@ -179,6 +180,16 @@ function applyUserCommands(
 function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
   const why = "too many large values are compared or returned at once; retry";
   return new RheaError("PROPOSAL_DROPPED", `region ${regionId}: ${why}`, { details: { regionId, maybeApplied } });
+}
+
+/** Refuses a command that has met too many expired values, and deletes those: its next attempt gets further, and nobody reads them again. */
+function putOff(region: Region, { command, pending }: Application, view: EntryView): void {
+  region.revision++;
+  for (const key of view.expiredKeys(command)) {
+    view.forget(key);
+    write(region, key, undefined);
+  }
+  pending?.sink.error(pending.id, tooMuchRead(region));
 }
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
@@ -235,9 +246,8 @@ async function applyInSteps(
   view: EntryView,
 ): Promise<void> {
   const { env } = region.context;
-  const { command, pending } = application;
-  if (!view.admits(command, 0)) {
-    pending?.sink.error(pending.id, tooMuchRead(region));
+  if (!view.admits(application.command, 0)) {
+    putOff(region, application, view);
     region.advance(entry.index, entry.term);
     return;
   }

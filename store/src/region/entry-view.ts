@@ -99,6 +99,11 @@ export class EntryView {
     this.#returnedBytes += bytes;
   }
 
+  /** The keys of a command whose rows were read, and had expired. */
+  expiredKeys(command: Command): string[] {
+    return viewedKeys(command).filter((key) => this.#known.get(key) === undefined && this.#expiring?.has(key));
+  }
+
   /** Says that a command has written the key. */
   forget(key: string): void {
     if (this.#known.size > 0) this.#known.delete(key);

@@ -37,12 +37,18 @@ export class ProposalQueue implements WaveTask {
   #checkedFor: Epoch;
   /** By user, since this peer leads. */
   #backlogs: Map<number, number> | undefined;
+  #unappliedBytes = 0;
   /** Runs while the commands wait for a new leader to catch up. */
   #held: TimerHandle | undefined;
 
   constructor(region: RegionView) {
     this.#region = region;
     this.#checkedFor = region.descriptor.epoch;
+  }
+
+  /** Of the commands that were taken in since this peer leads, and are not being applied yet. */
+  get unappliedBytes(): number {
+    return this.#unappliedBytes;
   }
 
   /** Takes a command in, or answers at once why not. `epoch`: as the client knows it, undefined for the process's own. */
@@ -61,6 +67,7 @@ export class ProposalQueue implements WaveTask {
     const { user = 0 } = pending;
     this.#backlogs ??= new Map();
     this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weigh(pending));
+    this.#unappliedBytes += pending.bytes.length;
     this.#pending.push(pending);
     if (this.#pending.length === 1) this.#region.context.writeWaves.schedule(this);
   }
@@ -106,6 +113,7 @@ export class ProposalQueue implements WaveTask {
   /** Answers everything that waits. */
   failAll(error: RheaError): void {
     this.#backlogs = undefined;
+    this.#unappliedBytes = 0;
     const all = this.#pending;
     this.#pending = [];
     for (const { id, sink } of all) sink.error(id, error);
@@ -120,6 +128,7 @@ export class ProposalQueue implements WaveTask {
   #forget(commands: readonly PendingCommand[]): void {
     for (const pending of commands) {
       const { user = 0 } = pending;
+      this.#unappliedBytes = Math.max(0, this.#unappliedBytes - pending.bytes.length);
       this.#backlogs?.set(user, Math.max(0, (this.#backlogs.get(user) ?? 0) - weigh(pending)));
     }
   }

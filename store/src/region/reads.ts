@@ -104,7 +104,8 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
     return undefined;
   }
   try {
-    const sight = new Sight(region.time, pending.read.stale, pending.askedAt);
+    const { stale, maxStalenessMs } = pending.read;
+    const sight = new Sight(region.time, stale || maxStalenessMs > 0, pending.askedAt);
     const result = executeRead(region, pending, sight);
     if (result instanceof Promise) return answerLater(region, pending, sight, result);
     if (result !== undefined) answerOrWait(region, pending, sight, result);

@@ -77,17 +77,25 @@ describe("clients' streams", () => {
       many(count, {
         command: Command.encode({ kind: CommandKind.CMD_MERGE, key: bytes(key), value: bytes("") }).finish(),
       });
-    const [greedy, modest] = [ask("greedy", merges(1, "large")), ask("modest", merges(100, "small"))];
-    await pass(0);
-    for (let i = 0; i < 4; i++) {
-      greedy.send(merges(1, "large"));
-      await pass(1);
-    }
-    assert.equal(greedy.wire.answers, 2);
+    const { wire, send } = ask("greedy", [...merges(5, "large"), ...merges(100, "small")]);
     await pass(5_000);
-    greedy.send(merges(1, "large"));
+    assert.equal(wire.answers, 2 + 100);
+    send(merges(1, "large"));
     await pass(5_000);
-    assert.deepEqual([greedy.wire.answers, modest.wire.answers], [3, 100]);
+    assert.equal(wire.answers, 3 + 100);
+  });
+
+  it("count a large value against merges before it is applied", async () => {
+    const { ask, pass } = await openStore();
+    const command = (kind: CommandKind, length: number) => ({
+      command: Command.encode({ kind, key: bytes("k"), value: Buffer.alloc(length) }).finish(),
+    });
+    const { wire } = ask("greedy", [
+      command(CommandKind.CMD_PUT, MIB / 2),
+      ...many(6, command(CommandKind.CMD_MERGE, 0)),
+    ]);
+    await pass(5_000);
+    assert.equal(wire.answers, 1 + 4);
   });
 
   it("answer one request beside 3,000 of another client long before those, whose network waits meanwhile", async () => {

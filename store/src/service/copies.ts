@@ -1,37 +1,43 @@
 /** A merge of a few bytes has every replica write the whole value anew. No message size shows that, so it is bounded here, before the log. */
-import { RheaError, type Scheduler } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
+import type { Region } from "../region/region.js";
 import { afterEachAnswer, type ReplySink } from "../region/reply-sink.js";
-import type { RegionView } from "../region/view.js";
 import type { UserShare } from "./user-share.js";
 
-/** What one user's open commands may copy, over all regions. Who finds some left gets all that it needs. */
-const MOST_BYTES = 2 << 20;
+/** What one user's open commands may copy, over all regions. Who finds some left gets all that it needs. Small copies do not wait behind large ones. */
+const MOST_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
+const SMALL_BYTES = 64 << 10;
+/** So much that is not applied yet may make any value of the region large before the merge gets to it. */
+const UNAPPLIED_BYTES = 256 << 10;
 /** A large copy counts on after its answer, for about as long as the engine takes to write it. */
 const LINGER_MS_PER_BYTE = 16 / 2 ** 20;
 const RETRY_MS = 25;
 
 /** Counts what the command will copy. Returns the sink for its answer, or SERVER_BUSY. */
-export function admitCopy(
-  region: RegionView,
-  command: Command,
-  share: UserShare,
-  sink: ReplySink,
-): ReplySink | RheaError {
+export function admitCopy(region: Region, command: Command, share: UserShare, sink: ReplySink): ReplySink | RheaError {
   if (ruleOf(command).copies !== true || !region.isLeader) return sink;
-  if (share.copiedBytes >= MOST_BYTES) {
-    const why = `merges of this user are rewriting ${share.copiedBytes} bytes of values; retry later`;
+  const stored = storedBytes(region, command);
+  sink.onValuesRead?.(stored);
+  const { unappliedBytes } = region.proposals;
+  const bytes = stored + (unappliedBytes > UNAPPLIED_BYTES ? unappliedBytes : 0);
+  const size = bytes > SMALL_BYTES ? "large" : "small";
+  const { copiedBytes } = share;
+  if (copiedBytes[size] >= MOST_BYTES[size]) {
+    const why = `merges of this user are rewriting up to ${copiedBytes[size]} bytes of values; retry later`;
     return new RheaError("SERVER_BUSY", `store ${region.context.storeId}: ${why}`, {
       details: { retryAfterMs: RETRY_MS },
     });
   }
-  const bytes = storedBytes(region, command);
-  share.copiedBytes += bytes;
-  return { ...sink, ...afterEachAnswer(sink, () => giveBack(share, bytes, region.context.env.scheduler)) };
+  copiedBytes[size] += bytes;
+  const giveBack = (): void => void (copiedBytes[size] -= bytes);
+  const lingerMs = Math.floor(stored * LINGER_MS_PER_BYTE);
+  const onAnswer = lingerMs === 0 ? giveBack : () => void region.context.env.scheduler.setTimer(lingerMs, giveBack);
+  return { ...sink, ...afterEachAnswer(sink, onAnswer) };
 }
 
-function storedBytes({ context }: RegionView, command: Command): number {
+function storedBytes({ context }: Region, command: Command): number {
   try {
     return ruleOf(command)
       .views(command)
@@ -40,10 +46,4 @@ function storedBytes({ context }: RegionView, command: Command): number {
     // Applying the command reads the row too, and reports the damage.
     return 0;
   }
-}
-
-function giveBack(share: UserShare, bytes: number, scheduler: Scheduler): void {
-  const lingerMs = Math.floor(bytes * LINGER_MS_PER_BYTE);
-  if (lingerMs === 0) share.copiedBytes -= bytes;
-  else scheduler.setTimer(lingerMs, () => (share.copiedBytes -= bytes));
 }

@@ -64,7 +64,7 @@ export class UserShare {
   open = 0;
   openBytes = 0;
   /** Of the stored values that its merges are rewriting (`copies.ts`). */
-  copiedBytes = 0;
+  readonly copiedBytes = { small: 0, large: 0 };
   /** Reads that wait for a lock. */
   parked = 0;
   /** When its last message came; monotonic ms. */

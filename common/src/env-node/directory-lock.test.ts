@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
-import { mkdirSync, readdirSync } from "node:fs";
-import { folderPerTest } from "@rhea/testkit";
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { lockDirectory } from "./directory-lock.js";
 
 /** A process that locks a directory, says `locked`, and lives until it is killed. */
@@ -22,7 +23,22 @@ async function holder(directory: string): Promise<ChildProcess> {
 }
 
 describe("directory lock", () => {
-  const at = folderPerTest();
+  let root: string;
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), "rhea-lock-"));
+  });
+  afterEach(() => rmSync(root, { recursive: true }));
+  const at = (...names: string[]): string => join(root, ...names);
+
+  it("works in a worker of node:cluster", () => {
+    const code = `import cluster from "node:cluster";
+      import { lockDirectory } from ${JSON.stringify(new URL("./directory-lock.ts", import.meta.url).href)};
+      if (cluster.isPrimary) cluster.fork().on("exit", process.exit);
+      else await lockDirectory(${JSON.stringify(root)}).then(() => process.exit(0));`;
+    writeFileSync(at("app.mjs"), code);
+    const { status, stderr } = spawnSync(process.execPath, ["--conditions=rhea-source", "--import=tsx", at("app.mjs")]);
+    assert.equal(status, 0, String(stderr));
+  }).timeout(60_000);
 
   it("is held by one at a time, and free again after release", async () => {
     const lock = await lockDirectory(at());

@@ -80,7 +80,8 @@ async function listen(server: Server, path: string, directory: string): Promise<
       const why = `${directory} cannot be locked (${cause.message}): it must be on a file system that has Unix sockets`;
       reject(new RheaError("DISK_FAILED", why, { cause, details: { file: directory } }));
     });
-    server.listen(path, resolve);
+    // In a worker of node:cluster the primary would else listen, and keep the lock.
+    server.listen({ path, exclusive: true }, resolve);
   });
 }
 

@@ -237,7 +237,8 @@ describe("rheactl", () => {
   });
 
   it("refuses a line that is not UTF-8, as it would be another key, and takes the others", async () => {
-    const lines = '\xef\xbb\xbf{"key":"caf\xc3\xa9","value":"1"}\n{"key":"caf\xe8","value":"2"}\n';
+    const lines =
+      '\xef\xbb\xbf{"key":"caf\xc3\xa9","value":"1"}\n{"key":"caf\xe8","value":"2"}\n{"key":"\\udce8","value":"3"}';
     const { code, err } = await rheactl(["import"], Buffer.from(lines, "latin1"));
     assert.deepEqual([code, values.size], [2, 1]);
     assert.match(err, /line 2.*not UTF-8/);

@@ -45,6 +45,8 @@ function parseLine(line: string, isBase64: boolean): ImportRecord {
 
 function bytesOf(fields: Readonly<Record<string, unknown>>, name: string, isBase64: boolean): Buffer {
   const { [name]: text, [`${name}Base64`]: base64 } = fields;
+  if (typeof text === "string" && !text.isWellFormed())
+    throw new RheaError("INVALID_ARGUMENT", `"${name}" has half of a surrogate pair: use "${name}Base64"`);
   if (typeof text === "string") return fromText(text, isBase64);
   if (text === undefined && typeof base64 === "string") return fromText(base64, true);
   throw new RheaError("INVALID_ARGUMENT", `"${name}" is not a string`);

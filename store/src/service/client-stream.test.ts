@@ -77,7 +77,9 @@ describe("clients' streams", () => {
       many(count, {
         command: Command.encode({ kind: CommandKind.CMD_MERGE, key: bytes(key), value: bytes("") }).finish(),
       });
-    const { wire, send } = ask("greedy", [...merges(5, "large"), ...merges(100, "small")]);
+    const { wire, send } = ask("greedy", merges(5, "large"));
+    await pass(1);
+    send([...merges(1, "large"), ...merges(100, "small")]);
     await pass(5_000);
     assert.equal(wire.answers, 2 + 100);
     send(merges(1, "large"));

@@ -5,6 +5,7 @@
  * force, the least that all stores and PD members of the cluster speak (docs/design/0001-formats.md, Feature level).
  *
  * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
- * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them.
+ * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
+ * changelog that watches read, and procedures.
  */
-export const FEATURE_LEVEL = 4;
+export const FEATURE_LEVEL = 5;

@@ -15,6 +15,7 @@ import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from
 import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
 import { Sender } from "./sending/sender.js";
+import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
 
 /** Counters since the client was made. */
 export interface ClientStats {
@@ -40,7 +41,7 @@ export interface ClientStats {
  * VALUE_TOO_LARGE, BATCH_TOO_LARGE before anything is sent; DEADLINE_EXCEEDED, CANCELLED and SHUTTING_DOWN with `details.maybeApplied` for
  * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
-export interface RheaClient extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls {
+export interface RheaClient extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, WatchCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
@@ -105,6 +106,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
     ...createBatchCalls(singleKey),
+    ...createWatchCalls(kit, env.scheduler, cluster),
     admin: createAdminCalls(pd, resolved.timeoutMs, env),
     ready: async (call) => waitReady(router, env, timeoutOf(call, resolved.timeoutMs), call?.signal),
     stats: () => ({ ...sender.stats(), ...router.stats }),

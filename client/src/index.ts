@@ -22,6 +22,9 @@ export type { LockCalls } from "./locks/lock-calls.js";
 export type { AcquireOptions, LockOptions } from "./locks/lock-options.js";
 export type { LockOwner } from "./locks/lock-requests.js";
 export type { Election, Leadership } from "./locks/election.js";
+export { CompactedError, type Watch, type WatchEvent, type WatchEventBase } from "./watch/watch.js";
+export type { WatchCalls } from "./watch/watch-calls.js";
+export type { WatchOptions } from "./watch/watch-options.js";
 export type {
   Admin,
   ChangeOptions,

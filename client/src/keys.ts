@@ -98,7 +98,11 @@ export function lastKeyBelow(end: string): string {
 
 /** Returns the least key above `key` (Latin-1), or undefined where there is none: a longest key has none that begins with it. */
 export function keyAfter(key: string): string | undefined {
-  if (key.length < LIMITS.keyBytes) return `${key}\0`;
+  return key.length < LIMITS.keyBytes ? `${key}\0` : prefixEnd(key);
+}
+
+/** Returns the least key above all that begin with `key` (Latin-1), or undefined where there is none. */
+export function prefixEnd(key: string): string | undefined {
   let length = key.length;
   while (length > 0 && key.charCodeAt(length - 1) === 255) length--;
   return length === 0 ? undefined : key.slice(0, length - 1) + String.fromCharCode(key.charCodeAt(length - 1) + 1);

@@ -71,7 +71,7 @@ export interface WriteOptions extends CallOptions {
 
 export interface ReadOptions extends CallOptions, ReadModeOptions {}
 
-function whole(value: number | undefined, name: string, fallback: number, min: number, max: number): number {
+export function whole(value: number | undefined, name: string, fallback: number, min: number, max: number): number {
   if (value === undefined) return fallback;
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, expected a whole number in ${min}..${max}`);

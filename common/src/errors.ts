@@ -117,6 +117,12 @@ export const ERROR_CODES = {
     retryable: false,
     when: "unlock was called by one who does not hold the lock, or no longer does",
   },
+  COMPACTED: {
+    grpc: 11,
+    exit: 10,
+    retryable: false,
+    when: "a watch's position is older than the changes that are kept; carries the oldest valid position",
+  },
   UNAVAILABLE: { grpc: 14, exit: 4, retryable: true, when: "a connection could not be made or broke" },
   DEADLINE_EXCEEDED: {
     grpc: 4,

@@ -33,6 +33,7 @@ export declare const CommandKind: {
   readonly CMD_QUARANTINE: 38;
   readonly CMD_EXPIRE_SESSIONS: 39;
   readonly CMD_SWEEP: 40;
+  readonly CMD_KEEP_CHANGES: 41;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -146,6 +147,15 @@ export interface SweepInit {
   readonly earliest?: number | undefined;
 }
 export declare const Sweep: MessageCodec<Sweep, SweepInit>;
+export interface KeepChanges {
+  forMs: number;
+  withPrevious: boolean;
+}
+export interface KeepChangesInit {
+  readonly forMs?: number | undefined;
+  readonly withPrevious?: boolean | undefined;
+}
+export declare const KeepChanges: MessageCodec<KeepChanges, KeepChangesInit>;
 export interface VerifyCommand {
   comparisonId: number;
 }
@@ -219,6 +229,7 @@ export declare const ReadKind: {
   readonly READ_LATEST_SEQUENCE: 6;
   readonly READ_LOCK: 7;
   readonly READ_TTL: 8;
+  readonly READ_CHANGES: 9;
 };
 export type ReadKind = (typeof ReadKind)[keyof typeof ReadKind];
 export interface Read {
@@ -231,6 +242,7 @@ export interface Read {
   stale: boolean;
   lockWait: LockWait | null;
   maxStalenessMs: number;
+  changes: ChangesQuery | null;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -242,8 +254,74 @@ export interface ReadInit {
   readonly stale?: boolean | undefined;
   readonly lockWait?: LockWaitInit | null | undefined;
   readonly maxStalenessMs?: number | undefined;
+  readonly changes?: ChangesQueryInit | null | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
+export interface ChangeMark {
+  step: number;
+  key: Uint8Array;
+}
+export interface ChangeMarkInit {
+  readonly step?: number | undefined;
+  readonly key?: Uint8Array | undefined;
+}
+export declare const ChangeMark: MessageCodec<ChangeMark, ChangeMarkInit>;
+export interface ChangesQuery {
+  from: ChangeMark | null;
+  withPrevious: boolean;
+  waitMs: number;
+  maxBytes: number;
+}
+export interface ChangesQueryInit {
+  readonly from?: ChangeMarkInit | null | undefined;
+  readonly withPrevious?: boolean | undefined;
+  readonly waitMs?: number | undefined;
+  readonly maxBytes?: number | undefined;
+}
+export declare const ChangesQuery: MessageCodec<ChangesQuery, ChangesQueryInit>;
+export declare const ChangeKind: { readonly CHANGE_PUT: 0; readonly CHANGE_DELETE: 1; readonly CHANGE_EXPIRE: 2 };
+export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
+export interface KeyChange {
+  step: number;
+  kind: ChangeKind;
+  key: Uint8Array;
+  value: Uint8Array;
+  previous: Uint8Array | null;
+  previousOmitted: boolean;
+}
+export interface KeyChangeInit {
+  readonly step?: number | undefined;
+  readonly kind?: ChangeKind | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly value?: Uint8Array | undefined;
+  readonly previous?: Uint8Array | null | undefined;
+  readonly previousOmitted?: boolean | undefined;
+}
+export declare const KeyChange: MessageCodec<KeyChange, KeyChangeInit>;
+export interface ChangesPage {
+  changes: KeyChange[];
+  next: ChangeMark | null;
+  more: boolean;
+  oldest: ChangeMark | null;
+}
+export interface ChangesPageInit {
+  readonly changes?: readonly KeyChangeInit[] | undefined;
+  readonly next?: ChangeMarkInit | null | undefined;
+  readonly more?: boolean | undefined;
+  readonly oldest?: ChangeMarkInit | null | undefined;
+}
+export declare const ChangesPage: MessageCodec<ChangesPage, ChangesPageInit>;
+export interface WatchPosition {
+  clusterId: number;
+  bounds: Uint8Array[];
+  marks: ChangeMark[];
+}
+export interface WatchPositionInit {
+  readonly clusterId?: number | undefined;
+  readonly bounds?: readonly Uint8Array[] | undefined;
+  readonly marks?: readonly ChangeMarkInit[] | undefined;
+}
+export declare const WatchPosition: MessageCodec<WatchPosition, WatchPositionInit>;
 export interface KvOperation {
   id: number;
   command: Uint8Array;
@@ -298,6 +376,7 @@ export interface ReadResult {
   sequence: number;
   lockOwner: LockOwner | null;
   ttlMs: number;
+  changes: ChangesPage | null;
   lastKey: Uint8Array | null;
 }
 export interface ReadResultInit {
@@ -308,6 +387,7 @@ export interface ReadResultInit {
   readonly sequence?: number | undefined;
   readonly lockOwner?: LockOwnerInit | null | undefined;
   readonly ttlMs?: number | undefined;
+  readonly changes?: ChangesPageInit | null | undefined;
   readonly lastKey?: Uint8Array | null | undefined;
 }
 export declare const ReadResult: MessageCodec<ReadResult, ReadResultInit>;

@@ -28,6 +28,14 @@ export const LOCK_LIMITS = {
   waitMs: 5_000,
 } as const;
 
+/** What one request for changes gets at most; all inclusive. */
+export const WATCH_LIMITS = {
+  /** How long a store keeps the answer back while nothing changes. */
+  waitMs: 10_000,
+  /** One change is given however large it is. */
+  pageBytes: 1 << 20,
+} as const;
+
 /** The most keys that one command of a kind may list. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
   const compares = kind === CommandKind.CMD_COMPARE_AND_PUT_ALL || kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL;

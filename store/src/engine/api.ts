@@ -21,6 +21,10 @@ export interface StoreLimits {
   readonly keepMs: number;
   /** For how long after its last write a client is remembered, ms of region time; less while memory is short. Default 10 minutes. */
   readonly sessionMs: number;
+  /** For how long the changes of watched regions are kept, ms of the store's running time; default 1 hour. */
+  readonly changelogMs: number;
+  /** Bytes of them on this store, over all regions; the largest changelogs are cut first. Default 256 MiB. */
+  readonly changelogBytes: number;
   /** Rows of a scan page at most; default 10,000. */
   readonly scanRows: number;
   /** Bytes of a scan page at most (one row is always given); default 1 MiB. */

@@ -17,6 +17,8 @@ const DEFAULT_LIMITS: StoreLimits = {
   reserveBytes: 256 << 20,
   keepMs: 600_000,
   sessionMs: 600_000,
+  changelogMs: 3_600_000,
+  changelogBytes: 256 << 20,
   scanRows: 10_000,
   scanBytes: 1 << 20,
   entryBytes: 1 << 20,

@@ -1,6 +1,7 @@
 /** A region as code of the same process uses it: promises instead of a client's stream. */
 import { RheaError, toLatin1, errorFromWire } from "@rhea/common";
 import {
+  ChangesPage,
   Command,
   CommandKind,
   CommandResult,
@@ -93,6 +94,7 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
       ttlMs: ttlMs ?? 0,
     })),
     lockOwner: result.lockOwner ? LockOwner.decode(LockOwner.encode(result.lockOwner).finish()) : null,
+    changes: result.changes ? ChangesPage.decode(ChangesPage.encode(result.changes).finish()) : null,
     more: result.more ?? false,
     lastKey: result.lastKey ?? null,
     ttlMs: result.ttlMs ?? 0,

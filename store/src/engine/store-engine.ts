@@ -2,6 +2,7 @@
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { CommandKind, PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
+import { ChangeLogs } from "../changelog/change-logs.js";
 import { Sweeper } from "../expiry/sweeper.js";
 import { raftPeersOf, type RegionDescriptor } from "../format/descriptor.js";
 import { regionKey } from "../format/keys.js";
@@ -69,6 +70,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly counters = new EngineCounters();
   readonly meter: SizeMeter;
   readonly #sweeper: Sweeper;
+  readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
   readonly #addKvService: (server: RpcServer) => void;
@@ -121,6 +123,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#fixedStates = new FixedStates(options.env);
     this.meter = new SizeMeter(options.env.clock);
     this.#sweeper = new Sweeper(options.env);
+    this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({
@@ -165,6 +168,7 @@ export class StoreEngineCore implements StoreEngine {
   async recover(host: RaftHost, plan: readonly Recovery[]): Promise<void> {
     this.#host = host;
     await this.#givenUp.load();
+    await this.changeLogs.load();
     const starts: ((() => void) | undefined)[] = [];
     for (const recovery of plan) starts.push(await this.#recover(recovery));
     const claims = [...this.#regions.values()].filter(({ state }) => state === "awaiting");
@@ -328,6 +332,7 @@ export class StoreEngineCore implements StoreEngine {
     await this.#givenUp.close();
     this.comparisons.close();
     await this.#fixedStates.close();
+    await this.changeLogs.close();
     for (const region of this.#regions.values()) {
       region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
     }
@@ -463,6 +468,7 @@ export class StoreEngineCore implements StoreEngine {
       readWaves: new Waves(options.env.scheduler),
       room: this.#room,
       fixedStates: this.#fixedStates,
+      changeLogs: this.changeLogs,
       largeResults: new LargeResults(options.env.clock),
       rangeDeletions: new RangeDeletions(),
       rewrites: new RewriteBudget(options.env.clock),
@@ -548,6 +554,7 @@ export class StoreEngineCore implements StoreEngine {
       Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
       this.#expireSessions();
       this.#sweeper.tick(this.#regions.values());
+      this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();
     });
   }

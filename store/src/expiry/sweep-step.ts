@@ -1,8 +1,9 @@
 /** What one entry of a sweep deletes. The same on every replica. */
 import { toLatin1 } from "@rhea/common";
+import type { StoreEnvironment } from "../engine/api.js";
 import { eachInSlices } from "../engine/pacer.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
-import type { StoreView } from "../region/view.js";
+import type { KvEngine } from "../kv/engine.js";
 
 /** An entry looks at no further row when it has read so many bytes. Changing that takes a feature level. */
 export const STEP_BYTES = 2 << 20;
@@ -12,7 +13,8 @@ export const STEP_BYTES = 2 << 20;
  * `isCutShort`: some were not looked at. Throws CORRUPTION.
  */
 export async function findExpired(
-  { env, overlay }: Pick<StoreView, "env" | "overlay">,
+  env: StoreEnvironment,
+  state: Pick<KvEngine, "get">,
   rows: readonly Uint8Array[],
   stamp: number,
 ): Promise<{ readonly keys: readonly string[]; readonly isCutShort: boolean }> {
@@ -22,7 +24,7 @@ export async function findExpired(
     found.isCutShort ||= bytes > STEP_BYTES;
     if (found.isCutShort) return;
     const key = toLatin1(row);
-    const envelope = overlay.get(key);
+    const envelope = state.get(key);
     if (envelope === undefined) return;
     bytes += key.length + envelope.length;
     decodeEnvelope(key, envelope);

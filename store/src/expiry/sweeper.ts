@@ -55,7 +55,7 @@ export class Sweeper {
       if (overdueMs >= 0) behind.push({ region, overdueMs });
     }
     for (const region of oldestFirst(behind).slice(0, PUSHES_AT_ONCE))
-      region.timePush.run().catch((error: unknown) => this.#onFailed(region, error));
+      region.pushTime().catch((error: unknown) => this.#onFailed(region, error));
     if (due.length > 0 && !this.#isSweeping) void this.#sweep(oldestFirst(due));
   }
 

@@ -20,6 +20,8 @@ const TURN_MARKER = `${LOCAL}m`;
 const PENDING_CLEAR = `${LOCAL}c`;
 const KEPT = `${LOCAL}k`;
 const KEPT_SESSION = `${LOCAL}t`;
+const CHANGE_LOG = `${LOCAL}v`;
+const CHANGE_CHUNK = `${LOCAL}w`;
 /** Key of the feature level that was in force when this store heard of it last. */
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** One table per region so far; a merge will put further ones beside it. */
@@ -73,12 +75,18 @@ export const keptKey = (id: number): string => KEPT + bigEndian(id);
 /** Key of one client's session that is kept with them. `clientId`: Latin-1. Laid out as {@link sessionKey}. */
 export const keptSessionKey = (id: number, clientId: string): string =>
   KEPT_SESSION + bigEndian(id) + FIRST_TABLE + clientId;
+/** Key of the record of a log of changes. */
+export const changeLogKey = (logId: number): string => CHANGE_LOG + bigEndian(logId);
+/** Key of the chunk of that log which ends before this step and user key. */
+export const changeChunkKey = (logId: number, to: { readonly step: number; readonly key: string }): string =>
+  CHANGE_CHUNK + bigEndian(logId) + bigEndian(to.step) + to.key;
 /** How long this store has run, over all its starts. */
 export const RUNNING_TIME_KEY = `${LOCAL}o`;
 
 export const REGION_RANGE = { start: REGION, end: prefixEnd(REGION) } as const;
 export const TURN_MARKER_RANGE = { start: TURN_MARKER, end: prefixEnd(TURN_MARKER) } as const;
 export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
+export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;
 /** All records of kept data. */
 export const KEPT_RANGE = { start: KEPT, end: prefixEnd(KEPT) } as const;
 /** All sessions that are kept with data number `id`. */
@@ -91,5 +99,10 @@ export function sessionRange(regionId: number): KeyRange {
 
 /** The client id (Latin-1) in a session's key. */
 export const clientIdOfKey = (key: string): string => key.slice(SESSION.length + 8 + FIRST_TABLE.length);
-/** The number in the key of a turn marker, a pending clear or kept data. */
+/** The number in the key of a turn marker, a pending clear, kept data or a log of changes. */
 export const sequenceOfKey = (key: string): number => idAt(key, 2);
+/** Where the chunk under this key ends. */
+export const markOfChunkKey = (key: string): { step: number; key: string } => ({
+  step: idAt(key, CHANGE_CHUNK.length + 8),
+  key: key.slice(CHANGE_CHUNK.length + 16),
+});

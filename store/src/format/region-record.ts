@@ -18,6 +18,29 @@ export interface RegionRecord {
   readonly awaitingSnapshot: boolean;
   /** While this is the applied index, the next entry deletes a range of which a part may be gone already: nobody reads before. */
   readonly halfDeletedAt?: number | undefined;
+  /** Absent: nobody watches the region. */
+  readonly recording?: Recording | undefined;
+}
+
+/** For how long a region records its changes, in region time. */
+export interface RecordingLease {
+  readonly until: number;
+  /** Absent: it does not record previous values. `fromStep`: since when it does. */
+  readonly previous?: { readonly until: number; readonly fromStep: number } | undefined;
+}
+
+/** A log has the region's changes from `fromStep` until the next segment begins. */
+export interface Segment {
+  readonly logId: number;
+  readonly fromStep: number;
+  /** Region time at which it began. */
+  readonly fromStamp: number;
+}
+
+/** Where a watched region's changes are on this store. */
+export interface Recording extends RecordingLease {
+  /** Oldest first. The last is the region's own log; the others are of the regions that it split off from. */
+  readonly segments: readonly Segment[];
 }
 
 /** How far a region has applied, and its counters at that point. */

@@ -55,7 +55,14 @@ export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
   if ((flags & ~KNOWN_FLAGS) !== 0) {
     throw new RheaError("VERSION_UNSUPPORTED", `${valueOf(key)}: flags ${flags} are not supported`);
   }
-  return envelope.subarray((flags & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + EXPIRY_BYTES);
+  return valueIn(envelope);
+}
+
+/** The value, without a check. Only for an envelope that {@link decodeEnvelope} has taken, or that was just made. */
+export function valueIn(envelope: Buffer): Buffer {
+  return envelope.subarray(
+    ((envelope[FLAGS_AT] ?? 0) & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + EXPIRY_BYTES,
+  );
 }
 
 /** These errors go to logs and status pages, where no key may show. */

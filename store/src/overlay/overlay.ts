@@ -3,7 +3,15 @@
  * with the writes of many turns. The engine's durable state is therefore always a whole prefix of turns.
  */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
-import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "../kv/engine.js";
+import {
+  inSlices,
+  type KvBatch,
+  type KvEngine,
+  type KvEntry,
+  type KvIterator,
+  type KvRange,
+  type KvSnapshot,
+} from "../kv/engine.js";
 import { Layer, joinLayers } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { TurnMarkers } from "./turn-markers.js";
@@ -130,14 +138,15 @@ export class Overlay {
     this.#markers.markSplit(child, parent);
   }
 
-  /** Deletes a region's rows in a range, a slice at a time; durable when resolved. */
-  async clearRange(regionId: number, range: KvRange): Promise<void> {
+  /** Deletes a region's rows in a range, a slice at a time; durable when resolved. What `onSlice` puts goes into the batch of those deletions. */
+  async clearRange(regionId: number, range: KvRange, onSlice?: (rows: readonly KvEntry[]) => void): Promise<void> {
     let deleted = 0;
     for await (const rows of inSlices(this.iterate(range), CLEAR_SLICE)) {
+      onSlice?.(rows);
       for (const { key } of rows) this.put(key, undefined);
       this.blame(regionId);
       deleted += rows.length;
-      if (deleted < CLEAR_SLICE) continue;
+      if (deleted < CLEAR_SLICE && (onSlice === undefined || this.bytes < BATCH.bytes)) continue;
       await this.flush();
       deleted = 0;
     }

@@ -72,6 +72,19 @@ export const STORE_CONFIG = {
     min: 1_000,
     doc: "ms to remember a client's last writes, to deduplicate retries; shorter under memory pressure",
   },
+  "changelog.keepMs": {
+    type: "integer",
+    default: 3_600_000,
+    min: 1_000,
+    max: 2_592_000_000,
+    doc: "ms to keep the changes of watched regions: for so long a watch can resume",
+  },
+  "changelog.maxBytes": {
+    type: "integer",
+    default: 268_435_456,
+    min: 1_048_576,
+    doc: "bytes of those changes on this store; the largest changelogs are cut first",
+  },
   "overlay.maxBytes": {
     type: "integer",
     default: 67_108_864,

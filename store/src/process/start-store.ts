@@ -245,6 +245,8 @@ function engineOptions(
       reserveBytes: config["disk.reserveBytes"],
       keepMs: config["kept.ms"],
       sessionMs: config["sessions.idleMs"],
+      changelogMs: config["changelog.keepMs"],
+      changelogBytes: config["changelog.maxBytes"],
     },
     compareIntervalMs: config["verify.intervalMs"],
     raft: {

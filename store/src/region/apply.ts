@@ -1,6 +1,13 @@
 /** Applies committed entries: the only place where a region's replicated state changes by commands. */
 import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, ownTurn, toLatin1 } from "@rhea/common";
-import { CommandKind, Sweep, decodeLoggedCommand, type Command, type CommandResultInit } from "@rhea/proto";
+import {
+  CommandKind,
+  KeepChanges,
+  Sweep,
+  decodeLoggedCommand,
+  type Command,
+  type CommandResultInit,
+} from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { SLICE_MS, nextTurn } from "../engine/pacer.js";
 import { findExpired } from "../expiry/sweep-step.js";
@@ -8,9 +15,10 @@ import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { DATA, namespaceRange } from "../format/keys.js";
-import { encodeEnvelope, expiryOf } from "../format/value-envelope.js";
+import { encodeEnvelope } from "../format/value-envelope.js";
+import type { KvEntry } from "../kv/engine.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
-import { APPLIED, type Decision } from "./commands/decision.js";
+import { APPLIED, type Change, type Decision } from "./commands/decision.js";
 import { ROWS_EXPIRE, decide, requireDecidable, ruleOf, standsAlone, type AloneKind } from "./commands/table.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, keyError } from "./epoch-errors.js";
@@ -19,6 +27,7 @@ import type { Region } from "./region.js";
 import { answerToRepeat } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import { applySplit } from "./split.js";
+import { recordDeleted, writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "../verify/apply-verify.js";
 
 /** From this feature level on a region refuses a command with a key that it does not own. Entries below it are judged by their version alone. */
@@ -131,8 +140,11 @@ function withView(
   const { overlay, env } = region.context;
   const [first] = applications;
   const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
-  const view = new EntryView(overlay, first?.featureLevel ?? 1, region.time.stamp);
-  const reading = view.readAhead(env, commands, entry.data.length, (ms) => first?.pending?.sink.onSlowWork?.(ms));
+  const before = region.changes.beginEntry();
+  const view = new EntryView(before ?? overlay, first?.featureLevel ?? 1, region.time.stamp);
+  const onPause = (ms: number): void => first?.pending?.sink.onSlowWork?.(ms);
+  const readReplaced = (): Promise<void> | undefined => before?.readAhead(env, commands, onPause);
+  const reading = view.readAhead(env, commands, entry.data.length, onPause)?.then(readReplaced) ?? readReplaced();
   if (reading === undefined) return then(view);
   return reading.then(() => (region.state === "destroyed" ? abandon([entry], 0, gone(region)) : then(view)));
 }
@@ -184,22 +196,21 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
 
 /** Refuses a command that has met too many expired values, and deletes those: its next attempt gets further, and nobody reads them again. */
 function putOff(region: Region, { command, pending }: Application, view: EntryView): void {
-  region.revision++;
-  for (const key of view.expiredKeys(command)) {
-    view.forget(key);
-    write(region, key, undefined);
-  }
+  const keys = view.expiredKeys(command);
+  for (const key of keys) view.forget(key);
+  writeRevision(region, keys.map(deletion));
   pending?.sink.error(pending.id, tooMuchRead(region));
 }
 
 function applyUserCommand(region: Region, application: Application, view: EntryView): void {
   const { result, changes, copiedBytes = 0 } = decideAndCount(region, view, application);
   view.noteReturned((result.value?.length ?? 0) + copiedBytes);
-  if (changes.length > 0) region.revision++;
-  for (const { key, value, expiresAt } of changes) {
-    view.forget(key);
-    write(region, key, value && encodeEnvelope(key, value, region.revision, expiresAt));
-  }
+  for (const { key } of changes) view.forget(key);
+  if (changes.length > 0)
+    writeRevision(
+      region,
+      changes.map((change) => rowOf(region, change)),
+    );
   finish(region, application, result);
 }
 
@@ -223,16 +234,12 @@ function withExpiry(decision: Decision, command: Command, view: EntryView, stamp
   return { ...decision, changes };
 }
 
-function write(region: Region, key: string, envelope: Buffer | undefined): void {
-  region.context.overlay.put(key, envelope);
-  region.lockWaits.onWrite(key, envelope);
-  if (envelope === undefined) {
-    region.load.delete(key.length);
-    return;
-  }
-  region.load.put(key.length + envelope.length);
-  region.expiries.note(expiryOf(envelope));
+/** For the next revision. */
+function rowOf({ revision }: Region, { key, value, expiresAt }: Change): Row {
+  return { key, envelope: value && encodeEnvelope(key, value, revision + 1, expiresAt) };
 }
+
+const deletion = (key: string): Row => ({ key, envelope: undefined });
 
 function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
   return entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES;
@@ -252,18 +259,17 @@ async function applyInSteps(
     return;
   }
   const { result, changes } = decideAndCount(region, view, application);
-  const rows: (readonly [string, Buffer | undefined])[] = [];
-  for (const { key, value, expiresAt } of changes) {
+  const rows: Row[] = [];
+  for (const change of changes) {
     if (rows.length % ENTRY_KEYS === 0) await ownTurn(env.scheduler);
-    rows.push([key, value && encodeEnvelope(key, value, region.revision + 1, expiresAt)]);
+    rows.push(rowOf(region, change));
   }
   await ownTurn(env.scheduler);
   if (region.state === "destroyed") {
     abandon([entry], 0, gone(region));
     return;
   }
-  if (rows.length > 0) region.revision++;
-  for (const [key, envelope] of rows) write(region, key, envelope);
+  if (rows.length > 0) writeRevision(region, rows);
   finish(region, application, result);
   region.advance(entry.index, entry.term);
 }
@@ -344,15 +350,21 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
     finish(region, application, APPLIED);
     region.advance(entry.index, entry.term);
   },
+  [CommandKind.CMD_KEEP_CHANGES]: (region, entry, application) => {
+    region.changes.keep(KeepChanges.decode(application.command.value ?? EMPTY_BYTES));
+    finish(region, application, APPLIED);
+    region.advance(entry.index, entry.term);
+  },
   [CommandKind.CMD_SWEEP]: async (region, entry, application) => {
     const step = Sweep.decode(application.command.value ?? EMPTY_BYTES);
-    const { keys, isCutShort } = await findExpired(region.context, step.rows, region.time.stamp);
+    const { env, overlay } = region.context;
+    const state = region.changes.beginEntry() ?? overlay;
+    const { keys, isCutShort } = await findExpired(env, state, step.rows, region.time.stamp);
     if (region.state === "destroyed") {
       abandon([entry], 0, gone(region));
       return;
     }
-    if (keys.length > 0) region.revision++;
-    for (const key of keys) write(region, key, undefined);
+    if (keys.length > 0) writeRevision(region, keys.map(deletion));
     if (isCutShort) region.expiries.note(region.time.stamp);
     region.expiries.follow(step, entry.index);
     finish(region, application, APPLIED);
@@ -361,9 +373,10 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
   [CommandKind.CMD_DELETE_RANGE]: async (region, entry, application) => {
     const range = namespaceRange(DATA, toLatin1(application.command.key), toLatin1(application.command.endKey));
     const { env, overlay, rangeDeletions } = region.context;
+    const onSlice = region.changes.beginEntry() && ((rows: readonly KvEntry[]) => recordDeleted(region, rows));
     const clear = async (): Promise<void> => {
       const beganMs = env.clock.monotonicMs();
-      await overlay.clearRange(region.regionId, range);
+      await overlay.clearRange(region.regionId, range, onSlice);
       const tookMs = env.clock.monotonicMs() - beganMs;
       if (tookMs >= SLOW_DELETION_MS) application.pending?.sink.onSlowWork?.(tookMs);
     };

@@ -3,7 +3,7 @@ import type { Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../engine/api.js";
 import { eachInSlices } from "../engine/pacer.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
-import type { Overlay } from "../overlay/overlay.js";
+import type { KvEngine } from "../kv/engine.js";
 import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
 
@@ -16,7 +16,7 @@ const viewedKeys = (command: Command): readonly string[] => ruleOf(command).view
 export class EntryView {
   /** The lengths of all values that `get` has given, or found expired. */
   viewedBytes = 0;
-  readonly #overlay: Overlay;
+  readonly #state: Pick<KvEngine, "get">;
   readonly #maxBytes: number;
   readonly #stamp: number;
   /** Values that were read and not written since, by engine key. */
@@ -29,9 +29,9 @@ export class EntryView {
   #isFirstRefused = false;
 
   /** `stamp`: region time at the entry. */
-  constructor(overlay: Overlay, featureLevel: number, stamp: number) {
+  constructor(state: Pick<KvEngine, "get">, featureLevel: number, stamp: number) {
     this.#stamp = stamp;
-    this.#overlay = overlay;
+    this.#state = state;
     this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
   }
 
@@ -116,7 +116,7 @@ export class EntryView {
   }
 
   #read(key: string): Buffer | undefined {
-    const envelope = this.#overlay.get(key);
+    const envelope = this.#state.get(key);
     if (envelope === undefined) return undefined;
     const value = decodeEnvelope(key, envelope);
     const expiresAt = expiryOf(envelope);

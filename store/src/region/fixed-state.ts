@@ -3,7 +3,7 @@ import { InvariantError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionRange } from "../format/keys.js";
-import { decodeApplyState, decodeRegionRecord, type ApplyState } from "../format/region-record.js";
+import { decodeApplyState, decodeRegionRecord, type ApplyState, type Recording } from "../format/region-record.js";
 import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
 
 /** Rows asked of the engine at a time. */
@@ -16,6 +16,8 @@ export interface ReplicatedState {
   readonly applied: ApplyState;
   /** Where its sessions lie in the engine. */
   readonly sessions: KvRange;
+  /** Where its changelog lies. Replicas cut that each by itself, so it is not compared. */
+  readonly recording?: Recording | undefined;
 }
 
 /** A state with the engine snapshot that holds it, to be closed by whoever has it. */
@@ -47,8 +49,9 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Fix
     if (record === undefined || applied === undefined) {
       throw new InvariantError(`region ${regionId}: no records in the engine after a flush`);
     }
-    const { descriptor, confState } = decodeRegionRecord(record);
-    return { descriptor, confState, applied: decodeApplyState(applied), sessions: sessionRange(regionId), snapshot };
+    const { descriptor, confState, recording } = decodeRegionRecord(record);
+    const sessions = sessionRange(regionId);
+    return { descriptor, confState, recording, applied: decodeApplyState(applied), sessions, snapshot };
   } catch (error) {
     await snapshot.close();
     throw error;

@@ -3,9 +3,9 @@
  * here is replicated.
  */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
-import { LOCK_LIMITS, type LockWait } from "@rhea/proto";
+import { LIMITS, LOCK_LIMITS, type LockWait } from "@rhea/proto";
 import { expiryOf } from "../format/value-envelope.js";
-import type { AnswerParked, ReplySink } from "./reply-sink.js";
+import type { ParkedRead, ReplySink } from "./reply-sink.js";
 
 /** One who is woken may have given up, or died. If the lock is still free after so long, twice as many are woken. */
 const GRACE_MS = 50;
@@ -21,7 +21,7 @@ interface Owner {
 interface Waiter {
   /** When its caller began to wait, over all its reads; monotonic ms. */
   readonly sinceMs: number;
-  readonly answer: AnswerParked;
+  readonly answer: ParkedRead["answer"];
   readonly timer: TimerHandle;
 }
 
@@ -59,7 +59,7 @@ export class LockWaits {
       line.waiters.splice(line.waiters.indexOf(waiter), 1);
       if (line.waiters.length === 0) this.#end(line);
     };
-    const answer = sink.park(id, leave);
+    const { answer } = sink.park(id, LIMITS.keyBytes, leave);
     const timer = scheduler.setTimer(Math.min(waitMs, LOCK_LIMITS.waitMs), () => {
       leave();
       answer(ASK_AGAIN);

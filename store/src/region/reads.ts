@@ -1,10 +1,11 @@
 /** Reads of one region: one ReadIndex for all of a wave, then range and version are checked again and the state is read. */
 import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
+import { readChanges } from "../changelog/watch-read.js";
 import { createPacer, eachInSlices } from "../engine/pacer.js";
 import { Sight } from "../expiry/sight.js";
 import type { WaveTask } from "./waves.js";
-import type { Epoch, KeyRange } from "../format/descriptor.js";
+import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
@@ -13,17 +14,8 @@ import { decodeSequence } from "./commands/decision.js";
 import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
 import { readLock } from "./lock-read.js";
-import type { ReplySink } from "./reply-sink.js";
+import type { PendingRead, ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
-
-interface PendingRead {
-  readonly id: number;
-  readonly sink: ReplySink;
-  readonly read: Read;
-  readonly epoch: Epoch | undefined;
-  /** Once it has waited for time to pass through the log: the region time at its first attempt. */
-  readonly askedAt?: number;
-}
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
@@ -55,6 +47,11 @@ export class ReadQueue implements WaveTask {
     }
     this.#pending.push(pending);
     if (this.#pending.length === 1) this.#region.context.readWaves.schedule(this);
+  }
+
+  /** Serves a read that has had its turn in a wave, and has waited for something else since. */
+  serveAgain(pending: PendingRead): void {
+    serve(this.#region, pending);
   }
 
   runWave(): void {
@@ -93,7 +90,7 @@ export class ReadQueue implements WaveTask {
 function serve(region: RegionView, pending: PendingRead): void {
   const { sink, read } = pending;
   const isScan = read.kind === ReadKind.READ_SCAN || read.kind === ReadKind.READ_REVERSE_SCAN;
-  const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET;
+  const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET || read.kind === ReadKind.READ_CHANGES;
   if (sink.whenReady === undefined) void serveNow(region, pending);
   else sink.whenReady({ mayTakeLong, serve: () => serveNow(region, pending) });
 }
@@ -127,7 +124,7 @@ function answerOrWait(region: RegionView, pending: PendingRead, sight: Sight, re
   if (sight.expiredBytes > 0) pending.sink.onValuesRead?.(sight.expiredBytes);
   if (!sight.isBehind) pending.sink.read(pending.id, result);
   else
-    region.timePush.run().then(
+    region.pushTime().then(
       () => serve(region, { ...pending, askedAt: sight.askedAt }),
       (error: unknown) => pending.sink.error(pending.id, peerError(region, RheaError.from(error))),
     );
@@ -139,12 +136,13 @@ function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): vo
   sink.error(id, answer);
 }
 
-/** Undefined: the read waits for a lock. */
+/** Undefined: the read waits for a lock or a change. */
 function executeRead(
   region: RegionView,
-  { id, read, epoch, sink }: PendingRead,
+  pending: PendingRead,
   sight: Sight,
 ): ReadResultInit | Promise<ReadResultInit> | undefined {
+  const { id, read, epoch, sink } = pending;
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
   if (region.isIncomplete) {
@@ -181,6 +179,8 @@ function executeRead(
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
       return scan(region, read, sink, sight);
+    case ReadKind.READ_CHANGES:
+      return readChanges(region, pending);
     case ReadKind.READ_NONE:
       break;
   }

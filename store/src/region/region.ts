@@ -1,11 +1,14 @@
 /** One region's peer on this store: its state in memory, its queues, and the records that ride with its writes. */
 import { InvariantError, type RheaError } from "@rhea/common";
+import { CommandKind } from "@rhea/proto";
 import type { ConfState, RaftHost, RaftNode } from "@rhea/raft";
+import type { ChangeLogs } from "../changelog/change-logs.js";
+import { RegionChanges } from "../changelog/region-changes.js";
+import { WatchWaits } from "../changelog/watch-waits.js";
 import type { RegionState } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
 import type { RangeIndex } from "../engine/range-index.js";
 import { ExpiryHint } from "../expiry/expiry-hint.js";
-import { TimePush } from "../expiry/time-push.js";
 import type { KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
@@ -17,6 +20,7 @@ import type { FixedStates } from "../verify/fixed-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
 import { LockWaits } from "./lock-waits.js";
+import { OwnCommand } from "./own-command.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
@@ -41,6 +45,7 @@ export interface RegionContext extends StoreView {
   readonly ranges: RangeIndex<Region>;
   readonly room: DiskRoom;
   readonly host: RaftHost;
+  readonly changeLogs: ChangeLogs;
   /** What was fixed for comparisons of replicas. */
   readonly fixedStates: FixedStates;
   /** An applied entry was made for this level: its proposer knew it to be in force. */
@@ -74,8 +79,11 @@ export class Region implements RegionView, OverlayParticipant {
   readonly proposals: ProposalQueue;
   readonly reads: ReadQueue;
   readonly lockWaits: LockWaits = new LockWaits(this);
+  readonly watchWaits: WatchWaits = new WatchWaits(this);
   readonly load: RegionLoad;
-  readonly timePush: TimePush;
+  /** Of the lease under which it records its changes. */
+  readonly renewals: OwnCommand;
+  changes: RegionChanges;
   time: RegionTime;
   expiries: ExpiryHint;
   sessions: SessionTable;
@@ -92,6 +100,7 @@ export class Region implements RegionView, OverlayParticipant {
   leaderId = 0;
   /** When this peer began to lead or its members changed last, monotonic ms. */
   membersSinceMs: number;
+  readonly #timePush: OwnCommand;
   #descriptor: RegionDescriptor;
   #isListed: boolean;
   #confState: ConfState;
@@ -123,7 +132,9 @@ export class Region implements RegionView, OverlayParticipant {
     this.unfinished = unfinishedIn(stored);
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
-    this.timePush = new TimePush(this.proposals);
+    this.#timePush = new OwnCommand(this.proposals);
+    this.renewals = new OwnCommand(this.proposals);
+    this.changes = new RegionChanges(this, record.recording);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.membersSinceMs = context.env.clock.monotonicMs();
   }
@@ -187,6 +198,11 @@ export class Region implements RegionView, OverlayParticipant {
     throw notServedError(this);
   }
 
+  /** Moves the applied stamp up to the leader's time, with an entry that does nothing else; or waits for one that is under way, and may be older. */
+  pushTime(): Promise<void> {
+    return this.#timePush.run({ kind: CommandKind.CMD_NOOP });
+  }
+
   /** Counts an entry as applied. Throws InvariantError if it is not the next one. */
   advance(index: number, term: number): void {
     if (index !== this.#appliedIndex + 1) {
@@ -196,6 +212,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     this.unfinished = undefined;
+    this.changes.endEntry();
     // An entry is applied only once it is durable in the log, so the group's record before it is durable too.
     if (!this.#logStarted) {
       this.#logStarted = true;
@@ -224,6 +241,8 @@ export class Region implements RegionView, OverlayParticipant {
   /** Takes the state of an installed snapshot, which is durable already. */
   replaceState(stored: StoredRegion): void {
     const { record, applied } = stored;
+    this.watchWaits.dismiss();
+    this.changes = new RegionChanges(this, record.recording);
     this.#descriptor = record.descriptor;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
@@ -263,6 +282,7 @@ export class Region implements RegionView, OverlayParticipant {
       logStarted: this.#logStarted,
       awaitingSnapshot: this.state === "awaiting",
       halfDeletedAt: this.unfinished === "deletion" ? this.#appliedIndex : undefined,
+      recording: this.changes.stored(),
     };
   }
 
@@ -318,6 +338,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.proposals.failAll(error);
     this.reads.failAll(error);
     this.lockWaits.dismiss();
+    this.watchWaits.dismiss();
   }
 }
 

@@ -1,6 +1,6 @@
 /** Where the outcome of an operation goes: a client's stream, or a promise of the process's own. */
 import type { RheaError } from "@rhea/common";
-import type { Command, ReadResultInit } from "@rhea/proto";
+import type { Command, Read, ReadResultInit } from "@rhea/proto";
 import type { Wave } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 
@@ -17,14 +17,29 @@ export interface ReplySink {
   /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
   whenReady?(read: ReadyRead): void;
   /**
-   * In place of an outcome: sets a read aside, so that it counts as no work while it waits. `onGone` is called if nobody waits for it any more.
-   * Throws SERVER_BUSY. Absent: reads cannot wait.
+   * In place of an outcome: sets a read aside, so that it counts as no work while it waits, but as `bytes` of memory. `onGone` is called if nobody
+   * waits for it any more. Throws SERVER_BUSY. Absent: reads cannot wait.
    */
-  park?(id: number, onGone: () => void): AnswerParked;
+  park?(id: number, bytes: number, onGone: () => void): ParkedRead;
 }
 
-/** Answers a read that was set aside. */
-export type AnswerParked = (result: ReadResultInit) => void;
+/** A read that was set aside. One of the two is called, once. */
+export interface ParkedRead {
+  /** For an answer that is short and shows no data. */
+  readonly answer: (result: ReadResultInit) => void;
+  /** Makes it work again, as `read`: returns where to answer. Undefined: its caller is gone, or may not read that any more and has been told. */
+  readonly resume: (read: Read) => ReplySink | undefined;
+}
+
+/** A read on its way to an answer. */
+export interface PendingRead {
+  readonly id: number;
+  readonly sink: ReplySink;
+  readonly read: Read;
+  readonly epoch: Epoch | undefined;
+  /** Once it has waited for time to pass through the log: the region time at its first attempt. */
+  readonly askedAt?: number;
+}
 
 /** Passes outcomes on to `sink`, and calls `then` after each. */
 export function afterEachAnswer(sink: ReplySink, then: () => void): ReplySink {

@@ -1,9 +1,10 @@
 /**
  * A region's snapshot: `manifest` (sealed JSON) and `data` (frames of the journal's form: engine keys with their values, then sessions
- * under `S` + client id). See docs/design/0001-formats.md.
+ * under `S` + client id, then the changelog's chunks under `W`). See docs/design/0001-formats.md.
  */
 import { RheaError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
+import type { SentChanges } from "../changelog/snapshot-changes.js";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
 
@@ -11,6 +12,8 @@ import { sealedJson, unsealedJson, type ApplyState } from "../format/region-reco
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
 /** Stands before the client id in a session's key. */
 export const SESSION_PREFIX = "S";
+/** The key of every chunk of changes. */
+export const CHANGES_KEY = "W";
 
 /** Everything of a snapshot but its rows. */
 export interface SnapshotManifest {
@@ -19,6 +22,8 @@ export interface SnapshotManifest {
   readonly applied: ApplyState;
   /** Whether the next entry deletes a range of which a part may be gone already: nobody reads before it is applied. */
   readonly isHalfDeleted?: boolean | undefined;
+  /** Absent: the region records none. */
+  readonly changes?: SentChanges | undefined;
   /** Frames in `data`, its bytes, and the CRC over all of them. */
   readonly frames: number;
   readonly bytes: number;

@@ -1,6 +1,7 @@
 /** Replaces a region's state by a received snapshot. May be called again after a crash in between: every step can be repeated. */
 import { RheaError, crc32, readWholeFile, type DiskFile } from "@rhea/common";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
+import { LandingChanges } from "../changelog/snapshot-changes.js";
 import { createPacer } from "../engine/pacer.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionKey, sessionRange } from "../format/keys.js";
@@ -11,6 +12,7 @@ import { subtractRanges } from "../kept/pending-clears.js";
 import type { Region } from "./region.js";
 import { SessionTable } from "../sessions/session-table.js";
 import {
+  CHANGES_KEY,
   SESSION_PREFIX,
   SNAPSHOT_FILES,
   decodeManifest,
@@ -24,7 +26,6 @@ const ENGINE_COPIES = 2;
 /** Loads the staged files; resolves when the new state is durable in the engine. Throws CORRUPTION before anything was changed. */
 export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: SavedSnapshot): Promise<void> {
   const { context, regionId } = region;
-  const { overlay } = context;
   const { disk } = context.env;
   const manifest = decodeManifest(await readWholeFile(disk, `${files.directory}/${SNAPSHOT_FILES.manifest}`));
   if (manifest.descriptor.regionId !== regionId || manifest.applied.index !== saved.index) {
@@ -48,30 +49,41 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
       context.ranges.add(region);
     }
     // From here on whoever destroys the region waits for the end, and clears what came.
-    await region.runExclusive(async () => {
-      const sessions = await context.room.use(files.directory, ENGINE_COPIES * manifest.bytes, () =>
-        ingest(region, manifest, file),
-      );
-      const record: RegionRecord = {
-        descriptor: manifest.descriptor,
-        peerId: region.peerId,
-        confState: manifest.confState,
-        logStarted: true,
-        awaitingSnapshot: false,
-        halfDeletedAt: manifest.isHalfDeleted === true ? manifest.applied.index : undefined,
-      };
-      keepWhatSplitOff(region, manifest.descriptor);
-      overlay.put(regionKey(regionId), encodeRegionRecord(record));
-      overlay.put(applyStateKey(regionId), encodeApplyState(manifest.applied));
-      overlay.blame(regionId);
-      await overlay.flush();
-      region.replaceState({ record, applied: manifest.applied, sessions });
-      context.ranges.add(region);
-    });
+    await region.runExclusive(() => land(region, manifest, files, file));
   } finally {
     await file.close();
   }
   context.onChanged(region);
+}
+
+async function land(region: Region, manifest: SnapshotManifest, files: SnapshotFiles, file: DiskFile): Promise<void> {
+  const { context, regionId } = region;
+  const { overlay } = context;
+  const { applied } = manifest;
+  const changes = manifest.changes && new LandingChanges(context.changeLogs, regionId, manifest.changes, applied.stamp);
+  try {
+    const sessions = await context.room.use(files.directory, ENGINE_COPIES * manifest.bytes, () =>
+      ingest(region, manifest, file, changes),
+    );
+    const record: RegionRecord = {
+      descriptor: manifest.descriptor,
+      peerId: region.peerId,
+      confState: manifest.confState,
+      logStarted: true,
+      awaitingSnapshot: false,
+      halfDeletedAt: manifest.isHalfDeleted === true ? applied.index : undefined,
+      recording: changes?.recording,
+    };
+    keepWhatSplitOff(region, manifest.descriptor);
+    overlay.put(regionKey(regionId), encodeRegionRecord(record));
+    overlay.put(applyStateKey(regionId), encodeApplyState(applied));
+    overlay.blame(regionId);
+    await overlay.flush();
+    region.replaceState({ record, applied, sessions });
+    context.ranges.add(region);
+  } finally {
+    changes?.release();
+  }
 }
 
 /** A replica that lagged behind a split has the other part's keys still, and maybe the last copy of them: they are not the snapshot's to replace. */
@@ -112,7 +124,12 @@ async function checkData(region: Region, manifest: SnapshotManifest, file: DiskF
   }
 }
 
-async function ingest(region: Region, manifest: SnapshotManifest, file: DiskFile): Promise<SessionTable> {
+async function ingest(
+  region: Region,
+  manifest: SnapshotManifest,
+  file: DiskFile,
+  changes: LandingChanges | undefined,
+): Promise<SessionTable> {
   const { context, regionId } = region;
   const { overlay } = context;
   await context.vacate(manifest.descriptor);
@@ -128,7 +145,9 @@ async function ingest(region: Region, manifest: SnapshotManifest, file: DiskFile
   for await (const operations of readRows(manifest, file)) {
     for (const { key, value } of operations) {
       if (value === undefined) continue;
-      if (key.startsWith(SESSION_PREFIX)) {
+      if (key === CHANGES_KEY) {
+        changes?.add(value);
+      } else if (key.startsWith(SESSION_PREFIX)) {
         const clientId = key.slice(SESSION_PREFIX.length);
         sessions.load(clientId, decodeSession(value));
         overlay.put(sessionKey(regionId, clientId), value);
@@ -143,7 +162,7 @@ async function ingest(region: Region, manifest: SnapshotManifest, file: DiskFile
   return sessions;
 }
 
-/** The rows of a snapshot's data file, in key order, sessions last. Throws CORRUPTION at a damaged frame. */
+/** The rows of a snapshot's data file, in key order, then sessions and changes. Throws CORRUPTION at a damaged frame. */
 export async function* readRows(
   { descriptor, frames }: SnapshotManifest,
   file: DiskFile,

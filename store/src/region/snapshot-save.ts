@@ -1,6 +1,7 @@
 /** Writes a region's state as a snapshot: all of it read from one engine snapshot, without the overlay. */
 import { RheaError, crc32, type Disk, type DiskFile } from "@rhea/common";
 import type { SavedSnapshot } from "@rhea/raft";
+import { changesToSend } from "../changelog/snapshot-changes.js";
 import type { StoreEnvironment } from "../engine/api.js";
 import { leastFreeBytes } from "../engine/disk-space.js";
 import { createPacer } from "../engine/pacer.js";
@@ -10,7 +11,13 @@ import type { KvEntry, KvSnapshot } from "../kv/engine.js";
 import { encodeFrame } from "../kv/journal.js";
 import { pinState, slicesOf, type ReplicatedState } from "./fixed-state.js";
 import type { Region } from "./region.js";
-import { SESSION_PREFIX, SNAPSHOT_FILES, encodeManifest, type SnapshotManifest } from "./snapshot-format.js";
+import {
+  CHANGES_KEY,
+  SESSION_PREFIX,
+  SNAPSHOT_FILES,
+  encodeManifest,
+  type SnapshotManifest,
+} from "./snapshot-format.js";
 
 /** Bytes of a frame. */
 const FRAME_BYTES = 512 << 10;
@@ -60,10 +67,11 @@ export async function writeSnapshot(
 ): Promise<void> {
   const { disk } = env;
   const { descriptor, confState, applied, isHalfDeleted } = state;
+  const changes = changesToSend(snapshot, descriptor, state.recording);
   const data = await writeFile(disk, `${directory}/${SNAPSHOT_FILES.data}`, (file) =>
-    writeRows(env, snapshot, state, file, spend),
+    writeRows(env, rowsOf(snapshot, state, changes?.rows), file, spend),
   );
-  const manifest = { descriptor, confState, applied, isHalfDeleted, ...data };
+  const manifest = { descriptor, confState, applied, isHalfDeleted, changes: changes?.sent, ...data };
   await writeFile(disk, `${directory}/${SNAPSHOT_FILES.manifest}`, (file) => file.write(0, [encodeManifest(manifest)]));
   await disk.syncDir(directory);
 }
@@ -80,10 +88,21 @@ async function writeFile<T>(disk: Disk, path: string, write: (file: DiskFile) =>
   }
 }
 
-async function writeRows(
-  { clock, scheduler }: StoreEnvironment,
+async function* rowsOf(
   snapshot: KvSnapshot,
   state: ReplicatedState,
+  chunks: AsyncIterable<Buffer> | undefined,
+): AsyncGenerator<readonly KvEntry[]> {
+  for await (const { place, rows } of slicesOf(snapshot, state))
+    yield place === "sessions"
+      ? rows.map(({ key, value }) => ({ key: SESSION_PREFIX + clientIdOfKey(key), value }))
+      : rows;
+  if (chunks !== undefined) for await (const value of chunks) yield [{ key: CHANGES_KEY, value }];
+}
+
+async function writeRows(
+  { clock, scheduler }: StoreEnvironment,
+  slices: AsyncIterable<readonly KvEntry[]>,
   file: DiskFile,
   spend: (bytes: number) => Promise<void>,
 ): Promise<{ frames: number; bytes: number; hash: number }> {
@@ -101,10 +120,10 @@ async function writeRows(
     rows = [];
     rowBytes = 0;
   };
-  for await (const slice of slicesOf(snapshot, state)) {
-    for (const { key, value } of slice.rows) {
-      rows.push({ key: slice.place === "sessions" ? SESSION_PREFIX + clientIdOfKey(key) : key, value });
-      rowBytes += key.length + value.length;
+  for await (const slice of slices) {
+    for (const row of slice) {
+      rows.push(row);
+      rowBytes += row.key.length + row.value.length;
       if (rowBytes >= FRAME_BYTES) await writeFrame();
     }
     await pace();

@@ -31,6 +31,7 @@ export async function applySplit(
   const plan = own === undefined ? undefined : { descriptor: halves.child, peerId: own.peerId };
   const size = parent.load.approximateSize / 2;
   const keys = parent.load.approximateKeys / 2;
+  parent.watchWaits.dismiss();
   parent.setDescriptor(halves.parent);
   parent.load.invalidate();
   parent.load.estimate(size, keys);
@@ -41,6 +42,7 @@ export async function applySplit(
       confState: childConfState(parent, halves.child),
       logStarted: false,
       awaitingSnapshot: false,
+      recording: parent.changes.forChild(halves.child.regionId),
     },
     applied: {
       index: FIRST_INDEX,

@@ -1,6 +1,8 @@
 /** A region and its store as seen by the code that takes requests in and answers them, which applies nothing. `Region` implements it. */
 import type { RheaError } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
+import type { RegionChanges } from "../changelog/region-changes.js";
+import type { WatchWaits } from "../changelog/watch-waits.js";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../engine/api.js";
 import type { RangeHolder } from "../engine/range-index.js";
 import type { Waves } from "./waves.js";
@@ -11,7 +13,9 @@ import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { SessionTable } from "../sessions/session-table.js";
 import type { RegionLoad } from "./load.js";
 import type { LockWaits } from "./lock-waits.js";
+import type { OwnCommand } from "./own-command.js";
 import type { RegionTime } from "./region-time.js";
+import type { PendingRead } from "./reply-sink.js";
 
 export interface StoreView {
   readonly env: StoreEnvironment;
@@ -45,9 +49,13 @@ export interface RegionView extends RangeHolder {
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
   readonly load: RegionLoad;
-  readonly timePush: { run(): Promise<void> };
+  readonly reads: { serveAgain(pending: PendingRead): void };
   readonly lockWaits: LockWaits;
+  readonly changes: RegionChanges;
+  readonly watchWaits: WatchWaits;
+  readonly renewals: OwnCommand;
   readonly sessions: SessionTable;
+  pushTime(): Promise<void>;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;
 }

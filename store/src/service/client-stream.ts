@@ -3,7 +3,7 @@
  * does not take its answers, nothing more is read from the network, so the rest waits at the client.
  */
 import { RheaError, asBuffer, type RpcStream, type TimerHandle } from "@rhea/common";
-import { LIMITS, requestParts, type KvResponsesInit, type RequestPart } from "@rhea/proto";
+import { LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import type { Region } from "../region/region.js";
@@ -87,7 +87,11 @@ export class ClientStream implements Worker {
     this.#store = store;
     this.#share = store.shares.of(stream.caller);
     this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
-    this.#parked = new ParkedReads(this.#answers, this.#share, store.shares);
+    this.#parked = new ParkedReads(
+      { read: (id, result) => this.#answers.read(id, result), resume: (id, read) => this.#resume(id, read) },
+      this.#share,
+      store.shares,
+    );
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
       this.#share.open += change;
@@ -248,6 +252,15 @@ export class ClientStream implements Worker {
     return undefined;
   }
 
+  /** The caller's grants may have changed while its read was parked. */
+  #resume(id: number, read: Read): ReplySink | undefined {
+    this.#sink.count(1);
+    const refusal = refusalOfRead(read, this.#stream.caller, this.#store.options);
+    if (refusal === undefined) return this.#sink;
+    this.#sink.error(id, refusal);
+    return undefined;
+  }
+
   #regionOf(regionId: number): Region | RheaError {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
@@ -296,10 +309,10 @@ export class ClientStream implements Worker {
       void Promise.resolve().then(this.#wakeAsDue);
     };
     const [onValuesRead, onSlowWork] = [this.#onValuesRead, this.#onSlowWork];
-    const park: CountingSink["park"] = (id, onGone) => {
-      const answer = this.#parked.add(id, onGone);
+    const park: CountingSink["park"] = (id, bytes, onGone) => {
+      const parked = this.#parked.add(id, bytes, onGone);
       count(-1);
-      return answer;
+      return parked;
     };
     const sink: CountingSink = { command, read, error, count, grow, onValuesRead, onSlowWork, whenReady, park };
     return sink;

@@ -109,7 +109,7 @@ describe("reads that wait for a lock", () => {
     const others = [await ask(waits(4_096), "b"), await ask(waits(4_096), "c"), await ask(waits(4_096), "d")];
     assert.deepEqual((await ask([wait()], "e")).heard, ["0 SERVER_BUSY"]);
     for (const one of [stream, ...others.map((other) => other.stream)]) one.onClose();
-    assert.deepEqual([share.parked, shares.parked], [0, 0]);
+    assert.deepEqual([share.parkedBytes, shares.parkedBytes], [0, 0]);
     const last = await ask([wait()]);
     await command(CommandKind.CMD_UNLOCK);
     assert.deepEqual(last.heard, ["0 free"]);

@@ -65,8 +65,8 @@ export class UserShare {
   openBytes = 0;
   /** Of the stored values that its merges are rewriting (`copies.ts`). */
   readonly copiedBytes = { small: 0, large: 0 };
-  /** Reads that wait for a lock. */
-  parked = 0;
+  /** Of its reads that wait for a lock or a change. */
+  parkedBytes = 0;
   /** When its last message came; monotonic ms. */
   heardMs = -Infinity;
   /** When its streams that ask for little had their last answer. One that turns heavy leaves: it would rest for itself. */
@@ -188,8 +188,8 @@ export class UserShare {
 
 /** Those of one store, by the name in the certificate. Without TLS all callers are one user. */
 export class UserShares {
-  /** Reads of all users that wait for a lock. */
-  parked = 0;
+  /** Of the reads of all users that wait for a lock or a change. */
+  parkedBytes = 0;
   readonly #shares = new Map<string, UserShare>();
   readonly #time: Time;
   readonly #writers: ReadonlyMap<number, number>;

@@ -35,6 +35,10 @@ export function createStoreMetrics(
   gauge("disputed_regions", "Regions led here where no quorum of replicas agrees", () => comparisons.disputes().length);
   gauge("overlay_bytes", "Bytes applied and not yet durable in the key-value engine", () => engine.overlayBytes);
   gauge("session_bytes", "Bytes of client sessions, which deduplicate retried writes", () => engine.sessionBytes);
+  gauge("changelog_bytes", "Bytes of changes that are kept for watches", () => engine.changeLogs.bytes);
+  gauge("watches_waiting", "Watches that wait for a change, counted once for each region", () =>
+    [...engine.internals()].reduce((sum, { watchWaits }) => sum + watchWaits.count, 0),
+  );
   gauge("pending_clears", "Ranges of former regions that are still to be cleared", () => engine.pendingClears);
   gauge("kept_ranges", "Removed replicas whose data is still kept", () => engine.kept.list().length);
   gauge("kept_bytes", "Approximate bytes kept from removed replicas", () => engine.kept.bytes);

@@ -9,6 +9,7 @@ import {
   type InitialRegion,
   type RegionHandle,
   type StoreEngine,
+  type StoreEngineOptions,
 } from "@rhea/store";
 import { createRandom, TestDisk, type TestNet, type VirtualTime } from "@rhea/testkit";
 
@@ -21,6 +22,8 @@ export class Stores {
   readonly ids: readonly number[];
   /** Makes the disk of each store that starts. */
   makeDisk = (): Disk => new TestDisk();
+  /** Of each store that starts. */
+  limits: StoreEngineOptions["limits"] = {};
   readonly #time: VirtualTime;
   readonly #net: TestNet;
   readonly #engines: StoreEngine[] = [];
@@ -164,7 +167,7 @@ export class Stores {
       logDirectory: "log",
       snapshotDirectory: "snapshots",
       initialRegions,
-      limits: { scanRows: 100 },
+      limits: { scanRows: 100, ...this.limits },
       resolveStore: engineAddressOf,
       clientAddress: addressOf,
       storeBook: () => this.ids.map((id) => ({ storeId: id, address: addressOf(id) })),

@@ -16,11 +16,16 @@ export function strayKey(command: Command, range: KeyRange): Uint8Array | undefi
       for (const { key } of command.entries) if (!owns(range, key)) return key;
       return undefined;
     case "range":
-      if (!owns(range, command.key)) return command.key;
-      return endsWithin(range, command.endKey) ? undefined : command.endKey;
+      return strayBound(command, range);
     case "none":
       return undefined;
   }
+}
+
+/** The bound of [key, endKey) that lies outside of the range, if one does. */
+export function strayBound({ key, endKey }: Pick<Command, "key" | "endKey">, range: KeyRange): Uint8Array | undefined {
+  if (!owns(range, key)) return key;
+  return endsWithin(range, endKey) ? undefined : endKey;
 }
 
 /** The keys of a command, Latin-1: for an error to name the regions that have them now. */

@@ -35,6 +35,8 @@ export interface CommandRule {
   readonly ttl?: "clears" | "keeps";
   /** Whether it writes the values that it views anew. */
   readonly copies?: boolean;
+  /** Present: it puts or deletes values that it has not viewed. A watched region reads them first. */
+  readonly blindly?: "puts" | "deletes";
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
   /** The engine keys that `decide` reads. */
@@ -90,6 +92,7 @@ function comparesAll(changeOf: (entry: KeyValue) => Change): CommandRule {
 const RULES = {
   [CommandKind.CMD_PUT]: {
     ...PUTS,
+    blindly: "puts",
     keys: "key",
     check: checkPut,
     views: nothing,
@@ -149,6 +152,7 @@ const RULES = {
   },
   [CommandKind.CMD_PUT_LIST]: {
     ...PUTS,
+    blindly: "puts",
     keys: "entries",
     check: (command) => checkEntries(command, "putList"),
     views: nothing,
@@ -166,12 +170,14 @@ const RULES = {
   },
   [CommandKind.CMD_DELETE]: {
     ...DELETES,
+    blindly: "deletes",
     keys: "key",
     check: ({ key }) => checkKey(key),
     decide: (_, command) => applied([remove(command)]),
   },
   [CommandKind.CMD_DELETE_LIST]: {
     ...DELETES,
+    blindly: "deletes",
     keys: "entries",
     check: (command) => checkEntries(command, "deleteList"),
     decide: (_, { entries }) => applied(entries.map(remove)),
@@ -202,6 +208,7 @@ const RULES = {
   [CommandKind.CMD_QUARANTINE]: { ...OWN, level: 2, check: nothing },
   [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSIONS_EXPIRE, check: nothing },
   [CommandKind.CMD_SWEEP]: { ...OWN, level: ROWS_EXPIRE, check: nothing },
+  [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: 5, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
   [CommandKind.CMD_EXECUTE]: RESERVED,
   [CommandKind.CMD_MERGE_PREPARE]: RESERVED,

@@ -1,0 +1,81 @@
+/** How far a watch has come: a mark for each part of its range. Pure. */
+import { RheaError, crc32, fromLatin1, toLatin1 } from "@rhea/common";
+import { WatchPosition, type ChangeMark } from "@rhea/proto";
+
+/** Latin-1; an empty end is the end of the keyspace. */
+export interface Range {
+  readonly start: string;
+  readonly end: string;
+}
+
+/** The changes of the range before `from` have been seen. */
+export interface Part extends Range {
+  readonly from: ChangeMark;
+}
+
+/** Parts in key order, without gaps; at least one. */
+export type Position = readonly Part[];
+
+const CRC_BYTES = 4;
+
+const endsBy = (end: string, key: string): boolean => end !== "" && end <= key;
+const lesserEnd = (a: string, b: string): string => (b === "" || endsBy(a, b) ? a : b);
+
+/** What the position says of a range. */
+export function cutTo(position: Position, range: Range): Position {
+  return position
+    .filter(({ start, end }) => !endsBy(end, range.start) && !endsBy(range.end, start))
+    .map(({ start, end, from }) => ({
+      start: start > range.start ? start : range.start,
+      end: lesserEnd(end, range.end),
+      from,
+    }));
+}
+
+/** Moves a range within one of the parts to another mark, in place. */
+export function advance(position: Part[], part: Part): void {
+  let [at, after] = [0, position.length];
+  while (after - at > 1) {
+    const middle = (at + after) >>> 1;
+    if ((position[middle]?.start ?? "") <= part.start) at = middle;
+    else after = middle;
+  }
+  const whole = position[at] ?? part;
+  const below = whole.start < part.start ? [{ ...whole, end: part.start }] : [];
+  const above = whole.end === part.end ? [] : [{ ...whole, start: part.end }];
+  position.splice(at, 1, ...below, part, ...above);
+}
+
+export function rangeOf(position: Position): Range {
+  return { start: position[0]?.start ?? "", end: position.at(-1)?.end ?? "" };
+}
+
+export function encodePosition(position: Position, clusterId: number): string {
+  const bounds = [...position.map(({ start }) => start), rangeOf(position).end].map(fromLatin1);
+  const body = WatchPosition.encode({ clusterId, bounds, marks: position.map(({ from }) => from) }).finish();
+  const bytes = Buffer.concat([Buffer.alloc(CRC_BYTES), body]);
+  bytes.writeUInt32LE(crc32(body), 0);
+  // Not a dash first: it goes on command lines.
+  return `p${bytes.toString("base64url")}`;
+}
+
+/** Throws INVALID_ARGUMENT for anything that {@link encodePosition} has not given. */
+export function decodePosition(text: unknown): { readonly position: Position; readonly clusterId: number } {
+  const refusal = (cause?: unknown): RheaError =>
+    new RheaError("INVALID_ARGUMENT", "option from: this is not a watch's position, or only a part of one", { cause });
+  if (typeof text !== "string" || !/^p[\w-]{8,}$/.test(text)) throw refusal();
+  const bytes = Buffer.from(text.slice(1), "base64url");
+  const body = bytes.subarray(CRC_BYTES);
+  if (bytes.readUInt32LE(0) !== crc32(body)) throw refusal();
+  let decoded: WatchPosition;
+  try {
+    decoded = WatchPosition.decode(body);
+  } catch (cause) {
+    throw refusal(cause);
+  }
+  const bounds = decoded.bounds.map(toLatin1);
+  const position = decoded.marks.map((from, at) => ({ start: bounds[at] ?? "", end: bounds[at + 1] ?? "", from }));
+  const isOrdered = position.every(({ start, end }, at) => (end === "" ? at === position.length - 1 : start < end));
+  if (position.length === 0 || bounds.length !== position.length + 1 || !isOrdered) throw refusal();
+  return { position, clusterId: decoded.clusterId };
+}

@@ -1,0 +1,72 @@
+/** What to watch: as callers say it, and checked. */
+import { RheaError, toLatin1 } from "@rhea/common";
+import { WATCH_LIMITS } from "@rhea/proto";
+import { encodeBound, encodeKey, encodeRange, keyAfter, prefixEnd, type Key } from "../keys.js";
+import { whole, type CallOptions } from "../options.js";
+import { cutTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
+
+/** What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal` also ends it later. */
+export interface WatchOptions extends CallOptions {
+  readonly key?: Key | undefined;
+  /** All keys that begin with it; `""`: all keys. */
+  readonly prefix?: Key | undefined;
+  /** [start, end); an absent bound is the end of the keyspace on that side. */
+  readonly range?: { readonly start?: Key | undefined; readonly end?: Key | undefined } | undefined;
+  /** The `position` of an earlier watch, whose keys include these. Default: now. */
+  readonly from?: string | undefined;
+  /** Default false. True: events carry the value that they replace. To resume, the earlier watch must have asked for that too. */
+  readonly previous?: boolean | undefined;
+  /**
+   * Called between two events, with the position, when every region has answered that it has nothing more. It is not called while one of them
+   * cannot be reached.
+   */
+  readonly onProgress?: ((position: string) => void) | undefined;
+  /** About how often `onProgress` is called: 100 to 10,000 ms, which is the default. */
+  readonly progressMs?: number | undefined;
+}
+
+export interface WatchPlan {
+  readonly range: Range;
+  /** Of exactly that range. */
+  readonly from: { readonly position: Position; readonly clusterId: number } | undefined;
+  readonly withPrevious: boolean;
+  readonly onProgress: ((position: string) => void) | undefined;
+  readonly progressMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+const invalid = (why: string): RheaError => new RheaError("INVALID_ARGUMENT", `watch: ${why}`);
+
+/** Throws INVALID_ARGUMENT, KEY_TOO_LARGE. */
+export function planWatch(options: WatchOptions | undefined): WatchPlan {
+  const { previous = false, onProgress, signal } = options ?? {};
+  if (typeof previous !== "boolean") throw invalid("previous must be true or false");
+  if (onProgress !== undefined && typeof onProgress !== "function") throw invalid("onProgress must be a function");
+  const progressMs = whole(options?.progressMs, "progressMs", WATCH_LIMITS.waitMs, 100, WATCH_LIMITS.waitMs);
+  const earlier = options?.from === undefined ? undefined : decodePosition(options.from);
+  const range = askedRange(options ?? {}) ?? (earlier && rangeOf(earlier.position));
+  if (range === undefined) throw invalid('give one of key, prefix and range; { prefix: "" } watches all keys');
+  const from = earlier && { ...earlier, position: cutTo(earlier.position, range) };
+  const known = from === undefined ? range : rangeOf(from.position);
+  if (from?.position.length === 0 || known.start !== range.start || known.end !== range.end)
+    throw invalid("the position is of other keys: resume with the keys of the watch that gave it, or with fewer");
+  return { range, from, withPrevious: previous, onProgress, progressMs, signal };
+}
+
+function askedRange({ key, prefix, range }: WatchOptions): Range | undefined {
+  if ([key, prefix, range].filter((one) => one !== undefined).length > 1)
+    throw invalid("give only one of key, prefix and range");
+  if (key !== undefined) {
+    const start = toLatin1(encodeKey(key));
+    return { start, end: keyAfter(start) ?? "" };
+  }
+  if (prefix !== undefined) {
+    const start = toLatin1(encodeBound(prefix));
+    return { start, end: prefixEnd(start) ?? "" };
+  }
+  if (range === undefined) return undefined;
+  // Anything else, such as a list of two keys, would pass for all keys.
+  if (!(range instanceof Object) || Object.keys(range).some((name) => name !== "start" && name !== "end"))
+    throw invalid("range must be { start, end }");
+  return encodeRange(range.start, range.end);
+}

@@ -1,0 +1,166 @@
+/** One region's changes in order: appended at apply, durable with the batch of their writes, cut off at the front. */
+import { RheaError, invariant } from "@rhea/common";
+import {
+  decodeChunk,
+  encodeChangeLog,
+  encodeChunk,
+  isBefore,
+  markAfter,
+  sizeOf,
+  type ChangeLogRecord,
+  type Chunk,
+  type KeyChange,
+  type Mark,
+} from "../format/changes.js";
+import { changeChunkKey, changeLogKey, markOfChunkKey } from "../format/keys.js";
+import { inSlices, type KvEngine, type KvSnapshot } from "../kv/engine.js";
+import type { LocalRecord, Overlay, OverlayParticipant } from "../overlay/overlay.js";
+
+/** A chunk ends with its batch, or at so many bytes. */
+const CHUNK_BYTES = 256 << 10;
+const SLICE_ROWS = 64;
+
+/** What a log needs of its store. */
+export interface LogHome {
+  readonly kv: KvEngine;
+  readonly overlay: Overlay;
+  /** The log's oldest chunk that was only in memory is in the engine now: {@link ChangeLog.forgetOldest} may drop it. */
+  onDurable(log: ChangeLog, chunk: Chunk, bytes: number): void;
+}
+
+export class ChangeLog implements OverlayParticipant {
+  readonly id: number;
+  readonly regionId: number;
+  readonly #home: LogHome;
+  #start: Mark;
+  #bytes: number;
+  /** The newest chunks, without a gap up to the tail. Invariant: all others are in the engine. */
+  readonly #recent: Chunk[] = [];
+  /** Those of them that no batch has taken yet. */
+  #unbatched: { readonly chunk: Chunk; readonly bytes: number }[] = [];
+  #tail: KeyChange[] = [];
+  #tailFrom: Mark;
+  #tailBytes = 0;
+
+  constructor(home: LogHome, id: number, record: ChangeLogRecord) {
+    this.#home = home;
+    this.id = id;
+    this.regionId = record.regionId;
+    this.#start = record.start;
+    this.#tailFrom = record.end;
+    this.#bytes = record.bytes;
+  }
+
+  /** Changes before it are gone. */
+  get start(): Mark {
+    return this.#start;
+  }
+
+  /** Just after the newest change. */
+  get end(): Mark {
+    const newest = this.#tail.at(-1);
+    return newest === undefined ? this.#tailFrom : markAfter(newest);
+  }
+
+  /** Of its chunks. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Changes from here on are read from memory. */
+  get memoryStart(): Mark {
+    return this.#recent[0]?.from ?? this.#tailFrom;
+  }
+
+  /** Call it in the same turn as the change's write. Throws InvariantError unless it is the newest. */
+  append(change: KeyChange): void {
+    const newest = this.#tail.at(-1);
+    const isInOrder = newest === undefined ? !isBefore(change, this.#tailFrom) : isBefore(newest, change);
+    invariant(isInOrder, "a change is not after the newest one of its changelog");
+    if (newest === undefined) this.#home.overlay.markDirty(this);
+    this.#tail.push(change);
+    if ((this.#tailBytes += sizeOf(change)) >= CHUNK_BYTES) this.#seal((key, row) => this.#home.overlay.put(key, row));
+  }
+
+  collect(put: (key: string, value: LocalRecord) => void): () => void {
+    if (this.#tail.length > 0) this.#seal(put);
+    const { regionId, start, end, bytes } = this;
+    put(changeLogKey(this.id), encodeChangeLog({ regionId, start, end, bytes }));
+    const batched = this.#unbatched;
+    this.#unbatched = [];
+    return () => {
+      for (const one of batched) this.#home.onDurable(this, one.chunk, one.bytes);
+    };
+  }
+
+  #seal(put: (key: string, row: Buffer) => void): void {
+    const chunk = { from: this.#tailFrom, to: this.end, changes: this.#tail };
+    const [key, row] = [changeChunkKey(this.id, chunk.to), encodeChunk(chunk)];
+    put(key, row);
+    this.#bytes += key.length + row.length;
+    this.#recent.push(chunk);
+    this.#unbatched.push({ chunk, bytes: row.length });
+    this.#tail = [];
+    this.#tailFrom = chunk.to;
+    this.#tailBytes = 0;
+  }
+
+  forgetOldest(): void {
+    this.#recent.shift();
+  }
+
+  /** The changes from `from` on, which is not before {@link ChangeLog.memoryStart}. The first list may begin earlier. */
+  inMemory(from: Mark): (readonly KeyChange[])[] {
+    const first = this.#recent.findLastIndex(({ to }) => !isBefore(from, to)) + 1;
+    return [...this.#recent.slice(first).map(({ changes }) => changes), this.#tail];
+  }
+
+  /** The chunks between `from` and {@link ChangeLog.memoryStart}, as they are when the first is asked for. */
+  onDisk(from: Mark): AsyncGenerator<Chunk> {
+    return readChunks(this.#home.kv, this.id, from, this.memoryStart);
+  }
+
+  /**
+   * Deletes the oldest chunks for as long as `mustGo` says so of the next one's end; those that are not in the engine yet stay. Never
+   * twice at once.
+   */
+  async trim(mustGo: (to: Mark) => boolean): Promise<void> {
+    const { kv, overlay } = this.#home;
+    const range = { start: `${changeChunkKey(this.id, this.#start)}\0`, end: `${changeChunkKey(this.id, this.end)}\0` };
+    for await (const rows of inSlices(kv.iterate(range), SLICE_ROWS)) {
+      for (const { key, value } of rows) {
+        const to = markOfChunkKey(key);
+        if (!mustGo(to)) return;
+        this.#start = to;
+        this.#bytes -= key.length + value.length;
+        overlay.put(key, undefined);
+        overlay.markDirty(this);
+      }
+    }
+  }
+}
+
+/** The chunks of a log that hold its changes from `from` up to `end`, where one of them ends. Throws CORRUPTION if one is damaged or missing. */
+export async function* readChunks(
+  source: Pick<KvSnapshot, "iterate">,
+  logId: number,
+  from: Mark,
+  end: Mark,
+): AsyncGenerator<Chunk> {
+  if (!isBefore(from, end)) return;
+  const range = { start: `${changeChunkKey(logId, from)}\0`, end: `${changeChunkKey(logId, end)}\0` };
+  let reached = from;
+  for await (const rows of inSlices(source.iterate(range), SLICE_ROWS)) {
+    for (const { value } of rows) {
+      const chunk = decodeChunk(value);
+      if (isBefore(reached, chunk.from)) throw gapAt(reached);
+      reached = chunk.to;
+      yield chunk;
+    }
+  }
+  if (isBefore(reached, end)) throw gapAt(reached);
+}
+
+function gapAt({ step }: Mark): RheaError {
+  return new RheaError("CORRUPTION", `the changelog lacks a chunk at step ${step}; this peer must be replaced`);
+}

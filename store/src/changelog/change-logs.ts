@@ -1,0 +1,163 @@
+/** All logs of changes on one store, and what bounds them. They belong to the store: a split's child goes on reading its parent's. */
+import { RheaError } from "@rhea/common";
+import type { StoreEnvironment, StoreLimits } from "../engine/api.js";
+import { decodeChangeLog, isBefore, type Chunk, type Mark } from "../format/changes.js";
+import { CHANGE_LOG_RANGE, changeLogKey, sequenceOfKey } from "../format/keys.js";
+import { inSlices, type KvEngine } from "../kv/engine.js";
+import type { Overlay } from "../overlay/overlay.js";
+import { ChangeLog, type LogHome } from "./change-log.js";
+
+/** Memory for the newest chunks, from which watchers that keep up are served; and what a chunk and a change take of it beside their bytes. */
+const RECENT_BYTES = { all: 8 << 20, chunk: 8 << 10, change: 256 } as const;
+/** The logs are cut by this share of their age or their bytes at a time, and to this share while the disk is short of space. */
+const SHARE = 1 / 16;
+
+interface Options {
+  readonly env: Pick<StoreEnvironment, "clock" | "rng" | "logger">;
+  readonly kv: KvEngine;
+  readonly overlay: Overlay;
+  readonly limits: Pick<StoreLimits, "changelogMs" | "changelogBytes">;
+}
+
+interface Reader {
+  readonly changes: { readonly logIds: readonly number[] };
+}
+
+export class ChangeLogs {
+  readonly #options: Options;
+  readonly #home: LogHome;
+  readonly #logs = new Map<number, ChangeLog>();
+  /** Where a log ended at some monotonic times, oldest first. What a start finds counts as written then, so downtime ages nothing. */
+  readonly #ages = new WeakMap<ChangeLog, { readonly atMs: number; readonly end: Mark }[]>();
+  /** Logs that a snapshot is filling: no region names them yet. */
+  readonly #landing = new Set<ChangeLog>();
+  /** The durable chunks that are still in memory, oldest first. */
+  readonly #recent: { readonly log: ChangeLog; readonly bytes: number }[] = [];
+  #recentBytes = 0;
+  #trimming: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    const { kv, overlay } = options;
+    this.#home = { kv, overlay, onDurable: (log, chunk, bytes) => this.#onDurable(log, chunk, bytes) };
+  }
+
+  get bytes(): number {
+    let sum = 0;
+    for (const log of this.#logs.values()) sum += log.bytes;
+    return sum;
+  }
+
+  /** Takes up what an earlier process left; before any region is made. Throws CORRUPTION. */
+  async load(): Promise<void> {
+    for await (const rows of inSlices(this.#options.kv.iterate(CHANGE_LOG_RANGE), 500)) {
+      for (const { key, value } of rows) {
+        const id = sequenceOfKey(key);
+        this.#logs.set(id, new ChangeLog(this.#home, id, decodeChangeLog(value)));
+      }
+    }
+  }
+
+  get(logId: number): ChangeLog | undefined {
+    return this.#logs.get(logId);
+  }
+
+  /** An empty log, which a region must name in the same turn. */
+  create(regionId: number, start: Mark): ChangeLog {
+    // Random, so that a record which names a log that is gone never finds another one.
+    const id = this.#options.env.rng.bytes(6).readUIntBE(0, 6);
+    if (this.#logs.has(id)) return this.create(regionId, start);
+    const log = new ChangeLog(this.#home, id, { regionId, start, end: start, bytes: 0 });
+    this.#logs.set(id, log);
+    this.#options.overlay.markDirty(log);
+    return log;
+  }
+
+  /** Keeps a log that no region names until the result is called. */
+  hold(log: ChangeLog): () => void {
+    this.#landing.add(log);
+    return () => this.#landing.delete(log);
+  }
+
+  /** Cuts the logs to their bounds in the background. Called once a second. A log that none of `regions` names goes altogether. */
+  tick(regions: () => readonly Reader[], isShortOfSpace: boolean): void {
+    if (this.#logs.size === 0 || this.#trimming !== undefined) return;
+    const named = new Set(regions().flatMap(({ changes }) => changes.logIds));
+    this.#trimming = this.#trim(named, isShortOfSpace)
+      .catch((thrown: unknown) => {
+        const { code, message } = RheaError.from(thrown);
+        this.#options.env.logger.log("warn", `the changelog could not be cut to its bounds: ${message}`, { code });
+      })
+      .finally(() => (this.#trimming = undefined));
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#trimming;
+  }
+
+  async #trim(named: ReadonlySet<number>, isShortOfSpace: boolean): Promise<void> {
+    const { overlay, limits } = this.#options;
+    const logs = [...this.#logs.values()];
+    const unread = new Set(logs.filter((log) => !named.has(log.id) && !this.#landing.has(log)));
+    const sizes = logs.map((log) => (unread.has(log) ? 0 : log.bytes));
+    const mostBytes = capOfEach(sizes, limits.changelogBytes * (isShortOfSpace ? SHARE : 1));
+    let hasCut = false;
+    for (const log of logs) {
+      if (this.#isClosed) break;
+      const agedEnd = this.#agedEnd(log);
+      if (unread.has(log)) await this.#remove(log);
+      else if (log.bytes <= mostBytes && !isBefore(log.start, agedEnd)) continue;
+      else await log.trim((to) => log.bytes > mostBytes || !isBefore(agedEnd, to));
+      hasCut = true;
+    }
+    if (hasCut) await overlay.flush();
+  }
+
+  async #remove(log: ChangeLog): Promise<void> {
+    const { overlay } = this.#options;
+    await overlay.flush();
+    await log.trim(() => true);
+    overlay.forget(log);
+    overlay.put(changeLogKey(log.id), undefined);
+    this.#logs.delete(log.id);
+  }
+
+  /** The mark before which the log's changes are too old. Notes where it ends now, for later. */
+  #agedEnd(log: ChangeLog): Mark {
+    const { env, limits } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    const ages = this.#ages.get(log) ?? [];
+    this.#ages.set(log, ages);
+    if (nowMs - (ages.at(-1)?.atMs ?? -Infinity) >= SHARE * limits.changelogMs)
+      ages.push({ atMs: nowMs, end: log.end });
+    const aged = ages.findLastIndex(({ atMs }) => nowMs - atMs >= limits.changelogMs);
+    return ages.splice(0, aged + 1).at(-1)?.end ?? log.start;
+  }
+
+  #onDurable(log: ChangeLog, chunk: Chunk, rowBytes: number): void {
+    const bytes = rowBytes + RECENT_BYTES.chunk + RECENT_BYTES.change * chunk.changes.length;
+    this.#recent.push({ log, bytes });
+    this.#recentBytes += bytes;
+    while (this.#recentBytes > RECENT_BYTES.all) {
+      const oldest = this.#recent.shift();
+      if (oldest === undefined) break;
+      this.#recentBytes -= oldest.bytes;
+      oldest.log.forgetOldest();
+    }
+  }
+}
+
+/** The size to which the largest logs are cut when all together exceed `maxBytes`: a busy region never pushes out the history of a quiet one. */
+export function capOfEach(sizes: readonly number[], maxBytes: number): number {
+  if (sizes.reduce((sum, size) => sum + size, 0) <= maxBytes) return Infinity;
+  let left = maxBytes * (1 - SHARE);
+  let count = sizes.length;
+  for (const size of sizes.toSorted((a, b) => a - b)) {
+    if (size * count > left) break;
+    left -= size;
+    count--;
+  }
+  return left / count;
+}

@@ -1,0 +1,86 @@
+/** One answer to a watcher in the making. Pure. */
+import { fromLatin1, isInRange } from "@rhea/common";
+import type { ChangeMarkInit, ChangesPageInit, KeyChangeInit } from "@rhea/proto";
+import { isBefore, sizeOf, type KeyChange, type Mark } from "../format/changes.js";
+import type { KeyRange } from "../format/descriptor.js";
+
+/** A page ends when so many bytes of changes have been looked at, whether they were in its range or not. */
+const SEEN_BYTES = 4 << 20;
+
+/** What a watcher asks of one region. */
+export interface Query extends KeyRange {
+  readonly withPrevious: boolean;
+  readonly maxBytes: number;
+}
+
+/** The first mark from `mark` on at which the range can have a change. No key outside of the range leaves the store in one. */
+export function within({ start, end }: KeyRange, { step, key }: Mark): Mark {
+  if (end !== "" && key >= end) return { step: step + 1, key: start };
+  return { step, key: key < start ? start : key };
+}
+
+export function markToWire(range: KeyRange, mark: Mark): ChangeMarkInit {
+  const { step, key } = within(range, mark);
+  return key === range.start ? { step } : { step, key: fromLatin1(key) };
+}
+
+export class ChangePage {
+  /** Of all changes that it has looked at. */
+  seenBytes = 0;
+  readonly #query: Query;
+  readonly #from: Mark;
+  readonly #changes: KeyChangeInit[] = [];
+  #bytes = 0;
+  /** It holds all changes of its range before this mark, once it has been given them. */
+  #until: Mark;
+
+  constructor(query: Query, from: Mark, until: Mark) {
+    this.#query = query;
+    this.#from = from;
+    this.#until = until;
+  }
+
+  /** Takes the next changes of the log, in order. False: it takes no more. */
+  add(changes: readonly KeyChange[]): boolean {
+    const { start, end, maxBytes } = this.#query;
+    for (let at = firstFrom(changes, this.#from); at < changes.length; at++) {
+      const change = changes[at];
+      if (change === undefined || !isBefore(change, this.#until)) return false;
+      if (this.#bytes >= maxBytes || this.seenBytes >= SEEN_BYTES) {
+        this.#until = change;
+        return false;
+      }
+      this.seenBytes += sizeOf(change);
+      if (isInRange(change.key, start, end)) this.#take(change);
+    }
+    return true;
+  }
+
+  #take(change: KeyChange): void {
+    const { step, kind, key, value } = change;
+    const previous = this.#query.withPrevious ? change.previous : undefined;
+    this.#bytes += sizeOf({ ...change, previous });
+    const known = previous === "omitted" ? { previousOmitted: true } : { previous };
+    this.#changes.push({ step, kind, key: fromLatin1(key), value, ...known });
+  }
+
+  get isEmpty(): boolean {
+    return this.#changes.length === 0;
+  }
+
+  /** `head`: after the region's newest change. */
+  finish(head: Mark): ChangesPageInit {
+    const next = isBefore(this.#until, this.#from) ? this.#from : this.#until;
+    return { changes: this.#changes, next: markToWire(this.#query, next), more: isBefore(next, head) };
+  }
+}
+
+function firstFrom(changes: readonly Mark[], from: Mark): number {
+  let [low, high] = [0, changes.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(changes[middle] ?? from, from)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,53 @@
+/** What the rows of one revision mean to a watcher. Pure. */
+import { ChangeKind } from "@rhea/proto";
+import type { KeyChange } from "../format/changes.js";
+import { DATA } from "../format/keys.js";
+import { expiryOf, valueIn } from "../format/value-envelope.js";
+
+const { CHANGE_PUT, CHANGE_DELETE, CHANGE_EXPIRE } = ChangeKind;
+
+/** A row of the engine that a revision has written; undefined: it is absent. The envelopes have been checked. */
+export interface Replacement {
+  readonly key: string;
+  readonly before: Buffer | "unread" | undefined;
+  readonly after: Buffer | undefined;
+}
+
+export interface Revision {
+  readonly revision: number;
+  /** Region time. */
+  readonly stamp: number;
+  readonly withPrevious: boolean;
+}
+
+/** The changes of values, in the order of their marks. A key that is written several times changes once. */
+export function describeChanges(
+  rows: readonly Replacement[],
+  { revision, stamp, withPrevious }: Revision,
+): KeyChange[] {
+  const step = 2 * revision;
+  const overwritten: KeyChange[] = [];
+  const changes: KeyChange[] = [];
+  for (const { key: engineKey, before, after } of rows.length > 1 ? oncePerKey(rows) : rows) {
+    if (!engineKey.startsWith(DATA) || (before === undefined && after === undefined)) continue;
+    const key = engineKey.slice(DATA.length);
+    const hasExpired = typeof before === "object" && expiryOf(before) <= stamp;
+    const previous = before && (before === "unread" || !withPrevious ? "omitted" : valueIn(before));
+    if (after === undefined) {
+      changes.push({ step, key, kind: hasExpired ? CHANGE_EXPIRE : CHANGE_DELETE, value: undefined, previous });
+      continue;
+    }
+    if (hasExpired) overwritten.push({ step: step - 1, key, kind: CHANGE_EXPIRE, value: undefined, previous });
+    changes.push({ step, key, kind: CHANGE_PUT, value: valueIn(after), previous: hasExpired ? undefined : previous });
+  }
+  return overwritten.length === 0 ? changes : [...overwritten, ...changes];
+}
+
+function oncePerKey(rows: readonly Replacement[]): Replacement[] {
+  const byKey = new Map<string, Replacement>();
+  for (const row of rows) {
+    const first = byKey.get(row.key);
+    byKey.set(row.key, first === undefined ? row : { ...first, after: row.after });
+  }
+  return [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+}

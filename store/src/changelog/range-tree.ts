@@ -1,0 +1,107 @@
+/** Key ranges that may overlap, to find those that hold a key: a treap by start, in which each node knows the greatest end below it. */
+import { crc32OfLatin1 } from "@rhea/common";
+import type { KeyRange } from "../format/descriptor.js";
+
+/** Above every Latin-1 key. */
+const NO_END = "\u0100";
+
+interface Node<T> {
+  readonly item: T;
+  readonly start: string;
+  readonly end: string;
+  /** Orders equal starts. */
+  readonly serial: number;
+  readonly priority: number;
+  greatestEnd: string;
+  left: Node<T> | undefined;
+  right: Node<T> | undefined;
+}
+
+export class RangeTree<T extends KeyRange> {
+  readonly #nodes = new Map<T, Node<T>>();
+  #root: Node<T> | undefined;
+  #serials = 0;
+
+  get size(): number {
+    return this.#nodes.size;
+  }
+
+  items(): T[] {
+    return [...this.#nodes.keys()];
+  }
+
+  add(item: T): void {
+    const [serial, end] = [++this.#serials, item.end === "" ? NO_END : item.end];
+    const priority = Math.imul(crc32OfLatin1(String(serial)), 0x9e3779b1);
+    const node = {
+      item,
+      start: item.start,
+      end,
+      serial,
+      priority,
+      greatestEnd: end,
+      left: undefined,
+      right: undefined,
+    };
+    this.#nodes.set(item, node);
+    const [before, after] = cut(this.#root, node);
+    this.#root = join(join(before, node), after);
+  }
+
+  delete(item: T): void {
+    const node = this.#nodes.get(item);
+    if (node === undefined) return;
+    this.#nodes.delete(item);
+    this.#root = without(this.#root, node);
+  }
+
+  holding(key: string): T[] {
+    const found: T[] = [];
+    collect(this.#root, key, found);
+    return found;
+  }
+}
+
+function collect<T>(node: Node<T> | undefined, key: string, found: T[]): void {
+  if (node === undefined || key >= node.greatestEnd) return;
+  collect(node.left, key, found);
+  if (key < node.start) return;
+  if (key < node.end) found.push(node.item);
+  collect(node.right, key, found);
+}
+
+const isBefore = <T>(a: Node<T>, b: Node<T>): boolean =>
+  a.start === b.start ? a.serial < b.serial : a.start < b.start;
+
+function link<T>(node: Node<T>, left: Node<T> | undefined, right: Node<T> | undefined): Node<T> {
+  node.left = left;
+  node.right = right;
+  node.greatestEnd = node.end;
+  if (left !== undefined && left.greatestEnd > node.greatestEnd) node.greatestEnd = left.greatestEnd;
+  if (right !== undefined && right.greatestEnd > node.greatestEnd) node.greatestEnd = right.greatestEnd;
+  return node;
+}
+
+/** The nodes before `at`, and the others. */
+function cut<T>(node: Node<T> | undefined, at: Node<T>): [Node<T> | undefined, Node<T> | undefined] {
+  if (node === undefined) return [undefined, undefined];
+  if (isBefore(node, at)) {
+    const [before, after] = cut(node.right, at);
+    return [link(node, node.left, before), after];
+  }
+  const [before, after] = cut(node.left, at);
+  return [before, link(node, after, node.right)];
+}
+
+/** All of `a` come before all of `b`. */
+function join<T>(a: Node<T> | undefined, b: Node<T> | undefined): Node<T> | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return a.priority > b.priority ? link(a, a.left, join(a.right, b)) : link(b, join(a, b.left), b.right);
+}
+
+function without<T>(node: Node<T> | undefined, gone: Node<T>): Node<T> | undefined {
+  if (node === undefined) return undefined;
+  if (node === gone) return join(node.left, node.right);
+  if (isBefore(gone, node)) return link(node, without(node.left, gone), node.right);
+  return link(node, node.left, without(node.right, gone));
+}

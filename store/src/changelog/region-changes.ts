@@ -1,0 +1,156 @@
+/**
+ * What one region records for its watchers. It begins when a `keepChanges` is applied and ends when that lease has run out, at the same place of the
+ * log on every replica. Invariant: while it records, its logs hold every change of its values from {@link RegionChanges.oldest} on.
+ */
+import type { KeepChanges } from "@rhea/proto";
+import type { ExpiryHint } from "../expiry/expiry-hint.js";
+import { isBefore, markAt, type Mark } from "../format/changes.js";
+import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
+import type { Overlay } from "../overlay/overlay.js";
+import type { ChangeLog } from "./change-log.js";
+import type { ChangeLogs } from "./change-logs.js";
+import { describeChanges, type Replacement } from "./describe-changes.js";
+import { RowsBefore } from "./rows-before.js";
+import { oldestOf, withLogs } from "./segments.js";
+import type { WatchWaits } from "./watch-waits.js";
+
+/** What the recording needs of its region. */
+interface Owner {
+  readonly regionId: number;
+  readonly revision: number;
+  readonly time: { readonly stamp: number };
+  readonly expiries: ExpiryHint;
+  readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay };
+  readonly watchWaits: Pick<WatchWaits, "onChange" | "dismiss">;
+  markRecordDirty(): void;
+}
+
+export class RegionChanges {
+  readonly #region: Owner;
+  #lease: RecordingLease | undefined;
+  /** Invariant: there is at least one exactly if there is a lease. */
+  #segments: (Segment & { readonly log: ChangeLog })[];
+  /** While an entry is applied that is recorded. */
+  #before: RowsBefore | undefined;
+
+  constructor(region: Owner, stored: Recording | undefined) {
+    this.#region = region;
+    this.#segments = withLogs(stored?.segments ?? [], (logId) => region.context.changeLogs.get(logId));
+    if (stored !== undefined && this.#segments.length > 0)
+      this.#lease = { until: stored.until, previous: stored.previous };
+  }
+
+  /** Undefined: nothing is recorded. */
+  get lease(): RecordingLease | undefined {
+    return this.#lease;
+  }
+
+  /** After the changes of the newest revision. */
+  get head(): Mark {
+    return markAt(2 * this.#region.revision + 1);
+  }
+
+  /** Whether a range deletion has recorded changes of a revision that has not come yet. */
+  get isAheadOfHead(): boolean {
+    const own = this.#segments.at(-1)?.log;
+    return own !== undefined && isBefore(this.head, own.end);
+  }
+
+  get logIds(): number[] {
+    return this.#segments.map(({ logId }) => logId);
+  }
+
+  /** For the region's record. */
+  stored(): Recording | undefined {
+    const segments = this.#segments.map(({ logId, fromStep, fromStamp }) => ({ logId, fromStep, fromStamp }));
+    return this.#lease && { ...this.#lease, segments };
+  }
+
+  /** The mark from which all changes are here, with their previous values if that is asked. */
+  oldest(withPrevious: boolean): Mark {
+    const { head } = this;
+    const previous = withPrevious ? markAt(this.#lease?.previous?.fromStep ?? head.step) : markAt(0);
+    const kept = oldestOf(this.#segments);
+    const oldest = isBefore(kept, previous) ? previous : kept;
+    return isBefore(oldest, head) ? oldest : head;
+  }
+
+  /** The log that has the changes at a mark which is not before {@link RegionChanges.oldest}, and up to where it counts. */
+  sourceAt({ step }: Mark): { readonly log: ChangeLog; readonly until: Mark } | undefined {
+    const at = this.#segments.findLastIndex(({ fromStep }) => fromStep <= step);
+    const [own, next] = [this.#segments[at], this.#segments[at + 1]];
+    return own && { log: own.log, until: next === undefined ? this.head : markAt(next.fromStep) };
+  }
+
+  /** Applies a `keepChanges`. */
+  keep({ forMs, withPrevious }: KeepChanges): void {
+    const { stamp } = this.#region.time;
+    const lease = this.#lease;
+    const until = Math.max(lease?.until ?? 0, stamp + forMs);
+    const fromStep = lease?.previous?.fromStep ?? this.head.step;
+    this.#lease = { until, previous: withPrevious ? { until, fromStep } : lease?.previous };
+    if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
+    // All that an ancestor's log has of this region is too old when the next one began so long ago.
+    const oldestNeeded = this.#segments.findLastIndex(({ fromStamp }) => fromStamp + forMs < stamp);
+    this.#segments.splice(0, Math.max(0, oldestNeeded));
+    this.#region.markRecordDirty();
+  }
+
+  /** What the child of a split begins with; call it in the turn in which the child gets its range. */
+  forChild(childId: number): Recording | undefined {
+    const own = this.stored();
+    if (own === undefined) return undefined;
+    const { logId, fromStep, fromStamp } = this.#newSegment(childId);
+    return { ...own, segments: [...own.segments, { logId, fromStep, fromStamp }] };
+  }
+
+  #newSegment(regionId: number): Segment & { readonly log: ChangeLog } {
+    const { head } = this;
+    const log = this.#region.context.changeLogs.create(regionId, head);
+    return { log, logId: log.id, fromStep: head.step, fromStamp: this.#region.time.stamp };
+  }
+
+  /** Call it before an entry that may write values. Undefined: it is not recorded. */
+  beginEntry(): RowsBefore | undefined {
+    if (this.#lease === undefined) return undefined;
+    const { time, expiries, context } = this.#region;
+    const lease = this.#leaseAt(this.#lease, time.stamp);
+    const mayMeetExpired = (expiries.earliest ?? Infinity) <= time.stamp;
+    this.#before = lease && new RowsBefore(context.overlay, lease.previous !== undefined || mayMeetExpired);
+    return this.#before;
+  }
+
+  endEntry(): void {
+    this.#before = undefined;
+  }
+
+  /** Ends what has run out. */
+  #leaseAt(lease: RecordingLease, stamp: number): RecordingLease | undefined {
+    if (stamp <= (lease.previous ?? lease).until) return lease;
+    this.#region.watchWaits.dismiss();
+    this.#lease = stamp <= lease.until ? { until: lease.until } : undefined;
+    if (this.#lease === undefined) this.#segments = [];
+    this.#region.markRecordDirty();
+    return this.#lease;
+  }
+
+  /** Records the rows of the region's present revision, which an entry is about to write. */
+  recordWrites(rows: readonly { readonly key: string; readonly envelope: Buffer | undefined }[]): void {
+    const before = this.#before;
+    if (before === undefined) return;
+    const replaced = rows.map(({ key, envelope }) => ({ key, before: before.replace(key, envelope), after: envelope }));
+    this.record(this.#region.revision, replaced);
+  }
+
+  /** Records what a revision writes, in the same turn. A range deletion calls it several times, in key order. */
+  record(revision: number, rows: readonly Replacement[]): void {
+    const own = this.#segments.at(-1)?.log;
+    if (own === undefined) return;
+    const { time, watchWaits } = this.#region;
+    const withPrevious = this.#lease?.previous !== undefined;
+    for (const change of describeChanges(rows, { revision, stamp: time.stamp, withPrevious })) {
+      own.append(change);
+      watchWaits.onChange(change);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+/** A region's history as a row of logs. Pure. */
+import { isBefore, markAt, type Mark } from "../format/changes.js";
+
+/** A log, and the step from which it counts for the region. It does so until the next one begins. */
+export interface Stretch {
+  readonly fromStep: number;
+  readonly log: { readonly start: Mark };
+}
+
+/** The mark from which nothing is missing. There is at least one stretch. */
+export function oldestOf(stretches: readonly Stretch[]): Mark {
+  let oldest = markAt(Infinity);
+  for (const { fromStep, log } of stretches.toReversed()) {
+    const from = markAt(fromStep);
+    if (isBefore(from, log.start)) return isBefore(log.start, oldest) ? log.start : oldest;
+    oldest = from;
+  }
+  return oldest;
+}
+
+/** Pairs segments with their logs. One whose log is lost is left out, with all before it. */
+export function withLogs<S extends { readonly logId: number }, L>(
+  segments: readonly S[],
+  logOf: (logId: number) => L | undefined,
+): (S & { readonly log: L })[] {
+  let found: (S & { readonly log: L })[] = [];
+  for (const segment of segments) {
+    const log = logOf(segment.logId);
+    if (log === undefined) found = [];
+    else found.push({ ...segment, log });
+  }
+  return found;
+}

@@ -1,0 +1,113 @@
+/** Answers a watcher with the changes from its mark on, or has it wait for one. */
+import { InvariantError, RheaError, toLatin1 } from "@rhea/common";
+import { CommandKind, KeepChanges, LIMITS, WATCH_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
+import { createPacer } from "../engine/pacer.js";
+import { isBefore, type Mark } from "../format/changes.js";
+import { checkRange } from "../region/commands/checks.js";
+import { strayBound } from "../region/commands/command-range.js";
+import { keyError, notLeaderError, peerError } from "../region/epoch-errors.js";
+import type { PendingRead } from "../region/reply-sink.js";
+import type { RegionView } from "../region/view.js";
+import type { ChangeLog } from "./change-log.js";
+import { ChangePage, markToWire, within, type Query } from "./change-page.js";
+
+/** A lease is renewed when less of it is left than changes are kept, and then lasts so many times as long. */
+const LEASE_FACTOR = 1.25;
+
+/** For a read whose epoch has been checked. Undefined: it is answered later. Throws NOT_LEADER, SERVER_BUSY, CORRUPTION and the caller's errors. */
+export function readChanges(
+  region: RegionView,
+  pending: PendingRead,
+): ReadResultInit | Promise<ReadResultInit> | undefined {
+  const { id, sink, read } = pending;
+  const { query, asked, waitMs } = parse(region, read);
+  // A follower hears of changes late, and cannot renew the lease.
+  if (!region.isLeader) throw notLeaderError(region);
+  if (!isRecorded(region, pending, query.withPrevious)) return undefined;
+  const { changes, watchWaits } = region;
+  const { head } = changes;
+  const from = within(query, asked ?? head);
+  if (from.step > head.step) throw aheadError(region, read, from);
+  const oldest = changes.oldest(query.withPrevious);
+  if (isBefore(from, oldest)) return { changes: { next: markToWire(query, from), oldest: markToWire(query, oldest) } };
+  const source = changes.sourceAt(from);
+  if (source === undefined) throw new InvariantError(`region ${region.regionId}: no changelog at step ${from.step}`);
+  const { log, until } = source;
+  if (isBefore(from, log.memoryStart) && isBefore(from, until))
+    return readFromDisk(region, pending, query, from, source);
+  const page = new ChangePage(query, from, until);
+  log.inMemory(from).every((list) => page.add(list));
+  sink.onValuesRead?.(page.seenBytes);
+  const answer = page.finish(head);
+  const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true && !changes.isAheadOfHead;
+  return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: answer };
+}
+
+function parse(region: RegionView, read: Read): { query: Query; asked: Mark | undefined; waitMs: number } {
+  if (read.changes === null || read.stale)
+    throw new RheaError("INVALID_ARGUMENT", "a read of changes needs its query, and cannot be stale");
+  const { from, withPrevious, waitMs, maxBytes } = read.changes;
+  if (from !== null && (!Number.isSafeInteger(from.step) || from.key.length > LIMITS.keyBytes + 1))
+    throw new RheaError("INVALID_ARGUMENT", "a read of changes begins at a mark that no store has given");
+  checkRange(read.key, read.endKey);
+  const stray = strayBound(read, region.descriptor);
+  if (stray !== undefined) throw keyError(region, toLatin1(stray));
+  const range = { start: toLatin1(read.key), end: toLatin1(read.endKey) };
+  return {
+    query: { ...range, withPrevious, maxBytes: Math.min(maxBytes || Infinity, WATCH_LIMITS.pageBytes) },
+    asked: from === null ? undefined : { step: from.step, key: toLatin1(from.key) },
+    waitMs: Math.min(waitMs, WATCH_LIMITS.waitMs),
+  };
+}
+
+/** Renews the region's lease where that is due. False: it does not record what is asked for yet; the read is served again once it does. */
+function isRecorded(region: RegionView, pending: PendingRead, withPrevious: boolean): boolean {
+  const { lease } = region.changes;
+  const until = (withPrevious ? lease?.previous : lease)?.until;
+  const neededMs = region.context.limits.changelogMs + WATCH_LIMITS.waitMs;
+  if (until !== undefined && until - region.time.now() >= neededMs) return true;
+  const renewed = region.renewals.run({
+    kind: CommandKind.CMD_KEEP_CHANGES,
+    value: KeepChanges.encode({ forMs: Math.ceil(LEASE_FACTOR * neededMs), withPrevious }).finish(),
+  });
+  if (until === undefined) serveAfter(region, pending, renewed);
+  else renewed.catch(() => undefined); // the next read tries again
+  return until !== undefined;
+}
+
+function serveAfter(region: RegionView, pending: PendingRead, renewed: Promise<void>): void {
+  renewed.then(
+    () => region.reads.serveAgain(pending),
+    (thrown: unknown) => {
+      const error = RheaError.from(thrown);
+      pending.sink.error(pending.id, error.code === "VERSION_UNSUPPORTED" ? error : peerError(region, error));
+    },
+  );
+}
+
+/** Only a linearizable read proves that the mark is wrong: a replica that has just begun to lead may be behind the watcher. */
+function aheadError({ regionId, changes }: RegionView, read: Read, from: Mark): RheaError {
+  const what = `region ${regionId} is at step ${changes.head.step}, the watch at ${from.step}`;
+  return read.maxStalenessMs > 0
+    ? new RheaError("LEADER_NOT_AVAILABLE", `${what}: retry`, { details: { regionId } })
+    : new RheaError("INVALID_ARGUMENT", `${what}: its position is not of this data; watch without it`);
+}
+
+async function readFromDisk(
+  region: RegionView,
+  { sink }: PendingRead,
+  query: Query,
+  from: Mark,
+  { log, until }: { readonly log: ChangeLog; readonly until: Mark },
+): Promise<ReadResultInit> {
+  const { clock, scheduler } = region.context.env;
+  const pace = createPacer(clock, scheduler);
+  const { head } = region.changes;
+  const page = new ChangePage(query, from, isBefore(log.memoryStart, until) ? log.memoryStart : until);
+  for await (const { changes } of log.onDisk(from)) {
+    if (!page.add(changes)) break;
+    await pace();
+  }
+  sink.onValuesRead?.(page.seenBytes);
+  return { changes: page.finish(head) };
+}

@@ -1,0 +1,86 @@
+/** Reads that wait for a change in one region, at its leader. Invariant: no change in a waiter's range lies between its `from` and the head. */
+import { EMPTY_BYTES, fromLatin1, type Scheduler, type TimerHandle } from "@rhea/common";
+import { Read, ReadKind } from "@rhea/proto";
+import { isBefore, type Mark } from "../format/changes.js";
+import type { Epoch } from "../format/descriptor.js";
+import type { ParkedRead, PendingRead, ReplySink } from "../region/reply-sink.js";
+import { markToWire, type Query } from "./change-page.js";
+import { RangeTree } from "./range-tree.js";
+
+const BLANK_READ = Read.decode(EMPTY_BYTES);
+/** What a waiter takes of memory beside its bounds. */
+const WAITER_BYTES = 1_024;
+
+/** What the waits need of their region. */
+interface Owner {
+  readonly context: { readonly env: { readonly scheduler: Scheduler } };
+  readonly descriptor: { readonly epoch: Epoch };
+  readonly changes: { readonly head: Mark };
+  readonly reads: { serveAgain(pending: PendingRead): void };
+}
+
+interface Waiter extends Query {
+  readonly id: number;
+  readonly parked: ParkedRead;
+  readonly timer: TimerHandle;
+}
+
+export class WatchWaits {
+  readonly #region: Owner;
+  /** Undefined while nobody waits. */
+  #waiters: RangeTree<Waiter> | undefined;
+
+  constructor(region: Owner) {
+    this.#region = region;
+  }
+
+  get count(): number {
+    return this.#waiters?.size ?? 0;
+  }
+
+  /** Keeps back the answer to read `id`, which has seen all up to the head. False: its sink cannot wait. Throws SERVER_BUSY. */
+  add(query: Query, waitMs: number, id: number, sink: ReplySink): boolean {
+    const parked = sink.park?.(id, WAITER_BYTES + query.start.length + query.end.length, () => this.#remove(waiter));
+    if (parked === undefined) return false;
+    const timer = this.#region.context.env.scheduler.setTimer(waitMs, () => this.#sayNothingChanged(waiter));
+    const waiter: Waiter = { ...query, id, parked, timer };
+    (this.#waiters ??= new RangeTree()).add(waiter);
+    return true;
+  }
+
+  /** Hears of every change that the region records. Those who wait for it are served in a later turn, as any other read. */
+  onChange(change: Mark): void {
+    if (this.#waiters === undefined) return;
+    for (const waiter of this.#waiters.holding(change.key)) {
+      this.#remove(waiter);
+      const { changes, descriptor, reads } = this.#region;
+      const { id, start, end, withPrevious, maxBytes } = waiter;
+      const { step, key } = isBefore(change, changes.head) ? change : changes.head;
+      const read = {
+        ...BLANK_READ,
+        kind: ReadKind.READ_CHANGES,
+        key: fromLatin1(start),
+        endKey: fromLatin1(end),
+        changes: { from: { step, key: fromLatin1(key) }, withPrevious, maxBytes, waitMs: 0 },
+      };
+      const sink = waiter.parked.resume(read);
+      if (sink !== undefined) reads.serveAgain({ id, sink, read, epoch: descriptor.epoch });
+    }
+  }
+
+  /** Has all ask again. Call it before the region changes in a way that {@link WatchWaits.onChange} does not hear of. */
+  dismiss(): void {
+    for (const waiter of this.#waiters?.items() ?? []) this.#sayNothingChanged(waiter);
+  }
+
+  #sayNothingChanged(waiter: Waiter): void {
+    this.#remove(waiter);
+    waiter.parked.answer({ changes: { next: markToWire(waiter, this.#region.changes.head) } });
+  }
+
+  #remove(waiter: Waiter): void {
+    waiter.timer.cancel();
+    this.#waiters?.delete(waiter);
+    if (this.#waiters?.size === 0) this.#waiters = undefined;
+  }
+}

@@ -1,0 +1,35 @@
+/** Where the rows of a revision take effect, and all who follow them hear of it. */
+import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
+import type { KvEntry } from "../kv/engine.js";
+import type { Region } from "./region.js";
+
+/** An engine key and its new envelope; undefined deletes it. */
+export interface Row {
+  readonly key: string;
+  readonly envelope: Buffer | undefined;
+}
+
+/** Writes the region's next revision, all at once. */
+export function writeRevision(region: Region, rows: readonly Row[]): void {
+  region.revision++;
+  region.changes.recordWrites(rows);
+  for (const { key, envelope } of rows) {
+    region.context.overlay.put(key, envelope);
+    region.lockWaits.onWrite(key, envelope);
+    if (envelope === undefined) {
+      region.load.delete(key.length);
+      continue;
+    }
+    region.load.put(key.length + envelope.length);
+    region.expiries.note(expiryOf(envelope));
+  }
+}
+
+/** Records rows that a range deletion takes, which is the region's next revision once all are gone. Throws CORRUPTION. */
+export function recordDeleted(region: Region, rows: readonly KvEntry[]): void {
+  for (const { key, value } of rows) decodeEnvelope(key, value);
+  region.changes.record(
+    region.revision + 1,
+    rows.map(({ key, value }) => ({ key, before: value, after: undefined })),
+  );
+}

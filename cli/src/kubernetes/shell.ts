@@ -16,15 +16,19 @@ export async function runShell(context: PluginContext, name: string): Promise<nu
     terminal: cli.isTerminal,
   });
   let code = 0;
+  // Piped input ends while its lines still run, and from Node 24 on a prompt throws then.
+  let hasEnded = false;
+  lines.once("close", () => (hasEnded = true));
+  const prompt = (): void => (hasEnded ? undefined : lines.prompt());
   try {
     if (cli.isTerminal)
       cli.stdout.write(`connected to ${context.kube.namespace}/${name}: put, get, scan, stores, --help, exit\n`);
-    lines.prompt();
+    prompt();
     for await (const line of lines) {
       const words = line.trim();
       if (words === "exit" || words === "quit") break;
       if (words !== "") code = await runLine(words);
-      lines.prompt();
+      prompt();
     }
   } finally {
     lines.close();

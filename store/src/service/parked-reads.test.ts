@@ -1,12 +1,7 @@
 import assert from "node:assert/strict";
-import { CommandKind, KvRequests, ReadKind, type Grant, type KvResponsesInit, type ReadInit } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
-import { TurnQueue } from "../engine/turn-queue.js";
+import { CommandKind, ReadKind, type ReadInit } from "@rhea/proto";
 import { REGION, bytes, execute, openAtLevel, settled } from "../testing/test-engine.js";
-import { ClientStream } from "./client-stream.js";
-import { FairTurns } from "./fair-turns.js";
-import { reachOf } from "./grants.js";
-import { UserShares } from "./user-share.js";
+import { serveUsers } from "../testing/test-users.js";
 
 const key = bytes("x");
 const wait = (waitedMs = 0, waitMs = 60_000): ReadInit => ({
@@ -19,32 +14,11 @@ const waits = (count: number) => Array.from({ length: count }, () => wait());
 /** A store on which lock "x" is held for 3 s. Its users may write the keys that begin with "x". */
 async function openStore() {
   const subject = await openAtLevel(4);
-  const { env, engine } = subject;
-  const reach = reachOf([{ prefix: "x", access: "write" } satisfies Grant]);
-  const options = { env, clusterId: 1, storeId: 1, reachOf: () => reach } as unknown as StoreEngineOptions;
-  const shares = new UserShares(env, engine.writers);
-  const store = { engine, options, shares, turns: new FairTurns(env), replies: new TurnQueue(env.scheduler) };
-  /** Opens a stream with these reads; `heard` has what they are answered, in order. */
-  const ask = async (reads: readonly ReadInit[], name = "ada") => {
-    const heard: string[] = [];
-    const caller = { clusterId: 1, role: "client", name };
-    const send = ({ results = [] }: KvResponsesInit): boolean => {
-      for (const { id, read, error } of results)
-        heard.push(`${id ?? 0} ${error?.code ?? (read?.exists ? "held" : "free")}`);
-      return true;
-    };
-    const idle = (): void => undefined;
-    const stream = new ClientStream({ remote: name, caller, queuedBytes: 0, listen: idle, close: idle, send }, store);
-    const operations = reads.map((read, id) => ({ id, read }));
-    const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, operations }];
-    stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
-    await env.time.settle();
-    return { heard, stream, share: shares.of(caller) };
-  };
+  const { ask, shares } = serveUsers(subject, ({ read }) => (read?.exists ? "held" : "free"));
   const command = (kind: CommandKind, claim = 1) =>
     execute(subject, { kind, key, lock: { acquirer: Buffer.alloc(16), claim, leaseMs: 3_000 } });
   await command(CommandKind.CMD_LOCK);
-  return { ...subject, ask, command, shares, time: env.time };
+  return { ...subject, ask, command, shares, time: subject.env.time };
 }
 
 describe("reads that wait for a lock", () => {

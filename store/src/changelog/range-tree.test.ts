@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { isInRange } from "@rhea/common";
+import fc from "fast-check";
+import { RangeTree } from "./range-tree.js";
+
+const key = fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xff"), maxLength: 3 });
+
+describe("a tree of ranges", () => {
+  it("finds exactly those that hold a key, whatever was added and deleted", () => {
+    const step = fc.record({ start: key, end: key, drop: fc.option(fc.nat()), asked: key });
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
+        const tree = new RangeTree<(typeof steps)[number]>();
+        const all: typeof steps = [];
+        for (const one of steps) {
+          tree.add(one);
+          all.push(one);
+          if (one.drop !== null && one.drop % 2 === 0)
+            for (const gone of all.splice(one.drop % all.length, 1)) tree.delete(gone);
+          const found = tree.holding(one.asked).map((range) => all.indexOf(range));
+          const expected = all.flatMap(({ start, end }, at) => (isInRange(one.asked, start, end) ? [at] : []));
+          assert.deepEqual(found.sort(), expected.sort());
+        }
+      }),
+    );
+  });
+
+  it("stays shallow when the ranges come in order", () => {
+    const tree = new RangeTree();
+    for (let i = 100_000; i < 160_000; i++) tree.add({ start: `${i}`, end: `${i + 1}` });
+    assert.deepEqual(tree.holding("159999"), [{ start: "159999", end: "160000" }]);
+  });
+});

@@ -37,6 +37,10 @@ describe("planRequest", () => {
     assert.equal(kinds({ kind: "replace-peer", fromStoreId: 4 }), "done");
   });
 
+  it("finds a split done while only its parent has been reported", () => {
+    assert.equal(setUp().kinds({ kind: "split", splitKey: "y" }), "done");
+  });
+
   it("replaces a dead peer: add, promote, remove", () => {
     const { cluster, kinds } = setUp();
     cluster.stores.setIntent(3, { diskLost: true, diskLostReason: "test" });

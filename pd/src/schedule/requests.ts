@@ -161,9 +161,10 @@ function planTransfer(request: OperationRequest, region: RegionView, context: Sc
 function planSplit(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
   const { splitKey } = request;
   if (splitKey !== "") {
-    if (context.view.regions.find(splitKey)?.startKey === splitKey)
+    // After a split, the parent may be reported before its child.
+    if (region.endKey === splitKey || context.view.regions.find(splitKey)?.startKey === splitKey)
       return { kind: "done", fact: "a region starts at this key" };
-    if (splitKey <= region.startKey || (region.endKey !== "" && splitKey >= region.endKey)) {
+    if (splitKey <= region.startKey || (region.endKey !== "" && splitKey > region.endKey)) {
       throw new RheaError("KEY_NOT_IN_REGION", `${describeRegion(region)} does not hold the split key`, {
         details: { regionId: region.regionId },
       });

@@ -35,6 +35,7 @@ const CHECKS = [
     ],
   },
   { name: "generated code is fresh", commands: [["node", "scripts/fresh.mjs"]] },
+  { name: "API reference", commands: [["node", "scripts/docs.mjs"]] },
 ];
 
 /**

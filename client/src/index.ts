@@ -6,7 +6,7 @@
 export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";
 export { RheaError } from "@rhea/common";
-export type { ErrorCode, ErrorDetails, TlsFiles } from "@rhea/common";
+export type { ErrorCode, ErrorDetails, RegionDetail, TlsFiles } from "@rhea/common";
 export type { ClientEnvironment } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions, WriteOptions } from "./options.js";
 export type { ReadFrom, ReadModeOptions } from "./read-mode.js";
@@ -49,4 +49,31 @@ export type {
   ScanRegionsResponse,
   StoreInfo,
   SurveyedStore,
+} from "@rhea/proto";
+// The parts of those.
+export type {
+  AddOperationResponse,
+  Grant,
+  GrantInit,
+  OperationStep,
+  PdLoss,
+  PdMember,
+  Peer,
+  PeerCount,
+  PeerFault,
+  PeerRole,
+  RebuildRecordsResponse,
+  Region,
+  RegionDispute,
+  RegionEpoch,
+  RegionTraffic,
+  StepKind,
+  Store,
+  StoreState,
+  StoreStats,
+  SurveyedGap,
+  User,
+  UserInit,
+  Users,
+  UsersInit,
 } from "@rhea/proto";

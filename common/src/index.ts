@@ -24,7 +24,17 @@ export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
 export { deferred, type Deferred } from "./deferred.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Environment, Rng, Scheduler, TimerHandle } from "./env.js";
-export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream, StreamListener, TlsFiles } from "./net.js";
+export type {
+  Net,
+  RpcChannel,
+  RpcContext,
+  RpcMethod,
+  RpcServer,
+  RpcStream,
+  ServerRules,
+  StreamListener,
+  TlsFiles,
+} from "./net.js";
 export { MEMBER_ENVIRONMENT } from "./member-environment.js";
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
 export type { MemberPorts, PortsConfig } from "./member-ports.js";

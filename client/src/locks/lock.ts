@@ -64,6 +64,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   #isAcquiring = false;
   #owner: LockOwner | undefined;
 
+  /** @internal */
   constructor(shared: LockKit, key: Buffer, lease: Lease) {
     super();
     this.#shared = shared;

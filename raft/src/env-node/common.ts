@@ -3,3 +3,5 @@ export { ERROR_CODES, InvariantError, RheaError, silentLogger } from "@rhea/comm
 export type { Clock, Disk, DiskFile, ErrorCode, ErrorDetails, Logger, Rng, Scheduler, TlsFiles } from "@rhea/common";
 export type { Net, RpcChannel, RpcContext, RpcMethod, RpcServer, RpcStream } from "@rhea/common";
 export { createLogger, grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler, runMain } from "@rhea/common/env-node";
+export type { Caller, DiskStat, ServerRules, StreamListener, TimerHandle } from "@rhea/common";
+export type { ClusterKey, GrpcNetOptions, MainContext, ProcessLogger } from "@rhea/common/env-node";

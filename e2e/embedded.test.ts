@@ -1,19 +1,16 @@
 /** The programs of embedded/README.md as processes of the built package, and embedded nodes under TLS. */
 import assert from "node:assert/strict";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { writeFileSync } from "node:fs";
 import { connect } from "@rhea/client/env-node";
 import { withClosers } from "@rhea/common";
 import { embed } from "@rhea/embedded";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
+import { blocksOf, prepareFolder } from "./harness/page.js";
 import { killAll, launch, run } from "./harness/process.js";
 import { CLUSTER_ID, TlsCluster } from "./harness/tls-cluster.js";
 
-const README = readFileSync(new URL("../embedded/README.md", import.meta.url), "utf8");
-const [ONE_NODE = "", GUIDE = "", HELLO = "", ...UNTESTED] = [...README.matchAll(/```\w+\n(.*?)```/gs)].map(
-  ([, code]) => code,
-);
+const [ONE_NODE = "", GUIDE = "", HELLO = "", ...UNTESTED] = blocksOf("embedded/README.md").map(({ code }) => code);
 const portOf = (address: string): string => address.split(":")[1] ?? "";
 
 describe("an embedded node", function () {
@@ -23,8 +20,7 @@ describe("an embedded node", function () {
 
   /** Saves a program that runs in the test's folder, and has its user's files there. */
   function save(code: string): string {
-    symlinkSync(fileURLToPath(new URL("../node_modules", import.meta.url)), at("node_modules"));
-    writeFileSync(at("main.mjs"), `process.chdir(process.env.XDG_STATE_HOME = ${JSON.stringify(at())});\n${code}`);
+    writeFileSync(at("main.mjs"), prepareFolder(at()) + code);
     return at("main.mjs");
   }
 

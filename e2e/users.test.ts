@@ -1,9 +1,7 @@
 /** Teams share a cluster of real processes: each reaches its own prefixes, and nothing else. */
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
-import { killAll, until } from "./harness/process.js";
+import { killAll } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const DENIED = { code: "PERMISSION_DENIED" };
@@ -44,10 +42,7 @@ describe("users of a cluster", function () {
   /** Makes this the only user, and connects as it when all stores have that on disk. */
   const onlyUser = async (name: string) => {
     await root.admin.setClusterConfig({ users: { list: [{ name, grants }] } });
-    for (const store of STORES) {
-      const saved = () => readFile(join(cluster.dataDir(store), "data", "users.json"), "utf8").catch(() => "");
-      await until(`${store} knows ${name}`, async () => (await saved()).includes(`"${name}"`) || undefined);
-    }
+    await cluster.untilKnown(name);
     return cluster.connect("client", name);
   };
 

@@ -1,5 +1,6 @@
 /** PD and three stores under mutual TLS, with an authority that issues whatever a test asks for. Tests only. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
@@ -83,6 +84,14 @@ export class TlsCluster {
     });
     this.#clients.push(client);
     return client;
+  }
+
+  /** Resolves when all stores have a user on disk. */
+  async untilKnown(user: string): Promise<void> {
+    for (const store of STORES) {
+      const saved = () => readFile(join(this.dataDir(store), "data", "users.json"), "utf8").catch(() => "");
+      await until(`${store} knows ${user}`, async () => (await saved()).includes(`"${user}"`));
+    }
   }
 
   async start(members: readonly string[]): Promise<void> {

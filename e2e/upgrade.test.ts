@@ -1,7 +1,7 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. The new level's commands (a TTL, a merge, a list
- * that deletes) wait while an old store runs, whoever leads, and work afterwards. The old programs come from the repository's
+ * comes into force with the last process and not before, and all replicas are equal in the end. What is new (a watch)
+ * waits while an old store runs, whoever leads, and works afterwards. The old programs come from the repository's
  * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
@@ -10,7 +10,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Admin, RheaClient } from "@rhea/client";
+import type { Admin, RheaClient, Watch } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
@@ -48,21 +48,15 @@ function previousLevel(): string | undefined {
   return raised === undefined ? undefined : git("rev-parse", "--verify", "--quiet", `${raised}^1^{commit}`);
 }
 
-/** Calls that need the new level. */
-function novelties(kv: RheaClient, timeoutMs?: number): Promise<unknown>[] {
-  return [
-    kv.put("z/7", "new", { ttlMs: 1_000, timeoutMs }),
-    kv.merge("z/8", "new", { timeoutMs }),
-    kv.compareAndPutAll([{ key: "z/9", expect: "old", update: undefined }], { timeoutMs }),
-  ];
-}
+/** A call that needs the new level. */
+const novelty = (kv: RheaClient, timeoutMs?: number) => kv.watch({ key: "z/7", timeoutMs });
 
-/** None may succeed. False: on a busy machine one ended before any store had answered. */
-async function areRefused(calls: readonly Promise<unknown>[]): Promise<boolean> {
-  const codes = (await Promise.allSettled(calls)).map((outcome) =>
-    outcome.status === "rejected" ? RheaError.from(outcome.reason).code : assert.fail("it was carried out"),
+/** It must not succeed. False: on a busy machine it ended before any store had answered. */
+function isRefused(call: Promise<unknown>): Promise<boolean> {
+  return call.then(
+    () => assert.fail("it was carried out"),
+    (error: unknown) => RheaError.from(error).code === "VERSION_UNSUPPORTED",
   );
-  return codes.every((code) => code === "VERSION_UNSUPPORTED");
 }
 
 describe("an upgrade from the feature level before", function () {
@@ -127,7 +121,7 @@ describe("an upgrade from the feature level before", function () {
       .map(({ regionId, appliedIndex }) => `${regionId}: ${appliedIndex}`)
       .sort()
       .join();
-  /** Resolves when this store leads the region at the end of the keys, which holds those of {@link novelties}. */
+  /** Resolves when this store leads the region at the end of the keys, which holds that of {@link novelty}. */
   const untilLedBy = async (name: string): Promise<void> => {
     const storeId = (await calls().stores()).find(({ store }) => store?.name === name)?.store?.storeId;
     await until(
@@ -180,20 +174,18 @@ describe("an upgrade from the feature level before", function () {
     for (const name of [...MEMBERS, ...STORES]) await start(name, old);
     await untilHealthy(calls(), 3, 60_000);
     const kv = (visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 120_000 }));
-    await kv.putAll(["z/7", "z/8", "z/9"].map((key) => ({ key, value: "old" })));
-    const texts = async () => (await kv.multiGet(["z/7", "z/8", "z/9"])).map((value) => value?.toString());
+    await kv.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
-    let waiting: Promise<unknown> | undefined;
+    let waiting: Promise<Watch> | undefined;
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
       if (name === order.at(-1)) {
         for (const leader of [name, "store-0"]) {
           await untilLedBy(leader);
-          await until(`${leader} refuses what is new`, () => areRefused(novelties(kv, 1_000)), 60_000);
+          await until(`${leader} refuses what is new`, () => isRefused(novelty(kv, 1_000)), 60_000);
         }
-        waiting = Promise.all(novelties(kv));
-        assert.deepEqual(await texts(), ["old", "old", "old"]);
+        waiting = novelty(kv);
       }
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
@@ -203,10 +195,12 @@ describe("an upgrade from the feature level before", function () {
       const levels = await Promise.all(STORES.map(levelOf));
       return levels.every((level) => level === FEATURE_LEVEL) ? true : undefined;
     });
-    await waiting;
+    const watch = (await waiting) ?? assert.fail();
+    await kv.put("z/7", "new", { ttlMs: 1_000 });
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));
-    await until("the key expires", async () => !(await kv.containsKey("z/7")), 60_000);
-    assert.deepEqual(await texts(), [undefined, "old,new", undefined]);
+    const kinds: string[] = [];
+    for await (const { kind } of watch) if (kinds.push(kind) === 2) break;
+    assert.deepEqual(kinds, ["put", "expire"]);
     const isSwept = async () =>
       (await Promise.all(STORES.map(regionsOf))).flat().every(({ earliestExpiry }) => earliestExpiry === undefined);
     await until("its row is swept", isSwept, 60_000);

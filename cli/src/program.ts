@@ -7,7 +7,7 @@ import { createProgram, fail, outputOption, runProgram } from "./command-line.js
 import { cancelDrain, cancelOperation, drain, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { optionalNumber, wholeNumber, type CommandContext } from "./commands/context.js";
-import { append, del, get, put, scan, seq, ttl } from "./commands/data.js";
+import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
 import { endWait } from "./commands/end-wait.js";
 import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
@@ -149,6 +149,11 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--latest", "only show the next number")
     .option("--reset", "reset the sequence to 0")
     .action(run(seq));
+  program
+    .command("execute <name@version> <keys...>")
+    .description("run a procedure of the stores on keys of one region, and print what it returns")
+    .option("--args <text>", "its arguments")
+    .action(run(execute));
   program
     .command("import [file]")
     .description('write JSON lines {"key": ..., "value": ...} from a file or standard input')

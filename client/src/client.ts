@@ -4,6 +4,7 @@ import type { Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
+import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
 import type { Kit } from "./calls/kit.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
@@ -40,7 +41,7 @@ export interface ClientStats {
  * VALUE_TOO_LARGE, BATCH_TOO_LARGE before anything is sent; DEADLINE_EXCEEDED, CANCELLED and SHUTTING_DOWN with `details.maybeApplied` for
  * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
-export interface RheaClient extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls {
+export interface RheaClient extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, ExecuteCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
@@ -104,6 +105,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...singleKey,
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
+    ...createExecuteCalls(kit),
     ...createBatchCalls(singleKey),
     admin: createAdminCalls(pd, resolved.timeoutMs, env),
     ready: async (call) => waitReady(router, env, timeoutOf(call, resolved.timeoutMs), call?.signal),

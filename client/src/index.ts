@@ -17,6 +17,7 @@ export type { CompareAndPutEntry, MultiKeyCalls, PutEntry } from "./calls/multi-
 export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-write.js";
 export type { Entry, IteratorOptions, ScanCalls, ScanOptions } from "./calls/scan.js";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
+export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";
 export type { LockCalls } from "./locks/lock-calls.js";
 export type { AcquireOptions, LockOptions } from "./locks/lock-options.js";

@@ -117,6 +117,18 @@ export const ERROR_CODES = {
     retryable: false,
     when: "unlock was called by one who does not hold the lock, or no longer does",
   },
+  PROCEDURE_NOT_FOUND: {
+    grpc: 5,
+    exit: 2,
+    retryable: false,
+    when: "a store of the region lacks this version of the procedure, or has other code for it",
+  },
+  PROCEDURE_FAILED: {
+    grpc: 10,
+    exit: 1,
+    retryable: false,
+    when: "the procedure threw an error or went over a limit; it changed nothing",
+  },
   UNAVAILABLE: { grpc: 14, exit: 4, retryable: true, when: "a connection could not be made or broke" },
   DEADLINE_EXCEEDED: {
     grpc: 4,

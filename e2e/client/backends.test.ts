@@ -1,18 +1,21 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { withClosers, type Closers } from "@rhea/common";
 import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { embed } from "@rhea/embedded";
 import { openClientWorld } from "@rhea/sim";
+import { readProcedures } from "@rhea/store/env-node";
 import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
 import { killAll, until } from "../harness/process.js";
 import { untilReplicated } from "../harness/tls-cluster.js";
 import { describeClient, type Backend } from "./client-suite.js";
 
 const timeoutMs = 30_000;
+const procedures = [fileURLToPath(new URL("../../examples/procedures", import.meta.url))];
 
 /** A backend in real time, in a folder of its own. */
 function real(start: (folder: string, closers: Closers) => Promise<[RheaClient, RheaClient]>): Promise<Backend> {
@@ -31,7 +34,9 @@ describeClient("one embedded node in memory", (splitKeys) =>
       rocksDBOptions: { dbPath },
       serverAddress: { port: 0 },
     } as const;
-    const node = closers.keep(await embed({ storeEngineOptions, splitKeys, logLevel: "error", client: { timeoutMs } }));
+    const node = closers.keep(
+      await embed({ storeEngineOptions, splitKeys, procedures, logLevel: "error", client: { timeoutMs } }),
+    );
     return [node, await connect({ stores: [node.address ?? ""], timeoutMs })];
   }),
 );
@@ -39,7 +44,13 @@ describeClient("one embedded node in memory", (splitKeys) =>
 describeClient("three embedded nodes on LevelDB", (splitKeys) =>
   real(async (dbPath, closers) => {
     const addresses = await freeAddresses(3);
-    const cluster = { initialServerList: addresses.join(), splitKeys, insecure: true, client: { timeoutMs } };
+    const cluster = {
+      initialServerList: addresses.join(),
+      splitKeys,
+      procedures,
+      insecure: true,
+      client: { timeoutMs },
+    };
     const nodes: RheaClient[] = [];
     for (const address of addresses) {
       const storeEngineOptions = { rocksDBOptions: { dbPath }, serverAddress: { port: Number(address.split(":")[1]) } };
@@ -53,6 +64,7 @@ describeClient("processes with PD", (borders) =>
   real(async (folder, closers) => {
     closers.add(killAll);
     const cluster = closers.keep(new HandCluster(folder, "a", 1));
+    cluster.storeFlags = ["--procedures", procedures.join()];
     const addresses = await freeAddresses(cluster.members.length);
     await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
     const kv = await cluster.client();
@@ -75,7 +87,7 @@ describeClient("processes with PD", (borders) =>
 );
 
 describeClient("the simulator", async (borders) => {
-  const { time, connect: newClient } = await openClientWorld(borders);
+  const { time, connect: newClient } = await openClientWorld(borders, readProcedures(procedures));
   const { clock, scheduler } = time;
   return {
     clients: [newClient(), newClient()],

@@ -206,6 +206,18 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       }
     });
 
+    test("executes a procedure atomically, or changes nothing", async ({ kv, other }) => {
+      const move = { name: "move", version: 1, keys: ["a", "b"], args: "3" };
+      await kv.put("a", "20");
+      const moves = await Promise.allSettled(Array.from({ length: 8 }, (_, i) => (i % 2 ? kv : other).execute(move)));
+      const told = moves.map((one) => (one.status === "fulfilled" ? one.value : (one.reason as RheaError).message));
+      const lack = "procedure move@1: a lacks 1";
+      assert.deepEqual(told.sort(), ["11", "14", "17", "2", "5", "8", lack, lack]);
+      await assert.rejects(kv.execute({ ...move, version: 2 }), { code: "PROCEDURE_NOT_FOUND" });
+      await assert.rejects(kv.execute({ ...move, keys: ["b", "z"] }), { message: /several regions/ });
+      assert.deepEqual((await other.multiGet(["a", "b", "z"])).map(text), ["2", "18", undefined]);
+    });
+
     test("carries the largest value, and refuses a larger one", async ({ kv, other }) => {
       const value = Buffer.alloc(6 * MIB, "value");
       await kv.put("a", value);

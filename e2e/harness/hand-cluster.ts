@@ -19,6 +19,8 @@ export type Addresses = Readonly<Record<string, string>>;
 
 /** Its keys are all its own, and so are its values. */
 export class HandCluster {
+  /** More flags for the stores. */
+  storeFlags: readonly string[] = [];
   readonly #folder: string;
   readonly #name: string;
   readonly #pds: readonly string[];
@@ -139,7 +141,8 @@ export class HandCluster {
       ...["--name", `${this.#name}-${member}`, "--data-dir", join(this.#folder, this.#name, member)],
       ...["--address", this.#addresses[member] ?? "", "--status-address", "127.0.0.1:0", "--log-level", "warn"],
     ];
-    if (member.startsWith("store")) return launch(PROGRAMS.store, [...common, "--pd", pds.join(",")]);
+    if (member.startsWith("store"))
+      return launch(PROGRAMS.store, [...common, "--pd", pds.join(","), ...this.storeFlags]);
     return launch(PROGRAMS.pd, [...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])]);
   }
 }

@@ -42,6 +42,8 @@ export interface EmbedOptions {
   readonly initialServerList?: string;
   /** The keys at which the keyspace is divided into regions; 99 at most. Default: one region. */
   readonly splitKeys?: readonly string[];
+  /** Modules for `execute`: files, or folders of .mjs and .js files. Give all nodes the same. Default: none. */
+  readonly procedures?: readonly string[];
   /** Default true. False: any replica may serve a read, which is linearizable all the same. */
   readonly onlyLeaderRead?: boolean;
   /** A call is retried for 5 s, and 5 s more for each of these. Default: 10 s in all. */
@@ -83,6 +85,7 @@ const SETTINGS = {
   "storeEngineOptions.serverAddress.port": { type: "integer", min: 0, max: 65_535, doc: "the port to listen on" },
   initialServerList: { type: "string", doc: "host:port of all nodes, separated by commas" },
   splitKeys: { type: "strings", doc: "the keys at which regions begin" },
+  procedures: { type: "strings", doc: "files or folders with modules of procedures" },
   onlyLeaderRead: { type: "boolean", doc: "whether only leaders serve reads" },
   failoverRetries: { type: "integer", min: 0, max: 1_000, doc: "each gives a call 5 s more" },
   "tls.caFile": { type: "string", doc: "PEM file of the CAs" },

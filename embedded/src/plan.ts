@@ -40,6 +40,7 @@ export interface NodePlan {
   readonly engine: "leveldb" | "memory";
   readonly dbPath: string;
   readonly raftDataPath: string;
+  readonly procedures: readonly string[];
   readonly layout: Layout;
   readonly fakePd: FakePd;
   readonly security: Security;
@@ -73,6 +74,7 @@ export function planNode(settings: Settings): NodePlan {
     engine: settings["storeEngineOptions.storageType"] === "Memory" ? "memory" : "leveldb",
     dbPath,
     raftDataPath,
+    procedures: settings.procedures ?? [],
     layout,
     fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: FIRST_FEATURE_LEVEL },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),

@@ -68,6 +68,7 @@ export interface Command {
   verify: VerifyCommand | null;
   quarantine: QuarantineCommand | null;
   lock: LockCommand | null;
+  procedure: ProcedureName | null;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -87,8 +88,29 @@ export interface CommandInit {
   readonly verify?: VerifyCommandInit | null | undefined;
   readonly quarantine?: QuarantineCommandInit | null | undefined;
   readonly lock?: LockCommandInit | null | undefined;
+  readonly procedure?: ProcedureNameInit | null | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
+export interface ProcedureName {
+  name: string;
+  version: number;
+}
+export interface ProcedureNameInit {
+  readonly name?: string | undefined;
+  readonly version?: number | undefined;
+}
+export declare const ProcedureName: MessageCodec<ProcedureName, ProcedureNameInit>;
+export interface ProcedureCode {
+  name: string;
+  version: number;
+  code: string;
+}
+export interface ProcedureCodeInit {
+  readonly name?: string | undefined;
+  readonly version?: number | undefined;
+  readonly code?: string | undefined;
+}
+export declare const ProcedureCode: MessageCodec<ProcedureCode, ProcedureCodeInit>;
 export interface LockCommand {
   acquirer: Uint8Array;
   claim: number;
@@ -178,6 +200,7 @@ export interface EntryPayload {
   featureLevel: number;
   commands: Uint8Array[];
   user: number;
+  procedures: ProcedureCode[];
 }
 export interface EntryPayloadInit {
   readonly stamp?: number | undefined;
@@ -186,6 +209,7 @@ export interface EntryPayloadInit {
   readonly featureLevel?: number | undefined;
   readonly commands?: readonly Uint8Array[] | undefined;
   readonly user?: number | undefined;
+  readonly procedures?: readonly ProcedureCodeInit[] | undefined;
 }
 export declare const EntryPayload: MessageCodec<EntryPayload, EntryPayloadInit>;
 export interface CommandResult {
@@ -2006,3 +2030,30 @@ export interface ReplicaVerdictInit {
   readonly message?: string | undefined;
 }
 export declare const ReplicaVerdict: MessageCodec<ReplicaVerdict, ReplicaVerdictInit>;
+export interface ProceduresRequest {
+  clusterId: number;
+  storeId: number;
+}
+export interface ProceduresRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+}
+export declare const ProceduresRequest: MessageCodec<ProceduresRequest, ProceduresRequestInit>;
+export interface ProceduresResponse {
+  procedures: ProcedureDigest[];
+}
+export interface ProceduresResponseInit {
+  readonly procedures?: readonly ProcedureDigestInit[] | undefined;
+}
+export declare const ProceduresResponse: MessageCodec<ProceduresResponse, ProceduresResponseInit>;
+export interface ProcedureDigest {
+  name: string;
+  version: number;
+  digest: string;
+}
+export interface ProcedureDigestInit {
+  readonly name?: string | undefined;
+  readonly version?: number | undefined;
+  readonly digest?: string | undefined;
+}
+export declare const ProcedureDigest: MessageCodec<ProcedureDigest, ProcedureDigestInit>;

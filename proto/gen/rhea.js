@@ -50,6 +50,7 @@ function readCommand(r) {
   let $verify = null;
   let $quarantine = null;
   let $lock = null;
+  let $procedure = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -70,12 +71,13 @@ function readCommand(r) {
       case 122: { const end = r.enter(); $verify = readVerifyCommand(r); r.leave(end); break; }
       case 130: { const end = r.enter(); $quarantine = readQuarantineCommand(r); r.leave(end); break; }
       case 138: { const end = r.enter(); $lock = readLockCommand(r); r.leave(end); break; }
+      case 146: { const end = r.enter(); $procedure = readProcedureName(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -93,9 +95,53 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($verify != null) writeVerifyCommand($verify, w.uint32(122).fork()).ldelim();
   if ($quarantine != null) writeQuarantineCommand($quarantine, w.uint32(130).fork()).ldelim();
   if ($lock != null) writeLockCommand($lock, w.uint32(138).fork()).ldelim();
+  if ($procedure != null) writeProcedureName($procedure, w.uint32(146).fork()).ldelim();
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
+
+function readProcedureName(r) {
+  let $name = "";
+  let $version = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.stringVerify(); break;
+      case 16: $version = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, version: $version };
+}
+function writeProcedureName({ name: $name, version: $version }, w = new Writer()) {
+  if ($name != null && $name !== "") w.uint32(10).string($name);
+  if ($version != null && $version !== 0) w.uint32(16).uint32($version);
+  return w;
+}
+export const ProcedureName = { encode: writeProcedureName, decode: (bytes) => readProcedureName(readerOf(bytes)) };
+
+function readProcedureCode(r) {
+  let $name = "";
+  let $version = 0;
+  let $code = "";
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.stringVerify(); break;
+      case 16: $version = r.uint32(); break;
+      case 26: $code = r.stringVerify(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, version: $version, code: $code };
+}
+function writeProcedureCode({ name: $name, version: $version, code: $code }, w = new Writer()) {
+  if ($name != null && $name !== "") w.uint32(10).string($name);
+  if ($version != null && $version !== 0) w.uint32(16).uint32($version);
+  if ($code != null && $code !== "") w.uint32(26).string($code);
+  return w;
+}
+export const ProcedureCode = { encode: writeProcedureCode, decode: (bytes) => readProcedureCode(readerOf(bytes)) };
 
 function readLockCommand(r) {
   let $acquirer = NO_BYTES;
@@ -281,6 +327,7 @@ function readEntryPayload(r) {
   let $featureLevel = 0;
   let $commands = [];
   let $user = 0;
+  let $procedures = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -290,18 +337,20 @@ function readEntryPayload(r) {
       case 32: $featureLevel = r.uint32(); break;
       case 42: $commands.push(r.bytes()); break;
       case 48: $user = r.uint32(); break;
+      case 58: { const end = r.enter(); $procedures.push(readProcedureCode(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { stamp: $stamp, version: $version, confVer: $confVer, featureLevel: $featureLevel, commands: $commands, user: $user };
+  return { stamp: $stamp, version: $version, confVer: $confVer, featureLevel: $featureLevel, commands: $commands, user: $user, procedures: $procedures };
 }
-function writeEntryPayload({ stamp: $stamp, version: $version, confVer: $confVer, featureLevel: $featureLevel, commands: $commands, user: $user }, w = new Writer()) {
+function writeEntryPayload({ stamp: $stamp, version: $version, confVer: $confVer, featureLevel: $featureLevel, commands: $commands, user: $user, procedures: $procedures }, w = new Writer()) {
   if ($stamp != null && $stamp !== 0) w.uint32(8).uint64($stamp);
   if ($version != null && $version !== 0) w.uint32(16).uint64($version);
   if ($confVer != null && $confVer !== 0) w.uint32(24).uint64($confVer);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(32).uint32($featureLevel);
   if ($commands != null) for (let i = 0; i < $commands.length; i++) w.uint32(42).bytes($commands[i]);
   if ($user != null && $user !== 0) w.uint32(48).uint32($user);
+  if ($procedures != null) for (let i = 0; i < $procedures.length; i++) writeProcedureCode($procedures[i], w.uint32(58).fork()).ldelim();
   return w;
 }
 export const EntryPayload = { encode: writeEntryPayload, decode: (bytes) => readEntryPayload(readerOf(bytes)) };
@@ -3789,3 +3838,63 @@ function writeReplicaVerdict({ peerId: $peerId, storeId: $storeId, state: $state
   return w;
 }
 export const ReplicaVerdict = { encode: writeReplicaVerdict, decode: (bytes) => readReplicaVerdict(readerOf(bytes)) };
+
+function readProceduresRequest(r) {
+  let $clusterId = 0;
+  let $storeId = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 16: $storeId = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, storeId: $storeId };
+}
+function writeProceduresRequest({ clusterId: $clusterId, storeId: $storeId }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($storeId != null && $storeId !== 0) w.uint32(16).uint64($storeId);
+  return w;
+}
+export const ProceduresRequest = { encode: writeProceduresRequest, decode: (bytes) => readProceduresRequest(readerOf(bytes)) };
+
+function readProceduresResponse(r) {
+  let $procedures = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $procedures.push(readProcedureDigest(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { procedures: $procedures };
+}
+function writeProceduresResponse({ procedures: $procedures }, w = new Writer()) {
+  if ($procedures != null) for (let i = 0; i < $procedures.length; i++) writeProcedureDigest($procedures[i], w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const ProceduresResponse = { encode: writeProceduresResponse, decode: (bytes) => readProceduresResponse(readerOf(bytes)) };
+
+function readProcedureDigest(r) {
+  let $name = "";
+  let $version = 0;
+  let $digest = "";
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.stringVerify(); break;
+      case 16: $version = r.uint32(); break;
+      case 26: $digest = r.stringVerify(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, version: $version, digest: $digest };
+}
+function writeProcedureDigest({ name: $name, version: $version, digest: $digest }, w = new Writer()) {
+  if ($name != null && $name !== "") w.uint32(10).string($name);
+  if ($version != null && $version !== 0) w.uint32(16).uint32($version);
+  if ($digest != null && $digest !== "") w.uint32(26).string($digest);
+  return w;
+}
+export const ProcedureDigest = { encode: writeProcedureDigest, decode: (bytes) => readProcedureDigest(readerOf(bytes)) };

@@ -6,10 +6,11 @@ export { CliMethods, KvMethods, PdMethods, RaftMethods, VerifyMethods } from "./
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
-export { LIMITS, LOCK_LIMITS, maxKeysOf } from "./limits.js";
+export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export * from "../gen/rhea.js";
+export { flawOfCall, flawOfName } from "./procedure-call.js";

@@ -28,8 +28,22 @@ export const LOCK_LIMITS = {
   waitMs: 5_000,
 } as const;
 
+/** What one call of a procedure may take; all inclusive. Replicas judge by these at apply, so changing one takes a feature level. */
+export const PROCEDURE_LIMITS = {
+  keys: 256,
+  argumentBytes: 64 << 10,
+  resultBytes: 64 << 10,
+  /** The values of its keys together: before the call, and those that it writes. */
+  valueBytes: 1 << 20,
+  /** A step is a statement, or about as much work of a built-in function. */
+  steps: 100_000,
+  /** Of calls within calls, and of arrays and objects within each other. */
+  depth: 64,
+} as const;
+
 /** The most keys that one command of a kind may list. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
+  if (kind === CommandKind.CMD_EXECUTE) return PROCEDURE_LIMITS.keys;
   const compares = kind === CommandKind.CMD_COMPARE_AND_PUT_ALL || kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL;
   return compares ? LIMITS.readKeys : LIMITS.writtenKeys;
 }

@@ -16,6 +16,13 @@ describe("a command in the log", () => {
     assert.throws(() => decodeLoggedCommand(bytes, 4));
   });
 
+  it("of level 4 may hold anything in the field that names a procedure", () => {
+    const meant = Command.encode({ key, lock: { context: key }, entries: [{ remove: true, ttlMs: 1 }] }).finish();
+    const bytes = Buffer.from([...meant, 0x92, 1, 1, 0xff]);
+    assert.deepEqual(decodeLoggedCommand(bytes, 4), Command.decode(meant));
+    assert.throws(() => decodeLoggedCommand(bytes, 5));
+  });
+
   it("of level 3 keeps every field of that level", () => {
     const bytes = Command.encode({
       entries: [{ key, value: key, expect: key }],

@@ -2,14 +2,21 @@
 import { Command } from "../gen/rhea.js";
 import { Reader } from "./wire.js";
 
-/** The highest field numbers that feature level 3 knows: of a command, and of any message in one. */
-const LEVEL_3_FIELDS = { command: 16, inner: 3 } as const;
+/** The highest field numbers that a feature level knows: of a command, and of any message in one. */
+const LEVEL_3_FIELDS = { command: 16, inner: 3 };
+const LEVEL_4_FIELDS = { command: 17, inner: 5 };
 /** Protobuf lets no message have this number. */
 const UNUSED_FIELD = 19_000;
 
-/** Skips the fields that level 3 skipped. */
-class Level3Reader extends Reader {
+/** Skips the fields that an earlier level skipped. */
+class EarlierReader extends Reader {
+  readonly #known: typeof LEVEL_3_FIELDS;
   #depth = 0;
+
+  constructor(bytes: Uint8Array, featureLevel: number) {
+    super(bytes);
+    this.#known = featureLevel > 3 ? LEVEL_4_FIELDS : LEVEL_3_FIELDS;
+  }
 
   override enter(): number {
     this.#depth++;
@@ -23,7 +30,7 @@ class Level3Reader extends Reader {
 
   override tag(): number {
     const tag = super.tag();
-    const known = this.#depth === 0 ? LEVEL_3_FIELDS.command : LEVEL_3_FIELDS.inner;
+    const known = this.#depth === 0 ? this.#known.command : this.#known.inner;
     const wireType = tag & 7;
     // No field is a group, so a group is skipped anyway; the numbers at its ends must match.
     return tag >>> 3 <= known || wireType === 3 || wireType === 4 ? tag : UNUSED_FIELD * 8 + wireType;
@@ -35,5 +42,5 @@ class Level3Reader extends Reader {
  * `featureLevel`: of the entry. Throws for malformed bytes.
  */
 export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {
-  return Command.decode(featureLevel > 3 ? bytes : (new Level3Reader(bytes) as unknown as Uint8Array));
+  return Command.decode(featureLevel > 4 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));
 }

@@ -70,6 +70,7 @@ export const KvMethods = {
 export const VerifyMethods = {
   Digest: method("/rhea.Verify/Digest", "unary", pb.DigestRequest, pb.DigestResponse, EQUALS),
   Compare: method("/rhea.Verify/Compare", "unary", pb.CompareRequest, pb.CompareResponse, ADMINS),
+  Procedures: method("/rhea.Verify/Procedures", "unary", pb.ProceduresRequest, pb.ProceduresResponse, EQUALS),
 };
 
 /** Stores, clients, operator and rheactl to PD. */

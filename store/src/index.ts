@@ -7,6 +7,7 @@ export type { InitialRegion, RegionHandle, StoreEngine, StoreEngineOptions, Stor
 export { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./format/descriptor.js";
 export { openMemoryKv } from "./kv/memory-engine.js";
 export type { KvEngine } from "./kv/engine.js";
+export { compileProcedures, type Procedure } from "./procedures/compile.js";
 export { STORE_CONFIG, type StoreConfig } from "./process/config.js";
 export type { FakePd } from "./process/fake-pd.js";
 export { startStore, type RunningStore } from "./process/start-store.js";

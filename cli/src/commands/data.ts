@@ -1,4 +1,4 @@
-/** Commands on keys: put, append, get, ttl, del, scan, seq. */
+/** Commands on keys: put, append, get, ttl, execute, del, scan, seq. */
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
@@ -88,6 +88,24 @@ export async function ttl(context: CommandContext, key: string): Promise<void> {
   if (ttlMs === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
   if (ttlMs === Infinity) await printText(context, { key, ttlMs: null }, "never\n");
   else await printText(context, { key, ttlMs }, `${ttlMs}ms\n`);
+}
+
+/** `execute NAME@VERSION KEY...`. Prints what the procedure returns, if anything, with a newline. */
+export async function execute(
+  context: CommandContext,
+  procedure: string,
+  keys: string[],
+  { args }: { readonly args?: string },
+): Promise<void> {
+  const [, name, digits] = /^(.+)@(\d+)$/.exec(procedure) ?? [];
+  if (name === undefined)
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `execute: ${JSON.stringify(procedure)} given, expected NAME@VERSION, such as move@1`,
+    );
+  const version = Number(digits);
+  const result = await (await context.client()).execute({ name, version, keys, args });
+  await printText(context, { name, version, result: result ?? null }, result === undefined ? "" : `${result}\n`);
 }
 
 /** `get KEY`. Prints the value as it is, with a newline. */

@@ -58,6 +58,7 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     issuedAt,
     key: body.key,
     lock: body.lock,
+    procedure: body.procedure,
     value: body.value,
     expect: body.expect,
     endKey: body.endKey,

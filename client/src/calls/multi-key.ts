@@ -4,12 +4,10 @@ import { CommandKind, LIMITS, ReadKind, type KeyValueInit, type KvResult } from 
 import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
-import { covers } from "../routing/route.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
-import { commandResult, readResult, sealCommand, submit, type Kit } from "./kit.js";
+import { commandResult, readResult, type Kit } from "./kit.js";
+import { inOneRegion } from "./one-region.js";
 import { WriteRecord } from "./partial-write.js";
-import { describeFailure } from "../sending/trail.js";
-import { Operation } from "../sending/operation.js";
 
 /** A key with the value to write. */
 export interface PutEntry {
@@ -133,34 +131,6 @@ function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
   return toPiece({ key: encodeKey(key), expect: expected, ...change }, index);
 }
 
-function compareInOneRegion(
-  kit: Kit,
-  pieces: readonly EntryPiece[],
-  work: ReturnType<typeof listOf>,
-  options: CallOptions | undefined,
-): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const operation = new Operation({
-      name: work.name,
-      routeKey: pieces[0]?.start ?? "",
-      seal: (sealed) => sealCommand(kit, sealed, work.command(pieces)),
-      span: {
-        fits: (route) => pieces.every(({ start }) => covers(route, start)),
-        divide: (divided) => {
-          divided.identity?.session.end(divided.identity.seq);
-          const why =
-            "its keys lie in several regions, and it is atomic within one only; perRegion: true decides region by region";
-          reject(describeFailure(divided, "INVALID_ARGUMENT", why));
-        },
-      },
-      decode: (result) => commandResult(result).applied,
-      resolve,
-      reject,
-    });
-    submit(kit, operation, options);
-  });
-}
-
 export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
   return {
     multiGet: (keys, options) => multiGet(kit, keys, options),
@@ -184,8 +154,11 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       const kind = deletes ? CommandKind.CMD_COMPARE_AND_WRITE_ALL : CommandKind.CMD_COMPARE_AND_PUT_ALL;
       const work = listOf("compareAndPutAll", kind, ttlOf(options));
       if (pieces.length === 0) return true;
-      if (options?.perRegion !== true) return compareInOneRegion(kit, pieces, work, options);
-      return writeInParts(kit, pieces, work, options);
+      if (options?.perRegion === true) return writeInParts(kit, pieces, work, options);
+      const advice = "perRegion: true decides region by region";
+      const keys = pieces.map(({ start }) => start);
+      return (await inOneRegion(kit, { name: work.name, keys, command: work.command(pieces), advice }, options))
+        .applied;
     },
   };
 }

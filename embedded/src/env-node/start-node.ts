@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, type RheaError } from "@rhea/common";
 import { ClusterKey, grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
-import { openStoreKv } from "@rhea/store/env-node";
+import { openStoreKv, readProcedures } from "@rhea/store/env-node";
 import { Fuse } from "../fuse.js";
 import { fusedDisk, fusedNet, openFusedKv } from "../fused.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
@@ -24,6 +24,7 @@ export interface RunningNode {
 
 /** If it fails, nothing stays open. */
 export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Promise<RunningNode> {
+  const procedures = readProcedures(plan.procedures);
   const folders = await takeFolders(plan);
   const local = new LocalServer(nodeScheduler);
   const failure = deferred();
@@ -52,7 +53,9 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
     const net = fusedNet(fuse, await netOf(plan, folders, local, logger));
     const env = { clock: nodeClock, scheduler: fuse.scheduler, rng: nodeRng, disk: fusedDisk(fuse, disk), net, logger };
     const openKv = (directory: string) => openFusedKv(fuse, () => openStoreKv(config, directory));
-    store = await unlessFailed(startStore(config, { env, openKv, fakePd: plan.fakePd, statusAddress: "", onFatal }));
+    store = await unlessFailed(
+      startStore(config, { env, openKv, procedures, fakePd: plan.fakePd, statusAddress: "", onFatal }),
+    );
   } catch (thrown) {
     await (releasing ??= release());
     throw writeError("starting", thrown);

@@ -1,7 +1,7 @@
 /** One store of a world: the real store process, registration and PD client included, on a virtual disk, network and clock. */
 import { loadConfig, RheaError } from "@rhea/common";
 import type { HostLimits, RaftObserver } from "@rhea/raft";
-import { openMemoryKv, startStore, STORE_CONFIG, type RunningStore } from "@rhea/store";
+import { openMemoryKv, startStore, STORE_CONFIG, type Procedure, type RunningStore } from "@rhea/store";
 import type { ConsensusChecker } from "./consensus-checker.js";
 import { checkEntryRanges } from "./entry-ranges.js";
 import { FINAL, isPlannedFault, SimProcess, type Life } from "./sim-process.js";
@@ -16,6 +16,8 @@ export interface StoreSetting extends Stage {
   readonly raft: Pick<HostLimits, "tickMs" | "electionTicks" | "heartbeatTicks" | "maxMessageBytes">;
   /** Ms in which stores compare the replicas of every region; 0: never. */
   readonly compareMs: number;
+  /** What a store loads at this start; default: nothing. */
+  procedures?(): readonly Procedure[];
   /** A peer of this store begins to lead. */
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
@@ -52,6 +54,7 @@ export class SimStore extends SimProcess<RunningStore> {
       env,
       openKv: (directory) => openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }),
       fakePd: undefined,
+      procedures: this.#setting.procedures?.(),
       statusAddress: `${this.node}:7411`,
       onFatal,
       engine: { raft: { maxMessageBytes: this.#setting.raft.maxMessageBytes }, observer: this.#observer() },

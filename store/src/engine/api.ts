@@ -4,6 +4,7 @@ import type { CommandInit, CommandResult, ReadInit, ReadResult, StoreInit } from
 import type { AdmissionSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
+import type { Procedure } from "../procedures/compile.js";
 import type { Reach } from "../service/grants.js";
 
 /** What the engine takes from outside. */
@@ -73,6 +74,8 @@ export interface StoreEngineOptions {
   /** Created where this store has never had a region or tombstone of that id; ignored otherwise. */
   readonly initialRegions?: readonly InitialRegion[];
   readonly limits?: Partial<StoreLimits>;
+  /** What clients may have executed, from `compileProcedures`; default: nothing. */
+  readonly procedures?: readonly Procedure[] | undefined;
   /** Ms in which every region led here is compared with its replicas once; default 0: only when asked. */
   readonly compareIntervalMs?: number;
   readonly raft?: Partial<HostLimits> | undefined;

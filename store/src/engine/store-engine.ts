@@ -9,6 +9,7 @@ import { GivenUp } from "../kept/given-up.js";
 import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
 import type { Overlay } from "../overlay/overlay.js";
+import { Procedures } from "../procedures/procedures.js";
 import { createRegionMachine } from "../region/region-machine.js";
 import { Region, type ChildPlan, type RegionContext, type StoredRegion } from "../region/region.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
@@ -272,6 +273,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#addKvService(server);
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
+    this.#context.procedures.addService(server);
   }
 
   async createRegion(initial: InitialRegion): Promise<RegionHandle> {
@@ -465,6 +467,7 @@ export class StoreEngineCore implements StoreEngine {
       fixedStates: this.#fixedStates,
       largeResults: new LargeResults(options.env.clock),
       rangeDeletions: new RangeDeletions(),
+      procedures: new Procedures(options),
       rewrites: new RewriteBudget(options.env.clock),
       get host() {
         return engine.host;

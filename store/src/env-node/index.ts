@@ -1,3 +1,4 @@
 /** Node's side of the store, for packages that embed the engine: classic-level. */
 export { openLevelKv } from "./leveldb-engine.js";
 export { openStoreKv } from "./open-kv.js";
+export { readProcedures } from "./read-procedures.js";

@@ -12,6 +12,7 @@ import {
   startStatusServer,
   type MainContext,
 } from "@rhea/common/env-node";
+import type { Procedure } from "../procedures/compile.js";
 import { Ballast } from "../process/ballast.js";
 import { beginAnew } from "../process/begin-anew.js";
 import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
@@ -20,6 +21,7 @@ import { startStore, type RunningStore } from "../process/start-store.js";
 import { createPages } from "../status/pages.js";
 import { keepHeapSmall } from "./small-heap.js";
 import { openStoreKv } from "./open-kv.js";
+import { readProcedures } from "./read-procedures.js";
 
 /** A store that was told that its disk is an older image. */
 interface Refused {
@@ -32,10 +34,10 @@ interface Refused {
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
 export async function storeMain(context: MainContext): Promise<void> {
   const config = await readProcessConfig(STORE_CONFIG, context);
-  if (config !== undefined) await runStore(config, context);
+  if (config !== undefined) await runStore(config, readProcedures(config.procedures), context);
 }
 
-async function runStore(config: StoreConfig, context: MainContext): Promise<void> {
+async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
   const { net, refusals, hasDebugPages } = memberNet(config, "store", logger);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
@@ -62,6 +64,7 @@ async function runStore(config: StoreConfig, context: MainContext): Promise<void
     const refused = new Promise<RheaError>((resolve) => (refuse = resolve));
     const starting = startStore(config, {
       env,
+      procedures,
       fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readConfigFile(config.fakePd)),
       statusAddress: status.address,
       openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),

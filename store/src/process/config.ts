@@ -38,6 +38,7 @@ export const STORE_CONFIG = {
   logDir: { type: "string", doc: "directory of the write-ahead log, may be on another volume; default: dataDir/log" },
   engine: { type: "string", default: "leveldb", values: ["leveldb", "memory"], doc: "the key-value engine" },
   labels: { type: "map", default: {}, doc: "the store's location, for placement: zone, rack, host" },
+  procedures: { type: "strings", default: [], doc: "modules of procedures: files, or folders of .mjs and .js files" },
   logLevel: {
     type: "string",
     default: "info",

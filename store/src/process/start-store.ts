@@ -41,6 +41,8 @@ export interface StoreDependencies {
   readonly openKv: (directory: string) => Promise<KvEngine>;
   /** Set: no PD. */
   readonly fakePd: FakePd | undefined;
+  /** The modules that the configuration names, compiled. */
+  readonly procedures?: StoreEngineOptions["procedures"];
   /** Known before the start: the status pages' address for PD's list. */
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
@@ -228,6 +230,7 @@ function engineOptions(
   return {
     ...dependencies.engine,
     env,
+    procedures: dependencies.procedures,
     clusterId: identity.clusterId,
     storeId: identity.storeId,
     incarnation: identity.incarnation,

@@ -1,6 +1,13 @@
 /** Applies committed entries: the only place where a region's replicated state changes by commands. */
 import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, ownTurn, toLatin1 } from "@rhea/common";
-import { CommandKind, Sweep, decodeLoggedCommand, type Command, type CommandResultInit } from "@rhea/proto";
+import {
+  CommandKind,
+  Sweep,
+  decodeLoggedCommand,
+  type Command,
+  type CommandResultInit,
+  type ProcedureCode,
+} from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { SLICE_MS, nextTurn } from "../engine/pacer.js";
 import { findExpired } from "../expiry/sweep-step.js";
@@ -30,6 +37,8 @@ const REPEATED_BYTES = 2 << 20;
 interface Application {
   /** Of the entry, not the one in force here: else replicas that learn of it at different times would differ for good. */
   readonly featureLevel: number;
+  /** From the entry, for the same reason. */
+  readonly procedures: readonly ProcedureCode[];
   readonly command: Command;
   readonly user: number;
   readonly pending: PendingCommand | undefined;
@@ -139,20 +148,27 @@ function withView(
 
 function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntry | undefined): ReadEntry {
   const { context, descriptor } = region;
-  const judge = (featureLevel: number, command: Command, user: number, pending?: PendingCommand): Application => ({
+  const judge = (
+    { featureLevel, procedures }: Pick<Application, "featureLevel" | "procedures">,
+    command: Command,
+    user: number,
+    pending?: PendingCommand,
+  ): Application => ({
     user,
     featureLevel,
+    procedures,
     command,
     pending,
     stray: featureLevel < JUDGES_KEYS ? undefined : strayKey(command, descriptor),
   });
   if (proposed !== undefined) {
-    const { stamp, epoch, featureLevel, pending } = proposed;
-    return { stamp, epoch, applications: pending.map((one) => judge(featureLevel, one.command, one.user ?? 0, one)) };
+    const { stamp, epoch, pending } = proposed;
+    return { stamp, epoch, applications: pending.map((one) => judge(proposed, one.command, one.user ?? 0, one)) };
   }
-  const { stamp, version, confVer, featureLevel, commands, user } = decodeEntry(entry.data, entry.index);
+  const payload = decodeEntry(entry.data, entry.index);
+  const { stamp, version, confVer, featureLevel, commands, user } = payload;
   if (featureLevel > context.featureLevel) context.onFeatureLevel(featureLevel);
-  const applications = commands.map((bytes) => judge(featureLevel, decodeLoggedCommand(bytes, featureLevel), user));
+  const applications = commands.map((bytes) => judge(payload, decodeLoggedCommand(bytes, featureLevel), user));
   return { stamp, epoch: { version, confVer }, applications };
 }
 
@@ -203,10 +219,11 @@ function applyUserCommand(region: Region, application: Application, view: EntryV
   finish(region, application, result);
 }
 
-function decideAndCount(region: Region, view: EntryView, { command, pending, featureLevel }: Application): Decision {
+function decideAndCount(region: Region, view: EntryView, application: Application): Decision {
+  const { command, pending, featureLevel, procedures } = application;
   const before = view.viewedBytes;
-  const decision = decide(view.get, command, { stamp: region.time.stamp, revision: region.revision + 1 });
-  pending?.sink.onValuesRead?.(view.viewedBytes - before);
+  const decision = decide(view.get, command, { stamp: region.time.stamp, revision: region.revision + 1, procedures });
+  pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
   // Builds of earlier levels have logged a TTL without heeding it.
   return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.stamp);
 }

@@ -51,10 +51,11 @@ export class EntryView {
     for (const command of others) if (command !== undefined) for (const key of viewedKeys(command)) ofOthers.add(key);
     const viewed = first === undefined ? [] : viewedKeys(first);
     const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
+    const enoughBytes = (first && ruleOf(first).viewedBytes) ?? entryBytes;
     let [firstBytes, expiredBytes, bytes] = [0, 0, 0];
     // Its comparisons end at the first value that differs, so at the latest when they are longer than the entry. But any expired value equals "absent".
     const readForFirst = (key: string): void => {
-      if (firstBytes > entryBytes) return;
+      if (firstBytes > enoughBytes) return;
       this.#isFirstRefused ||= expiredBytes > this.#maxBytes;
       if (this.#isFirstRefused) return;
       const value = this.get(key);

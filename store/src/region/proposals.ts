@@ -25,6 +25,8 @@ export const ENTRY_KEYS = 1_024;
  */
 const BACKLOG = 16_384;
 const RANGE_WEIGHT = BACKLOG / 4;
+/** A call of a procedure counts as at least so many keys, in the backlog and in its entry. */
+const CALL_KEYS = 16;
 
 /**
  * Commands of one region that wait for the next wave. A split or a membership change may be applied before it: what was checked
@@ -138,6 +140,7 @@ export class ProposalQueue implements WaveTask {
     const { featureLevel } = region.context;
     const wave = region.context.writeWaves.beginRound(pending.length);
     const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, wave);
+    context.procedures = region.context.procedures.calledBy(pending);
     try {
       const data = encodeEntry({
         stamp: context.stamp,
@@ -145,6 +148,7 @@ export class ProposalQueue implements WaveTask {
         featureLevel,
         commands: pending.map(({ bytes }) => bytes),
         user: pending[0]?.user,
+        procedures: context.procedures,
       });
       // A split's child needs its peers on the other stores at once.
       const lazyCommit = !pending.some(({ command }) => standsAlone(command));
@@ -183,6 +187,8 @@ export class ProposalQueue implements WaveTask {
     }
     const stray = strayKey(command, region.descriptor);
     if (stray !== undefined) return keyError(region, toLatin1(stray));
+    const lack = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
+    if (lack) return lack;
     if (region.context.overlay.isFull) return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
     if (grows && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
@@ -217,9 +223,11 @@ function busy({ regionId, context }: RegionView, why: string, retryAfterMs: numb
 }
 
 function weigh({ command, bytes }: PendingCommand): number {
-  return command.kind === CommandKind.CMD_DELETE_RANGE
-    ? RANGE_WEIGHT
-    : Math.max(1, command.entries.length, bytes.length >> 10);
+  return command.kind === CommandKind.CMD_DELETE_RANGE ? RANGE_WEIGHT : Math.max(keysOf(command), bytes.length >> 10);
+}
+
+function keysOf({ procedure, entries }: Command): number {
+  return Math.max(procedure === null ? 1 : CALL_KEYS, entries.length);
 }
 
 /** Divides commands into those that share an entry, each user's in order. Users share none: what an entry may read is bounded. */
@@ -229,7 +237,7 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   let bytes = 0;
   let user = 0;
   for (const pending of all.toSorted((a, b) => (a.user ?? 0) - (b.user ?? 0))) {
-    const ownKeys = standsAlone(pending.command) ? Infinity : Math.max(1, pending.command.entries.length);
+    const ownKeys = standsAlone(pending.command) ? Infinity : keysOf(pending.command);
     if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || (pending.user ?? 0) !== user) {
       entries.push([]);
       keys = bytes = 0;

@@ -1,6 +1,6 @@
 /** Where the outcome of an operation goes: a client's stream, or a promise of the process's own. */
 import type { RheaError } from "@rhea/common";
-import type { Command, ReadResultInit } from "@rhea/proto";
+import type { Command, ProcedureCode, ReadResultInit } from "@rhea/proto";
 import type { Wave } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 
@@ -74,6 +74,8 @@ export class ProposedEntry {
   readonly wave: Wave;
   /** So many of the commands, from the first, have their answer. */
   answered = 0;
+  /** The code that the entry carries. */
+  procedures: readonly ProcedureCode[] = [];
 
   constructor(stamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[], wave: Wave) {
     this.wave = wave;

@@ -5,6 +5,7 @@ import type { RegionState, StoreEnvironment, StoreLimits } from "../engine/api.j
 import type { RangeHolder } from "../engine/range-index.js";
 import type { Waves } from "./waves.js";
 import type { Overlay } from "../overlay/overlay.js";
+import type { Procedures } from "../procedures/procedures.js";
 import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
@@ -24,6 +25,7 @@ export interface StoreView {
   readonly largeResults: LargeResults;
   readonly rewrites: RewriteBudget;
   readonly rangeDeletions: RangeDeletions;
+  readonly procedures: Procedures;
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
   /** The cluster's feature level in force: formats and commands of a higher one must not be written. */

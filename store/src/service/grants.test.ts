@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { Command, CommandKind, Read, ReadKind, type CommandInit, type ReadInit } from "@rhea/proto";
 import fc from "fast-check";
+import { compileProcedures } from "../procedures/compile.js";
 import { decide } from "../region/commands/table.js";
 import { mayRead, mayWrite, reachOf } from "./grants.js";
 
@@ -14,14 +15,18 @@ describe("grants", () => {
   it("let no command look at or change a key outside of the prefixes to write, whatever fields it has", () => {
     const kind = fc.constantFrom(...Object.values(CommandKind).filter((each) => each !== CommandKind.CMD_DELETE_RANGE));
     const lock = fc.constant({ acquirer: Buffer.alloc(16), claim: 1, leaseMs: 100 });
+    const procedure = fc.constant({ name: "all", version: 1 });
+    const module =
+      'export const name = "all", version = 1; export function run(keys) { keys.forEach((k) => k.put("")) }';
+    const moment = { stamp: 1, revision: 1, procedures: compileProcedures([{ file: "all.mjs", text: module }]) };
     const commands = fc
-      .record({ kind, key, lock, entries: fc.array(fc.record({ key }), { maxLength: 3 }) })
+      .record({ kind, key, lock, procedure, entries: fc.array(fc.record({ key }), { maxLength: 3 }) })
       .map(command);
     fc.assert(
       fc.property(grants, commands, (given, asked) => {
         if (!mayWrite(reachOf(given), asked)) return;
         const viewed: string[] = [];
-        const { changes } = decide((each) => void viewed.push(each), asked, { stamp: 1, revision: 1 });
+        const { changes } = decide((each) => void viewed.push(each), asked, moment);
         for (const touched of [...viewed, ...changes.map((change) => change.key)])
           assert.ok(given.some(({ prefix, access }) => access === "write" && touched.startsWith(prefix, 1)));
       }),

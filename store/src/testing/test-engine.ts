@@ -34,7 +34,7 @@ export interface Subject {
   readonly internal: Region;
 }
 
-type Parts = Partial<Pick<Subject, "env" | "kv" | "raft" | "stores">>;
+type Parts = Partial<Pick<Subject, "env" | "kv" | "raft" | "stores">> & Pick<StoreEngineOptions, "procedures">;
 
 /** Runs what can run at this moment, then waits for `promise`. */
 export async function settled<T>(env: VirtualEnv, promise: Promise<T>): Promise<T> {
@@ -56,6 +56,7 @@ export async function openStore(parts: Parts = {}, initialRegions: readonly Init
     logDirectory: "log",
     snapshotDirectory: "snapshots",
     initialRegions,
+    procedures: parts.procedures,
     // What has settled is in the key-value engine, where tests look at it and damage it.
     limits: { batchMs: 0 },
     resolveStore: (storeId) => `store-${storeId}:1`,

@@ -1,4 +1,5 @@
 import { createClient, type RheaClient } from "@rhea/client";
+import type { Procedure } from "@rhea/store";
 import { createRandom, createSimDisk, TestNet, VirtualTime } from "@rhea/testkit";
 import { Front, PD } from "./front.js";
 import { addressOf, Stores } from "./stores.js";
@@ -6,12 +7,14 @@ import { addressOf, Stores } from "./stores.js";
 /** Three real stores on virtual time, without faults, for any number of clients. `borders`: between the regions. */
 export async function openClientWorld(
   borders: readonly string[],
+  procedures: readonly Procedure[],
 ): Promise<{ readonly time: VirtualTime; readonly connect: () => RheaClient }> {
   const time = new VirtualTime();
   const network = new TestNet(time, 0);
   const stores = new Stores(time, network, 3);
   // The default disk copies a whole file at each write, which is slow after one large value.
   stores.makeDisk = () => createSimDisk(time, createRandom(1));
+  stores.proceduresOf = () => procedures;
   await new Front(time, network, stores).start(PD, ...stores.ids);
   await stores.start(borders);
   let clients = 0;

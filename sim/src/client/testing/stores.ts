@@ -7,6 +7,7 @@ import {
   openMemoryKv,
   openStoreEngine,
   type InitialRegion,
+  type Procedure,
   type RegionHandle,
   type StoreEngine,
 } from "@rhea/store";
@@ -21,6 +22,8 @@ export class Stores {
   readonly ids: readonly number[];
   /** Makes the disk of each store that starts. */
   makeDisk = (): Disk => new TestDisk();
+  /** Gives each store that starts its procedures. */
+  proceduresOf = (_storeId: number): readonly Procedure[] => [];
   readonly #time: VirtualTime;
   readonly #net: TestNet;
   readonly #engines: StoreEngine[] = [];
@@ -164,6 +167,7 @@ export class Stores {
       logDirectory: "log",
       snapshotDirectory: "snapshots",
       initialRegions,
+      procedures: this.proceduresOf(storeId),
       limits: { scanRows: 100 },
       resolveStore: engineAddressOf,
       clientAddress: addressOf,

@@ -41,10 +41,16 @@ class Sockets implements Pick<Net, "connect"> {
 }
 
 /** `borders`: between the regions, whose ids count from 10. `timers`: those of the client that are set. */
-export async function makeWorld(borders: readonly string[] = [], options: Partial<ConnectOptions> = {}, count = 3) {
+export async function makeWorld(
+  borders: readonly string[] = [],
+  options: Partial<ConnectOptions> = {},
+  count = 3,
+  proceduresOf?: Stores["proceduresOf"],
+) {
   const time = new VirtualTime();
   const network = new TestNet(time, 0);
   const stores = new Stores(time, network, count);
+  if (proceduresOf !== undefined) stores.proceduresOf = proceduresOf;
   const front = new Front(time, network, stores);
   await front.start(PD, ...stores.ids);
   await stores.start(borders);

@@ -1,6 +1,6 @@
 /** What a command comes to, and the pieces that several kinds share. */
 import { toLatin1 } from "@rhea/common";
-import { LIMITS, type CommandResultInit } from "@rhea/proto";
+import { LIMITS, type CommandResultInit, type ProcedureCode } from "@rhea/proto";
 
 /** Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad checksum. */
 export type View = (key: string) => Buffer | undefined;
@@ -11,6 +11,8 @@ export interface Moment {
   readonly stamp: number;
   /** The region's revision after the command, if that changes anything. */
   readonly revision: number;
+  /** Among them are those that the entry calls; default: none. */
+  readonly procedures?: readonly ProcedureCode[];
 }
 
 /** A write: engine key and new value, undefined to delete. */
@@ -24,7 +26,7 @@ export interface Change {
 export interface Decision {
   readonly result: CommandResultInit;
   readonly changes: readonly Change[];
-  /** Bytes of stored values that it writes anew, which the size of its entry does not show; default 0. */
+  /** Bytes of stored values that it writes anew, or other work counted as such, which the size of its entry does not show; default 0. */
   readonly copiedBytes?: number;
 }
 

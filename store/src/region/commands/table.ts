@@ -16,6 +16,7 @@ import {
   type Moment,
   type View,
 } from "./decision.js";
+import { EXECUTE_RULE } from "./execute.js";
 import { LOCK_RULES } from "./locks.js";
 
 /** The feature level from which a write may have a TTL. */
@@ -39,6 +40,8 @@ export interface CommandRule {
   readonly check: (command: Command) => void;
   /** The engine keys that `decide` reads. */
   readonly views: (command: Command) => readonly string[];
+  /** It reads them in key order, and stops once it has more bytes than this. Default: than its entry has. */
+  readonly viewedBytes?: number;
   /** Its result and changes. `alone`: it takes long or ends the epoch, so it gets an entry of its own, and `apply.ts` carries it out. */
   readonly decide: ((view: View, command: Command, moment: Moment) => Decision) | "alone";
 }
@@ -189,6 +192,7 @@ const RULES = {
     decide: (_, command) => applied([{ key: sequenceKey(command), value: undefined }]),
   },
   ...LOCK_RULES,
+  [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
   [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
     ...OWN,
@@ -203,7 +207,6 @@ const RULES = {
   [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSIONS_EXPIRE, check: nothing },
   [CommandKind.CMD_SWEEP]: { ...OWN, level: ROWS_EXPIRE, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
-  [CommandKind.CMD_EXECUTE]: RESERVED,
   [CommandKind.CMD_MERGE_PREPARE]: RESERVED,
   [CommandKind.CMD_MERGE_COMMIT]: RESERVED,
   [CommandKind.CMD_MERGE_ROLLBACK]: RESERVED,
@@ -241,9 +244,11 @@ export function checkCommand(command: Command, bytes: number): void {
   const { check, keys, from, ttl } = ruleOf(command);
   check(command);
   const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
-  const hasStrayLock = command.lock !== null && !(command.kind in LOCK_RULES);
+  const hasStrayField =
+    (command.lock !== null && !(command.kind in LOCK_RULES)) ||
+    (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // They would be kept in memory and in every log, and count against no limit.
-  if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields) || hasStrayLock)
+  if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields) || hasStrayField)
     throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
   checkTtl(command, ttl !== undefined);
   if (command.extension.length > 0)

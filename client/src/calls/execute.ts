@@ -1,0 +1,48 @@
+/** Calls of the procedures that the stores have loaded. */
+import { RheaError, asBuffer, toLatin1 } from "@rhea/common";
+import { CommandKind, flawOfCall } from "@rhea/proto";
+import { encodeKey, encodeValue, type Key } from "../keys.js";
+import type { CallOptions } from "../options.js";
+import type { Kit } from "./kit.js";
+import { inOneRegion } from "./one-region.js";
+
+/** Which procedure to run, and on what. */
+export interface ProcedureCall {
+  /** As its module exports them. */
+  readonly name: string;
+  readonly version: number;
+  /** All keys that it may read or write: 1 to 256, in one region. */
+  readonly keys: readonly Key[];
+  /** Up to 64 KiB, often JSON. Default: empty. */
+  readonly args?: string | undefined;
+}
+
+/** The call for procedures, as RheaClient documents it. */
+export interface ExecuteCalls {
+  /**
+   * Runs a procedure atomically, at most once, and resolves with what it returns (docs/procedures.md). Rejects with PROCEDURE_FAILED if it throws or
+   * goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of the region lacks it; INVALID_ARGUMENT for keys in several regions.
+   */
+  execute(call: ProcedureCall, options?: CallOptions): Promise<string | undefined>;
+}
+
+export function createExecuteCalls(kit: Kit): ExecuteCalls {
+  return {
+    async execute({ name, version, keys, args = "" }, options) {
+      // A string would be taken for a list of its letters.
+      if (!Array.isArray(keys)) throw new RheaError("INVALID_ARGUMENT", "execute: keys is no list");
+      const entries = keys.map((key: Key) => ({ key: encodeKey(key) }));
+      const [procedure, value] = [{ name, version }, encodeValue(args, "args")];
+      const flaw = flawOfCall(procedure, entries.length, value);
+      if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${flaw}`);
+      const call = {
+        name: "execute",
+        keys: entries.map(({ key }) => toLatin1(key)),
+        command: { kind: CommandKind.CMD_EXECUTE, procedure, entries, value },
+        advice: "keep what belongs together in one key, or in one region",
+      };
+      const result = await inOneRegion(kit, call, options);
+      return result.value === null ? undefined : asBuffer(result.value).toString();
+    },
+  };
+}

@@ -1,0 +1,28 @@
+/** The form of a procedure's call. Clients and stores refuse the same. */
+import { isUtf8 } from "node:buffer";
+import { PROCEDURE_LIMITS } from "./limits.js";
+
+const NAME = /^[A-Za-z][\w.-]{0,62}$/;
+const MAX_VERSION = 2 ** 32 - 1;
+
+interface Named {
+  readonly name: unknown;
+  readonly version: unknown;
+}
+
+/** What is wrong with a procedure's name or version, if anything. */
+export function flawOfName({ name, version }: Named): string | undefined {
+  if (typeof name !== "string" || !NAME.test(name))
+    return "the name must begin with a letter, and have up to 63 letters, digits, dots, dashes and underscores";
+  const isVersion = typeof version === "number" && Number.isInteger(version) && version >= 1 && version <= MAX_VERSION;
+  return isVersion ? undefined : `the version must be a whole number in 1..${MAX_VERSION}`;
+}
+
+/** What is wrong with a call on so many keys, if anything. */
+export function flawOfCall(procedure: Named, keys: number, args: Uint8Array): string | undefined {
+  const { argumentBytes } = PROCEDURE_LIMITS;
+  if (keys === 0) return "no keys are given: name at least one, which chooses the region";
+  if (args.length > argumentBytes)
+    return `the arguments have ${args.length} bytes; at most ${argumentBytes} are allowed`;
+  return isUtf8(args) ? flawOfName(procedure) : "the arguments are not UTF-8";
+}

@@ -1,0 +1,85 @@
+/** One seed, one run: balances move under faults. In the end each move is in both its accounts once or in neither, and all replicas are equal. */
+import { RaftMethods } from "@rhea/proto";
+import { compileProcedures } from "@rhea/store";
+import { ADMIN_FAULTS } from "../world/admin-faults.js";
+import { Clients, createSimAdmin } from "../world/clients.js";
+import { ConsensusChecker } from "../world/consensus-checker.js";
+import { createUntil } from "../world/progress.js";
+import { SimPd } from "../world/sim-pd.js";
+import { SimStore } from "../world/sim-store.js";
+import type { WorldReport } from "../world/sim-world.js";
+import type { Site } from "../world/site.js";
+import { createStage, outcomeOf } from "../world/stage.js";
+import { STORE_FAULTS } from "../world/store-faults.js";
+import { checkWorld, compareReplicas, isConverged } from "../world/world-checks.js";
+import { LEDGER, Tellers } from "./tellers.js";
+
+const CHAOS_MS = 10_000;
+const LIMIT_MS = 60_000;
+const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
+
+/** Its commands are applied, and it hears of them late or never. */
+function deafenClient({ random, stores, walls, later, count }: Site, { nodes }: Tellers): void {
+  const node = random.pick(nodes);
+  later(100, 1_500, walls.raise(stores().map((store) => [store.node, node])));
+  count("clientCut");
+}
+
+const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, deafenClient };
+const OFTEN = [
+  ...["crash", "kill", "kill", "partition", "pause", "loss", "reset"],
+  ...["split", "transfer", "transfer", "move", "deafenClient", "deafenClient"],
+] as const;
+
+/** Runs one world to its end. Never throws for a finding: the report has it. */
+export async function runBankWorld(seed: number): Promise<WorldReport> {
+  const stage = createStage(seed);
+  const { queue, random, net, walls, violations, count } = stage;
+  net.faults.unreliable = [RaftMethods.Messages.path];
+  const member = new SimPd({ ...stage, settings: {}, clusterId: 1 }, 1);
+  const pd = [member.address];
+  const tellers = new Tellers(stage, pd);
+  let isOneWrong = false;
+  /** One store of a world, once it restarts, has no procedure, or one that makes money. */
+  const procedures = () => {
+    if (isOneWrong || tellers.running === 0 || random.chance(0.5))
+      return compileProcedures([{ file: "a", text: LEDGER }]);
+    isOneWrong = true;
+    const isAbsent = random.chance(0.5);
+    count(isAbsent ? "noCode" : "otherCode");
+    return isAbsent ? [] : compileProcedures([{ file: "b", text: LEDGER.replace("-amount", "0") }]);
+  };
+  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft: RAFT, compareMs: 500, procedures };
+  const stores = [1, 2, 3, 4].map((n) => new SimStore(setting, `s${n}`));
+  const clients = new Clients({ ...stage, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
+  const admin = createSimAdmin(stage, pd);
+  const site: Site = { ...stage, focus: undefined, members: [member], stores: () => stores, admin, clients };
+  const until = createUntil(queue, violations);
+
+  for (const one of [member, ...stores]) one.start();
+  await until(LIMIT_MS, "no first region with all its replicas", () => isConverged(stores, "members"));
+  tellers.start();
+  for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
+    await queue.runUntil(queue.nowMs + random.between(50, 700));
+    FAULTS[random.pick(OFTEN)](site, tellers);
+  }
+  Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
+  walls.raze();
+  for (const store of stores) store.heal();
+  tellers.isStopped = true;
+  await until(LIMIT_MS, "did not converge", () => (tellers.running > 0 ? "clients still wait" : isConverged(stores)));
+  await until(LIMIT_MS, "the accounts cannot be read", () => tellers.audit().then(() => "", String));
+  await until(LIMIT_MS, "replicas are not compared", async () => {
+    const unrest = isConverged(stores);
+    if (unrest === "")
+      await compareReplicas(stores)
+        .then(() => checkWorld(stores))
+        .catch(stage.onViolation);
+    return unrest;
+  });
+  const report = { ...outcomeOf(stage, tellers), faults: { ...stage.counts } };
+  await tellers.close();
+  admin.close();
+  for (const one of [...stores, member]) one.kill();
+  return report;
+}

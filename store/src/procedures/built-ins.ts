@@ -1,0 +1,124 @@
+/**
+ * The built-in functions that a procedure has, and what they cost. Listed is only what the language defines to the last bit, and what Node 20 has: no clock,
+ * randomness, locale, Unicode table or approximated function. Changing the list or a price takes a feature level.
+ */
+import { CHAR, ITEM, isObject, lengthOf, type Meter } from "./meter.js";
+
+/** Calls a built-in function, and pays for it: before, where that could take long. */
+export type Price = (meter: Meter, call: () => unknown, self: unknown, args: readonly unknown[]) => unknown;
+
+const linear: Price = (meter, call, self, args) => {
+  meter.pass(self);
+  for (const one of args) meter.pass(one);
+  const result = call();
+  meter.pass(result);
+  return meter.made(result);
+};
+
+/** Like {@link linear}, with more steps that the arguments ask for. */
+function sized(steps: (self: unknown, first: unknown) => number): Price {
+  return (meter, call, self, args) => {
+    meter.spend(steps(self, args[0]));
+    return linear(meter, call, self, args);
+  };
+}
+
+const join: Price = (meter, call, self, [separator]) => {
+  meter.passDeep(self);
+  meter.spend(lengthOf(self) * lengthOf(separator) * CHAR);
+  return meter.made(call());
+};
+
+const parse: Price = (meter, call, _, [text, reviver]) => {
+  if (reviver !== undefined) meter.stop("JSON.parse takes no reviver here");
+  meter.pass(text);
+  const result = call();
+  meter.passDeep(result);
+  return result;
+};
+
+const stringify: Price = (meter, call, _, [value, replacer]) => {
+  if (replacer !== undefined && replacer !== null) meter.stop("JSON.stringify takes no replacer here");
+  meter.passDeep(value);
+  return meter.made(call());
+};
+
+/** An engine may choose how often it compares, which would show in the steps. */
+const sort: Price = (meter, _, self, [given]) => {
+  const compare = (given ?? byText) as (a: unknown, b: unknown) => unknown;
+  const sorted = (items: unknown[]): unknown[] => {
+    meter.pass(items);
+    if (items.length < 2) return items;
+    const [left, right] = [sorted(items.slice(0, items.length >> 1)), sorted(items.slice(items.length >> 1))];
+    let [l, r] = [0, 0];
+    const isLeftNext = () => r === right.length || (l < left.length && !(Number(compare(left[l], right[r])) > 0));
+    return items.map(() => (isLeftNext() ? left[l++] : right[r++]));
+  };
+  meter.pass(self);
+  const list = self as unknown[];
+  const items = sorted([...list].filter((item) => item !== undefined));
+  for (let i = 0; i < list.length; i++) list[i] = items[i];
+  return list;
+};
+
+function byText(a: unknown, b: unknown): number {
+  return Number(String(a) > String(b));
+}
+
+const priced = (price: Price | undefined, names: string): Record<string, Price | undefined> =>
+  Object.fromEntries(names.split(" ").map((name) => [name, price]));
+const free = (names: string) => priced(undefined, names);
+const COLLECTION = { ...free("has delete clear size"), ...priced(linear, "keys values entries forEach") };
+
+/** By the expression that gives an object: the properties that it keeps. Those without a price take constant time. */
+export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price | undefined>>>> = {
+  Object: { ...free("hasOwn is"), ...priced(linear, "keys values entries fromEntries assign freeze") },
+  "Object.prototype": free("toString valueOf"),
+  "Function.prototype": {},
+  Array: {
+    ...free("isArray"),
+    from: sized((_, source) => (isObject(source) && "length" in source ? Number(source.length) * ITEM : 0)),
+  },
+  "Array.prototype": {
+    ...free("constructor at push pop keys values entries toString"),
+    ...priced(linear, "concat every fill filter find findIndex findLast findLastIndex forEach includes indexOf"),
+    ...priced(linear, "lastIndexOf map reduce reduceRight reverse shift slice some splice unshift"),
+    join,
+    sort,
+  },
+  String: free("fromCharCode fromCodePoint"),
+  "String.prototype": {
+    ...free("at charAt charCodeAt codePointAt slice substring toString valueOf"),
+    ...priced(linear, "endsWith includes indexOf lastIndexOf split startsWith trim trimEnd trimStart"),
+    ...priced(
+      sized((_, length) => Number(length) * CHAR),
+      "padStart padEnd",
+    ),
+    repeat: sized((self, count) => lengthOf(self) * Number(count) * CHAR),
+  },
+  Number: { ...free("isFinite isInteger isNaN isSafeInteger"), ...priced(linear, "parseFloat parseInt") },
+  "Number.prototype": free("toFixed toString valueOf"),
+  Boolean: {},
+  "Boolean.prototype": free("toString valueOf"),
+  BigInt: {},
+  "BigInt.prototype": free("toString valueOf"),
+  Math: free("abs ceil clz32 floor fround imul max min round sign trunc"),
+  JSON: { parse, stringify },
+  Map: {},
+  "Map.prototype": { ...COLLECTION, ...free("get set") },
+  Set: {},
+  "Set.prototype": { ...COLLECTION, ...free("add") },
+  // Without `stackTraceLimit` an error has no stack. A frozen `name` or `message` could not be set on an error of one's own.
+  Error: {},
+  "Error.prototype": {},
+  "[].values().__proto__.__proto__": {},
+};
+
+/** What calling a global costs. */
+export const CONSTRUCTORS: Readonly<Record<string, Price>> = {
+  Array: sized((_, length) => (typeof length === "number" ? length * ITEM : 0)),
+  Map: linear,
+  Set: linear,
+  Number: linear,
+  BigInt: sized((_, digits) => String(digits).length),
+};

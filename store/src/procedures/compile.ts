@@ -1,0 +1,206 @@
+/** From the text of a module to code that counts its steps. What cannot be the same on every replica is refused here, with its line. */
+import { createHash } from "node:crypto";
+import { createRequire } from "node:module";
+import type * as Acorn from "acorn";
+import { RheaError } from "@rhea/common";
+import { flawOfName, type ProcedureCode } from "@rhea/proto";
+import { PROPERTIES } from "./built-ins.js";
+import { isObject } from "./meter.js";
+import { HOOKS } from "./realm.js";
+import { runProcedure } from "./run.js";
+
+/** A procedure that this store has loaded. */
+export interface Procedure extends ProcedureCode {
+  /** SHA-256 of its module, hexadecimal. */
+  readonly digest: string;
+}
+
+interface Source {
+  readonly file: string;
+  readonly text: string;
+}
+
+type Node = Acorn.AnyNode;
+
+const MAX_PROCEDURES = 64;
+/** Every entry that calls a procedure carries its code. */
+const MAX_CODE_BYTES = 32 << 10;
+/** What the oldest Node that we support can run. */
+const LANGUAGE = { ecmaVersion: 2022, sourceType: "module", locations: true, preserveParens: true } as const;
+/** They would fail at run time; these are the ones that people try. */
+const ABSENT = new Set(
+  `Date Promise RegExp Symbol Intl Reflect Proxy Function WeakRef Uint8Array Buffer TextEncoder TextDecoder globalThis eval require console
+  setTimeout setInterval queueMicrotask structuredClone fetch crypto performance parseInt parseFloat isNaN isFinite`.split(
+    /\s+/,
+  ),
+);
+const GROWING = new Set(["+", "*", "<<", ">>", "+=", "*=", "<<=", ">>="]);
+
+/** Throws INVALID_CONFIG, naming the file and, where there is one, the line. */
+export function compileProcedures(sources: readonly Source[]): Procedure[] {
+  if (sources.length > MAX_PROCEDURES)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `procedures: ${sources.length} modules; at most ${MAX_PROCEDURES} are allowed`,
+    );
+  const files = new Map<string, string>();
+  return sources.map((source) => {
+    const procedure = compile(source);
+    const id = `${procedure.name}@${procedure.version}`;
+    const other = files.get(id);
+    if (other !== undefined) refuse(source.file, `${id} is in ${other} too: remove one, or raise its version`);
+    files.set(id, source.file);
+    return procedure;
+  });
+}
+
+function refuse(file: string, why: string, line?: number): never {
+  const [place, details] = line === undefined ? [file, { file }] : [`${file}:${line}`, { file, line }];
+  throw new RheaError("INVALID_CONFIG", `procedure ${place}: ${why}`, { details });
+}
+
+function compile({ file, text: given }: Source): Procedure {
+  const text = withoutComments(file, given);
+  const program = parse(file, text);
+  const code = `${emit({ file, text }, program)}\nreturn run;`;
+  const { name, version, run } = exportsOf(program);
+  if (name === undefined || version === undefined || run !== "function")
+    refuse(file, 'it must have `export const name = "..."`, `export const version = 1` and `export function run`');
+  const flaw = flawOfName({ name, version });
+  if (flaw !== undefined) refuse(file, flaw);
+  const bytes = Buffer.byteLength(code);
+  if (bytes > MAX_CODE_BYTES)
+    refuse(file, `it has ${bytes} bytes once compiled; at most ${MAX_CODE_BYTES} are allowed`);
+  let trial;
+  try {
+    trial = runProcedure(code, [], undefined);
+  } catch (cause) {
+    refuse(file, `it cannot be compiled: ${String((cause as Partial<Error>).message)}`);
+  }
+  if (trial.kind === "failed") refuse(file, `its top level fails: ${trial.why}`);
+  const digest = createHash("sha256").update(given).digest("hex");
+  return { name: name as string, version: version as number, code, digest };
+}
+
+function parse(file: string, text: string, onComment: Acorn.Comment[] = []): Acorn.Program {
+  // Loaded when it is needed: most stores have no procedures, and start faster.
+  const acorn = createRequire(import.meta.url)("acorn") as typeof Acorn;
+  try {
+    return acorn.parse(text, { ...LANGUAGE, onComment });
+  } catch (cause) {
+    refuse(file, RheaError.from(cause).message, (cause as { loc?: Acorn.Position }).loc?.line);
+  }
+}
+
+/** Keeps every line in its place. */
+function withoutComments(file: string, text: string): string {
+  const comments: Acorn.Comment[] = [];
+  parse(file, text, comments);
+  return comments.reduceRight(
+    (rest, { start, end }) => `${rest.slice(0, start)} ${text.slice(start, end).replace(/.+/g, "")}${rest.slice(end)}`,
+    text,
+  );
+}
+
+/** Exported constants by their literal values; "function" for a function. */
+function exportsOf({ body }: Acorn.Program): Record<string, unknown> {
+  const found: Record<string, unknown> = {};
+  for (const statement of body) {
+    const declaration = statement.type === "ExportNamedDeclaration" ? statement.declaration : undefined;
+    if (declaration?.type === "FunctionDeclaration") found[declaration.id.name] = "function";
+    if (declaration?.type !== "VariableDeclaration") continue;
+    for (const { id, init } of declaration.declarations)
+      if (id.type === "Identifier" && init?.type === "Literal") found[id.name] = init.value;
+  }
+  return found;
+}
+
+function flawOf(node: Node): string | undefined {
+  if (("async" in node && node.async) || ("generator" in node && node.generator) || ("await" in node && node.await))
+    return "async functions and generators are not available: a procedure runs in one go";
+  if ("operator" in node && node.operator.startsWith("**")) return "** is not available: machines round it differently";
+  if ("regex" in node) return "regular expressions are not available: their time has no bound";
+  switch (node.type) {
+    case "Identifier":
+      return ABSENT.has(node.name) || node.name === HOOKS ? `${node.name} is not available` : undefined;
+    case "MemberExpression":
+      return flawOfMember(node);
+    case "ExportNamedDeclaration":
+      return node.declaration ? undefined : "write `export` before the declaration itself";
+    case "ExportDefaultDeclaration":
+      return "a default export is not used: write `export function run`";
+    case "ImportDeclaration":
+    case "ImportExpression":
+    case "ExportAllDeclaration":
+    case "MetaProperty":
+      return "a procedure is one file, and imports nothing";
+    case "AwaitExpression":
+    case "TaggedTemplateExpression":
+      return "await and tagged templates are not available";
+    default:
+      return undefined;
+  }
+}
+
+function flawOfMember({ object, property, computed }: Acorn.MemberExpression): string | undefined {
+  if (computed || object.type !== "Identifier" || property.type !== "Identifier") return undefined;
+  const kept = Object.hasOwn(PROPERTIES, object.name) ? PROPERTIES[object.name] : undefined;
+  // Constants such as Number.MAX_SAFE_INTEGER are all there.
+  if (kept === undefined || Object.hasOwn(kept, property.name) || /^[A-Z]/.test(property.name)) return undefined;
+  return `${object.name}.${property.name} is not available`;
+}
+
+/** In the order of the text, without those that only name a property. */
+function childrenOf(node: Node): Node[] {
+  const isNamed = "computed" in node && !node.computed;
+  return Object.entries(node)
+    .flatMap(([field, value]: [string, unknown]) => (isNamed && (field === "key" || field === "property") ? [] : value))
+    .filter((value): value is Node => isObject(value) && "type" in value)
+    .sort((a, b) => a.start - b.start);
+}
+
+/** The text of a node, with the calls of the hooks in it. */
+function emit(source: Source, node: Node): string {
+  const flaw = flawOf(node);
+  if (flaw !== undefined) refuse(source.file, `${flaw} (see docs/procedures.md)`, node.loc?.start.line);
+  if (node.type === "ExportNamedDeclaration" && node.declaration) return emit(source, node.declaration);
+  let [code, at] = ["", node.start];
+  for (const child of childrenOf(node)) {
+    code += source.text.slice(at, child.start) + inPlace(node, child, emit(source, child));
+    at = child.end;
+  }
+  code += source.text.slice(at, node.end);
+  const mayGrow =
+    node.type === "TemplateLiteral" || ("left" in node && "operator" in node && GROWING.has(node.operator));
+  return mayGrow ? ` ${HOOKS}.made(${code})` : code;
+}
+
+/** What a child's code becomes for its place in the parent. */
+function inPlace(parent: Node, child: Node, code: string): string {
+  const step = `${HOOKS}.step(${child.loc?.start.line ?? 0});`;
+  switch (parent.type) {
+    case "Program":
+    case "BlockStatement":
+    case "StaticBlock":
+      return step + code;
+    case "SwitchCase":
+      return child === parent.test ? code : step + code;
+    case "ForStatement":
+    case "ForInStatement":
+    case "ForOfStatement":
+    case "WhileStatement":
+    case "DoWhileStatement":
+      return child === parent.body ? `{${step}${code}}` : code;
+    case "FunctionDeclaration":
+    case "FunctionExpression":
+    case "ArrowFunctionExpression":
+      if (child !== parent.body) return code;
+      return `{${HOOKS}.enter();try${parent.expression ? `{return ${code}}` : code}finally{${HOOKS}.leave()}}`;
+    case "TryStatement":
+      return child === parent.block ? `{try${code}catch(e){throw ${HOOKS}.caught(e)}}` : code;
+    case "SpreadElement":
+      return `${HOOKS}.spread(${code})`;
+    default:
+      return code;
+  }
+}

@@ -1,0 +1,91 @@
+/** Counts the work of one call. No clock is asked, so every replica stops a call at the same place. All numbers here are replicated state. */
+import { types } from "node:util";
+import { PROCEDURE_LIMITS } from "@rhea/proto";
+
+const { steps: MAX_STEPS, depth: MAX_DEPTH } = PROCEDURE_LIMITS;
+/** Far below where engines and platforms differ. */
+const MAX_CHARS = 2 * PROCEDURE_LIMITS.valueBytes;
+const BIGINT_BITS = 1_024n;
+const BIGINT_BOUND = 1n << BIGINT_BITS;
+
+/** Steps for one character, and for one item, that a built-in function goes through. */
+export const CHAR = 1 / 64;
+export const ITEM = 1 / 4;
+/** Joining strings copies nothing, but their next use may. */
+const JOINED_CHAR = 1 / 16_384;
+
+const STOP = new Error("the procedure went over a limit");
+
+export function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
+
+/** Characters of a string, items of anything else. */
+export function lengthOf(value: unknown): number {
+  if (typeof value === "string" || Array.isArray(value)) return value.length;
+  if (types.isMap(value) || types.isSet(value)) return value.size;
+  return isObject(value) ? Object.keys(value).length : 0;
+}
+
+export class Meter {
+  steps = 0;
+  /** Of the statement that began last. */
+  line = 0;
+  /** Set: the call has failed. Each further step throws, so no `catch` gets anywhere. */
+  overrun: string | undefined;
+  #depth = 0;
+
+  reset(): void {
+    this.steps = this.line = this.#depth = 0;
+    this.overrun = undefined;
+  }
+
+  stop(why: string): never {
+    this.overrun ??= `${why}, near line ${this.line}`;
+    throw STOP;
+  }
+
+  spend(steps: number): void {
+    if (this.overrun !== undefined) throw STOP;
+    // Arguments can make it negative, or no number.
+    if (steps > 0) this.steps = Math.min(this.steps + steps, MAX_STEPS + 1);
+    if (this.steps > MAX_STEPS) this.stop(`it takes more than ${MAX_STEPS} steps`);
+  }
+
+  enter(): void {
+    this.spend(1);
+    if (++this.#depth > MAX_DEPTH) this.stop(`its calls are more than ${MAX_DEPTH} deep`);
+  }
+
+  leave(): void {
+    this.#depth--;
+  }
+
+  /** Pays for going through a value once. */
+  pass(value: unknown): void {
+    this.spend(lengthOf(value) * (typeof value === "string" ? CHAR : ITEM));
+  }
+
+  /** Pays for all that is in a value. Built-in functions recurse, and where their stack ends differs between machines. */
+  passDeep(value: unknown, depth = 0): void {
+    this.spend(1 + (typeof value === "string" ? value.length * CHAR : 0));
+    if (!isObject(value)) return;
+    if (depth >= MAX_DEPTH) this.stop(`a value is more than ${MAX_DEPTH} levels deep`);
+    if (Array.isArray(value)) for (const item of value) this.passDeep(item, depth + 1);
+    else
+      for (const [key, item] of Object.entries(value)) {
+        this.pass(key);
+        this.passDeep(item, depth + 1);
+      }
+  }
+
+  /** Looks at the result of an operator, which can double a size in one step. */
+  made<T>(value: T): T {
+    if (typeof value === "string") {
+      if (value.length > MAX_CHARS) this.stop(`a string has more than ${MAX_CHARS} characters`);
+      this.spend(value.length * JOINED_CHAR);
+    } else if (typeof value === "bigint" && (value >= BIGINT_BOUND || value <= -BIGINT_BOUND))
+      this.stop(`a BigInt has more than ${BIGINT_BITS} bits`);
+    return value;
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * The procedures of this store, and what the others have said of theirs. No replica's state depends on any of it, as code travels in the entries: it keeps a
+ * name and version from meaning one thing under this leader, and another or nothing under the next.
+ */
+import { RheaError, type RpcServer } from "@rhea/common";
+import { PeerRole, VerifyMethods, type Command, type ProcedureDigest, type ProcedureName } from "@rhea/proto";
+import type { StoreEngineOptions } from "../engine/api.js";
+import type { RegionDescriptor } from "../format/descriptor.js";
+import type { Procedure } from "./compile.js";
+
+/** While calls come, a store is asked again after so long. They wait for its answer if the last one is older than {@link FRESH_MS}. */
+const REFRESH_MS = 2_000;
+const FRESH_MS = 3_000;
+const ANSWER_MS = 1_000;
+const RETRY_MS = 5;
+
+/** How asking a store ended last. */
+interface Word {
+  readonly atMs: number;
+  readonly isSilent: boolean;
+  /** Its last answer, however old; undefined: it has never given one. */
+  readonly procedures: readonly ProcedureDigest[] | undefined;
+}
+
+type Options = Pick<StoreEngineOptions, "env" | "clusterId" | "storeId" | "procedures" | "resolveStore">;
+
+function find<P extends ProcedureName>(all: readonly P[] | undefined, { name, version }: ProcedureName): P | undefined {
+  return all?.find((one) => one.name === name && one.version === version);
+}
+
+export class Procedures {
+  readonly #options: Options;
+  readonly #own: readonly Procedure[];
+  readonly #words = new Map<number, Word>();
+  readonly #asking = new Set<number>();
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#own = options.procedures ?? [];
+    for (const { name, version, digest } of this.#own)
+      options.env.logger.log("info", "loaded a procedure", { procedure: `${name}@${version}`, digest });
+  }
+
+  addService(server: RpcServer): void {
+    const { clusterId, storeId } = this.#options;
+    server.unary(VerifyMethods.Procedures, async (asked) => {
+      if (asked.clusterId === clusterId && asked.storeId === storeId) return { procedures: this.#own };
+      throw new RheaError("CLUSTER_MISMATCH", `this is store ${storeId} of cluster ${clusterId}`);
+    });
+  }
+
+  /** The code that an entry of these commands has to carry. */
+  calledBy(pending: readonly { readonly command: Command }[]): readonly Procedure[] {
+    if (this.#own.length === 0) return this.#own;
+    const called: Procedure[] = [];
+    for (const { command } of pending) {
+      const one = command.procedure && find(this.#own, command.procedure);
+      if (one && !called.includes(one)) called.push(one);
+    }
+    return called;
+  }
+
+  /**
+   * Why a call may not enter the region's log: PROCEDURE_NOT_FOUND, or SERVER_BUSY while stores are asked. A store that is down counts as what it said last.
+   * If it has never said anything it holds nothing up, provided that most voters have the same code.
+   */
+  refusal(called: ProcedureName, { regionId, peers }: RegionDescriptor): RheaError | undefined {
+    const lack = (storeId: number, what: string, advice: string): RheaError => {
+      const message = `region ${regionId}: store ${storeId} has ${what} procedure ${called.name}@${called.version}: ${advice}`;
+      return new RheaError("PROCEDURE_NOT_FOUND", message, { details: { regionId } });
+    };
+    const load = "check name and version, and load it on every store";
+    const own = find(this.#own, called);
+    if (own === undefined) return lack(this.#options.storeId, "no", load);
+    let [lead, isWaiting] = [0, false];
+    for (const { storeId, role } of peers) {
+      const state = storeId === this.#options.storeId ? "same" : this.#stateOf(storeId, own);
+      if (state === "absent") return lack(storeId, "no", load);
+      if (state === "differs")
+        return lack(storeId, `other code than store ${this.#options.storeId} for`, "give changed code a new version");
+      isWaiting ||= state === "asked";
+      if (role !== PeerRole.LEARNER) lead += state === "same" ? 1 : -1;
+    }
+    if (!isWaiting && lead > 0) return undefined;
+    const why = `region ${regionId}: its stores have not said yet whether they have procedure ${called.name}@${called.version}; retry`;
+    return new RheaError("SERVER_BUSY", why, { details: { regionId, retryAfterMs: RETRY_MS } });
+  }
+
+  #stateOf(storeId: number, own: Procedure): "same" | "absent" | "differs" | "asked" | "unknown" {
+    const word = this.#words.get(storeId);
+    const ageMs = this.#options.env.clock.monotonicMs() - (word?.atMs ?? -Infinity);
+    if (ageMs > REFRESH_MS && !this.#asking.has(storeId)) void this.#ask(storeId);
+    if (word === undefined) return "asked";
+    if (word.procedures === undefined) return "unknown";
+    const digest = find(word.procedures, own)?.digest;
+    // Waiting for a silent store again would hold up every rare call.
+    if (digest === own.digest) return ageMs <= FRESH_MS || word.isSilent ? "same" : "asked";
+    if (ageMs > FRESH_MS) return "asked";
+    return digest === undefined ? "absent" : "differs";
+  }
+
+  async #ask(storeId: number): Promise<void> {
+    this.#asking.add(storeId);
+    const answer = await this.#answerOf(storeId).catch(() => undefined); // any failure is silence
+    this.#asking.delete(storeId);
+    const procedures = answer ?? this.#words.get(storeId)?.procedures;
+    this.#words.set(storeId, {
+      atMs: this.#options.env.clock.monotonicMs(),
+      isSilent: answer === undefined,
+      procedures,
+    });
+  }
+
+  async #answerOf(storeId: number): Promise<readonly ProcedureDigest[] | undefined> {
+    const { env, clusterId } = this.#options;
+    const address = this.#options.resolveStore(storeId);
+    if (address === undefined) return undefined;
+    const channel = env.net.connect(address);
+    try {
+      const request = { clusterId, storeId };
+      return (await channel.unary(VerifyMethods.Procedures, request, { timeoutMs: ANSWER_MS })).procedures;
+    } finally {
+      channel.close();
+    }
+  }
+}

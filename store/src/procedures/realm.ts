@@ -1,0 +1,150 @@
+/** The JavaScript world that procedures run in: a context of their own, with few built-ins, all frozen, so that one call leaves nothing for the next. */
+import { createContext, runInContext } from "node:vm";
+import { CONSTRUCTORS, PROPERTIES, type Price } from "./built-ins.js";
+import { Meter, isObject, lengthOf } from "./meter.js";
+
+/** The name under which compiled code finds its {@link Hooks}. */
+export const HOOKS = "$r";
+
+/** What compiled code calls. Logs hold such code, so these keep their names and meanings. */
+interface Hooks {
+  /** Before a statement. */
+  readonly step: (line: number) => void;
+  /** Around a function's body. */
+  readonly enter: () => void;
+  readonly leave: () => void;
+  /** Around an operator that can make a large value. */
+  readonly made: (value: unknown) => unknown;
+  /** Around what follows `...`. */
+  readonly spread: (value: unknown) => unknown;
+  /** Between a throw and its `catch`. */
+  readonly caught: (thrown: unknown) => unknown;
+}
+
+/** Evaluates a module anew, and gives its function `run`. */
+export type Module = () => (keys: unknown, args: string) => unknown;
+
+type Callable = (...args: unknown[]) => unknown;
+type ErrorClass = new (message: string) => Error;
+
+/** The engine throws these, in words that change with its version. Procedures get classes of the same names. */
+const ENGINE_ERRORS = ["TypeError", "RangeError", "SyntaxError", "ReferenceError"];
+/** All that a procedure finds without declaring it. */
+const GLOBALS = [...Object.keys(PROPERTIES).filter((path) => /^\w+$/.test(path)), ...ENGINE_ERRORS];
+/** Objects that no name leads to. */
+const ITERATORS = "[[], '', new Map(), new Set()].map((one) => one[Symbol.iterator]().__proto__)";
+/** So many that a spread list of arguments fits on any stack. */
+const SPREAD_STEPS = 4;
+const KEPT_MODULES = 128;
+
+export class Realm {
+  readonly meter = new Meter();
+  readonly #context = createContext(Object.create(null) as object, { codeGeneration: { strings: false, wasm: false } });
+  readonly #functionPrototype = this.#evaluate("Function.prototype") as object;
+  readonly #objectPrototype = this.#evaluate("Object.prototype") as object;
+  readonly #globals = this.#evaluate(`({ ${GLOBALS.join()} })`) as Record<string, unknown>;
+  /** By the prototype of the engine's errors. */
+  readonly #errorNames = new Map<unknown, string>();
+  readonly #modules = new Map<string, Module>();
+  /** Copies a list into this world. */
+  readonly listOf = this.#evaluate("(items) => [...items]") as (items: readonly unknown[]) => unknown;
+
+  constructor() {
+    const globals = this.#globals;
+    for (const name of ENGINE_ERRORS) {
+      this.#errorNames.set((globals[name] as ErrorClass).prototype, name);
+      globals[name] = this.#evaluate(`(class ${name} extends Error {})`);
+    }
+    const iterators = this.#evaluate(ITERATORS);
+    const owners = Object.entries(PROPERTIES).map(([path, kept]) => [this.#evaluate(path) as object, kept] as const);
+    for (const [owner, kept] of owners) this.#trim(owner, kept);
+    for (const [name, price] of Object.entries(CONSTRUCTORS)) {
+      globals[name] = new Proxy(globals[name] as Callable, {
+        apply: (target, _, args: unknown[]) => price(this.meter, () => target(...args), undefined, args),
+        construct: (target, args: unknown[], made) =>
+          price(this.meter, () => Reflect.construct(target, args, made), undefined, args) as object,
+      });
+    }
+    freezeAll([globals, iterators, ...owners.map(([owner]) => owner)]);
+    const global = this.#evaluate("this") as object;
+    for (const name of Reflect.ownKeys(global)) Reflect.deleteProperty(global, name);
+    Object.freeze(this.#context);
+  }
+
+  /** Makes a frozen object of this world, with methods that are ours. */
+  prototypeWith(methods: Record<string, Callable>): object {
+    for (const method of Object.values(methods)) Object.setPrototypeOf(method, this.#functionPrototype);
+    freezeAll([Object.setPrototypeOf(methods, this.#objectPrototype)]);
+    return methods;
+  }
+
+  /** An error that a procedure can catch. */
+  error(message: string, name = "Error"): Error {
+    return new (this.#globals[name] as ErrorClass)(message);
+  }
+
+  /** Replaces an error of the engine by one that is the same on every replica. */
+  tame(thrown: unknown): unknown {
+    if (!isObject(thrown)) return thrown;
+    const name = thrown instanceof Error ? thrown.name : this.#errorNames.get(Object.getPrototypeOf(thrown));
+    if (name === undefined) return thrown;
+    return this.error(`${name} near line ${this.meter.line}`, name);
+  }
+
+  /** Throws SyntaxError for what is not compiled code. */
+  load(code: string): Module {
+    let module = this.#modules.get(code);
+    if (module !== undefined) return module;
+    const source = `"use strict"; (globals, ${HOOKS}) => { const { ${GLOBALS.join()} } = globals; return function () { ${code} }; }`;
+    const make = (this.#evaluate(source) as (globals: unknown, hooks: Hooks) => Module)(this.#globals, this.#hooks);
+    module = () => make();
+    if (this.#modules.size >= KEPT_MODULES) this.#modules.clear();
+    this.#modules.set(code, module);
+    return module;
+  }
+
+  readonly #hooks: Hooks = {
+    step: (line) => {
+      this.meter.line = line;
+      this.meter.spend(1);
+    },
+    enter: () => this.meter.enter(),
+    leave: () => this.meter.leave(),
+    made: (value) => this.meter.made(value),
+    spread: (value) => {
+      this.meter.spend(lengthOf(value) * SPREAD_STEPS);
+      return value;
+    },
+    caught: (thrown) => this.tame(thrown),
+  };
+
+  #evaluate(source: string): unknown {
+    return runInContext(source, this.#context);
+  }
+
+  #trim(owner: object, kept: Readonly<Record<string, Price | undefined>>): void {
+    const { meter } = this;
+    for (const name of Object.getOwnPropertyNames(owner)) {
+      const price = Object.hasOwn(kept, name) ? kept[name] : void Reflect.deleteProperty(owner, name);
+      if (price === undefined) continue;
+      const native = Reflect.get(owner, name) as Callable;
+      const paid = function (this: unknown, ...args: unknown[]): unknown {
+        return price(meter, () => Reflect.apply(native, this, args), this, args);
+      };
+      Reflect.set(owner, name, Object.setPrototypeOf(paid, this.#functionPrototype));
+      paid.prototype = undefined;
+    }
+  }
+}
+
+/** Freezes all that can be reached from the roots. */
+function freezeAll(roots: readonly unknown[]): void {
+  const all = new Set(roots);
+  for (const one of all) {
+    if (!isObject(one) && typeof one !== "function") continue;
+    Object.freeze(one);
+    all.add(Object.getPrototypeOf(one));
+    for (const key of Reflect.ownKeys(one))
+      for (const part of Object.values(Object.getOwnPropertyDescriptor(one, key) ?? {})) all.add(part);
+  }
+}

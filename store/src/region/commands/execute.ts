@@ -1,0 +1,66 @@
+/** Running a procedure on the keys that its call names (docs/design/0018-procedures.md). */
+import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
+import { PROCEDURE_LIMITS, flawOfCall, type Command } from "@rhea/proto";
+import { DATA } from "../../format/keys.js";
+import { runProcedure, type Row } from "../../procedures/run.js";
+import { checkEntries } from "./checks.js";
+import type { Decision, Moment, View } from "./decision.js";
+
+/** A step takes about as long as copying so many bytes. */
+const STEP_BYTES = 16;
+
+const views = ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(DATA, key));
+
+function check(command: Command): void {
+  const { procedure, entries, value } = command;
+  const flaw =
+    procedure === null ? "no procedure is named" : flawOfCall(procedure, entries.length, value ?? EMPTY_BYTES);
+  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${flaw}`);
+  checkEntries(command, "execute");
+}
+
+/** Sessions keep results, so the wording is replicated state: changing it takes a feature level. */
+function failed({ procedure }: Command, why: string, copiedBytes: number): Decision {
+  const message = `procedure ${procedure?.name ?? ""}@${procedure?.version ?? 0}: ${why}`;
+  return { result: { error: { code: "PROCEDURE_FAILED", message } }, changes: [], copiedBytes };
+}
+
+function decide(view: View, command: Command, { stamp, procedures }: Moment): Decision {
+  const { procedure } = command;
+  const code = procedures?.find(({ name, version }) => name === procedure?.name && version === procedure.version)?.code;
+  // No sound leader writes such an entry.
+  if (code === undefined) return failed(command, "its entry has no code for it", 0);
+  const keys = views(command);
+  // All is read before it runs: a damaged value must stop this replica, and never reach a `catch` of the procedure.
+  const values = new Map<string, Buffer | undefined>();
+  let readBytes = 0;
+  for (const key of new Set(keys.toSorted())) {
+    const value = view(key);
+    values.set(key, value);
+    if ((readBytes += value?.length ?? 0) > PROCEDURE_LIMITS.valueBytes)
+      return failed(command, `the values of its keys have more than ${PROCEDURE_LIMITS.valueBytes} bytes`, readBytes);
+  }
+  const rows = keys.map((key): Row => ({ key: key.slice(DATA.length), value: values.get(key) }));
+  const outcome = runProcedure(code, rows, command.value ?? EMPTY_BYTES);
+  const workBytes = readBytes + Math.ceil(outcome.steps * STEP_BYTES);
+  if (outcome.kind === "failed") return failed(command, outcome.why, workBytes);
+  const changes = outcome.writes.map(({ key, value, ttlMs }) => ({
+    key: DATA + key,
+    value,
+    expiresAt: ttlMs === undefined ? undefined : stamp + ttlMs,
+  }));
+  const copiedBytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), workBytes);
+  return { result: { applied: true, value: outcome.result ?? null }, changes, copiedBytes };
+}
+
+/** The row of the table of commands. */
+export const EXECUTE_RULE = {
+  level: 5,
+  from: "client",
+  keys: "entries",
+  grows: true,
+  viewedBytes: PROCEDURE_LIMITS.valueBytes,
+  check,
+  views,
+  decide,
+} as const;

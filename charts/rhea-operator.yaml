@@ -457,6 +457,30 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              procedures:
+                description: ProceduresSpec names the modules of the procedures that
+                  clients can execute. Stores load them when they start, and a change
+                  here restarts the stores one at a time.
+                properties:
+                  configMap:
+                    description: Name of a ConfigMap in the cluster's namespace. Each
+                      of its keys that ends in .mjs or .js is a module. Do not edit
+                      it; create one with a new name. Stores cannot start without
+                      it.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                  paths:
+                    description: Modules, or folders of them, in the stores' own file
+                      system. On Kubernetes, they must be in the image.
+                    items:
+                      maxLength: 1024
+                      pattern: ^[^,$]+$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               regions:
                 description: RegionsSpec configures how the key space is split and
                   replicated.
@@ -1722,4 +1746,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: a05b9b31c1f097d88cb9eb0c5cc9ad7608096f43de1c53b6f81e82e20dbb3c1e
+# checksum: b2ba5c4bd6734657be4b24c8e04dbb3104d63ea2c8c5036241a85d768cb7c88d

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "@rhea/client/env-node";
 import type { RheaClient } from "@rhea/client";
+import type { RheaCluster } from "@rhea/operator";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 
 const READY_MS = 90_000;
@@ -21,8 +22,12 @@ export interface SuiteCluster {
 }
 
 /** Call it in a suite; its hooks make and remove the folder, and stop what still runs. */
-export function suiteCluster(name: string, storeCount = 3): SuiteCluster {
-  const spec = { pd: { replicas: 1 }, stores: { replicas: storeCount } } as const;
+export function suiteCluster(
+  name: string,
+  storeCount = 3,
+  more: Pick<RheaCluster["spec"], "procedures"> = {},
+): SuiteCluster {
+  const spec = { pd: { replicas: 1 }, stores: { replicas: storeCount }, ...more } as const;
   const definition = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name }, spec } as const;
   let folder = "";
   let running: LocalCluster | undefined;

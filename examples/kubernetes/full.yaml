@@ -87,6 +87,9 @@ spec:
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }
+  procedures:
+    configMap: procedures-1
+    paths: [/opt/procedures] # in an image of your own
   networkPolicy:
     enabled: true
     clientNamespaceSelector:

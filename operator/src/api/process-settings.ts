@@ -2,7 +2,7 @@
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
 import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
-import type { RaftSpec } from "./gen/rhea-cluster.js";
+import type { ProceduresSpec, RaftSpec } from "./gen/rhea-cluster.js";
 import type { DesiredCluster } from "./resolve.js";
 
 /** Values by their dotted keys in a program's configuration. What is undefined or an empty list is left out. */
@@ -27,15 +27,17 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
 }
 
 export function storeSettings(desired: DesiredCluster): ProcessSettings {
-  return { engine: desired.engine, logLevel: desired.logLevel, ...restartSettings(desired.raft) };
+  const { engine, logLevel, raft, procedures } = desired;
+  return { engine, logLevel, ...restartSettings(raft, procedures) };
 }
 
 /** The settings of a store whose change takes a restart. */
-export function restartSettings(raft: RaftSpec) {
+export function restartSettings(raft: RaftSpec, procedures: ProceduresSpec) {
   return {
     "raft.tickMs": raft.tickMs,
     "raft.electionTicks": raft.electionTicks,
     "raft.heartbeatTicks": raft.heartbeatTicks,
+    procedures: procedures.paths,
   };
 }
 

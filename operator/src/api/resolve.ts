@@ -2,6 +2,7 @@ import type {
   AutoscaleSpec,
   PauseSpec,
   PdSpec,
+  ProceduresSpec,
   ResourceLimits,
   RheaCluster,
   StorageSpec,
@@ -85,6 +86,7 @@ export interface DesiredCluster {
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
   readonly users: readonly UserSpec[];
+  readonly procedures: ProceduresSpec;
   readonly networkPolicy: {
     readonly isEnabled: boolean;
     readonly clientNamespaceLabels?: Readonly<Record<string, string>>;
@@ -153,6 +155,7 @@ export function resolveCluster(
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
     users: cluster.spec.users ?? [],
+    procedures: cluster.spec.procedures ?? {},
     networkPolicy: {
       isEnabled: networkPolicy.enabled ?? true,
       ...(clientNamespaceLabels === undefined ? {} : { clientNamespaceLabels }),

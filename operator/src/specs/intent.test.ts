@@ -19,6 +19,13 @@ describe("what the user asked for", () => {
     assert.equal(describeDifference(before, "rhea:1", after), undefined);
   });
 
+  it("holds where procedures come from", () => {
+    const differenceTo = (procedures: object) => describeDifference(intent({}), "rhea:1", intent({ procedures }));
+    assert.equal(differenceTo({ configMap: "bank-1" }), "procedures.configMap default -> bank-1");
+    assert.equal(differenceTo({ paths: ["/a", "/b"] }), "procedures default -> /a,/b");
+    assert.equal(differenceTo({ paths: [] }), undefined);
+  });
+
   const cases: readonly {
     readonly name: string;
     readonly made: Readonly<Record<string, string>> | undefined;

@@ -16,13 +16,15 @@ export type Intent = Readonly<Record<string, string>>;
 export function intentOf({ spec, metadata }: RheaCluster, component: Component, image: string | undefined): Intent {
   const demand: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
     (component === "pd" ? spec.pd : spec.stores) ?? {};
+  const { config = {}, procedures = {} } = spec;
+  const ofStores = { ...restartSettings(config.raft ?? {}, procedures), "procedures.configMap": procedures.configMap };
   return {
     ...(image === undefined ? {} : { image }),
     resources: textOf(demand.resources),
     nodeSelector: textOf(demand.nodeSelector),
     tolerations: textOf(demand.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
-    ...(component === "pd" ? {} : asTexts(restartSettings(spec.config?.raft ?? {}))),
+    ...(component === "pd" ? {} : asTexts(ofStores)),
   };
 }
 

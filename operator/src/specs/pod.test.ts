@@ -69,6 +69,8 @@ const STORE_POD = {
         "raft.tickMs": "50",
         "raft.electionTicks": "",
         "raft.heartbeatTicks": "",
+        procedures: "",
+        "procedures.configMap": "",
         image: "rhea:1",
       }),
     },
@@ -223,5 +225,22 @@ describe("pods of both kinds", () => {
           enabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }],
         );
     }
+  });
+});
+
+describe("procedures", () => {
+  const input = inputOf(rheaCluster({ procedures: { configMap: "bank-1", paths: ["/opt/a.mjs"] } }));
+
+  it("of a ConfigMap are mounted where the store is told to look", () => {
+    const { containers: [store] = [], volumes } = buildStorePod({ ...input, name: "demo-store-0" }).spec ?? {};
+    const volume = volumes?.find(({ configMap }) => configMap?.name === "bank-1");
+    const mount = store?.volumeMounts?.find(({ name }) => name === volume?.name);
+    assert.ok(store?.args?.includes(`--procedures=/opt/a.mjs,${mount?.mountPath ?? ""}`));
+  });
+
+  it("are nothing to PD, nor to a store that has none", () => {
+    const pd = { name: "demo-pd-0", hasServed: false, others: [], isFirst: true, isInitialised: false };
+    for (const pod of [buildPdPod({ ...input, ...pd }), buildStorePod({ ...inputOf(rheaCluster()), name: "s" })])
+      assert.doesNotMatch(JSON.stringify(pod.spec), /procedures/);
   });
 });

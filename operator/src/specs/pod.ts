@@ -41,6 +41,9 @@ const TLS_FILES = {
 /** The log's directory. Like the data's it lies below the volume's root: a new file system is not an empty directory. */
 export const LOG_DIRECTORY = `${PATHS.log}/log`;
 
+/** Where a store finds the ConfigMap of procedures. */
+export const PROCEDURES_DIRECTORY = "/etc/rhea/procedures";
+
 /** What the pod of a store or of a PD member is made from. */
 export interface PodInput {
   readonly cluster: ClusterIdentity;
@@ -56,6 +59,8 @@ interface PodRecipe extends PodInput {
   /** Those that only this component has. */
   readonly settings: ProcessSettings;
   readonly hasLogVolume: boolean;
+  /** Of a store: the name of a ConfigMap. */
+  readonly procedures?: string | undefined;
   /** Of a PD member: the one setting that is no flag. */
   readonly initialState?: "new" | "existing" | "lost";
 }
@@ -118,7 +123,7 @@ function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): re
 }
 
 function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
-  const { desired, component, image, hasLogVolume, initialState } = recipe;
+  const { desired, component, image, hasLogVolume, procedures, initialState } = recipe;
   const hasLimits = Object.keys(resources.limits).length > 0;
   return {
     name: component,
@@ -156,6 +161,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       { name: "data", mountPath: PATHS.data },
       ...(hasLogVolume ? [{ name: "log", mountPath: PATHS.log }] : []),
       ...(desired.tls.isEnabled ? [{ name: "tls", mountPath: PATHS.tls, readOnly: true }] : []),
+      ...(procedures === undefined ? [] : [{ name: "procedures", mountPath: PROCEDURES_DIRECTORY, readOnly: true }]),
       { name: "tmp", mountPath: "/tmp" },
     ],
   };
@@ -165,7 +171,7 @@ function fromField(name: string, fieldPath: string): NonNullable<Container["env"
   return { name, valueFrom: { fieldRef: { apiVersion: "v1", fieldPath } } };
 }
 
-function volumesOf({ desired, name, hasLogVolume }: PodRecipe): NonNullable<PodSpec["volumes"]> {
+function volumesOf({ desired, name, hasLogVolume, procedures }: PodRecipe): NonNullable<PodSpec["volumes"]> {
   const claim = (volume: "data" | "log") => ({
     name: volume,
     persistentVolumeClaim: { claimName: claimName(name, volume) },
@@ -176,6 +182,7 @@ function volumesOf({ desired, name, hasLogVolume }: PodRecipe): NonNullable<PodS
     ...(desired.tls.isEnabled
       ? [{ name: "tls", secret: { secretName: tlsSecretName(name), defaultMode: 0o440 } }]
       : []),
+    ...(procedures === undefined ? [] : [{ name: "procedures", configMap: { name: procedures } }]),
     { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
   ];
 }

@@ -1,17 +1,19 @@
 import { storeSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import { serviceAddress } from "./identity.js";
-import { LOG_DIRECTORY, buildPod, type PodInput } from "./pod.js";
+import { LOG_DIRECTORY, PROCEDURES_DIRECTORY, buildPod, type PodInput } from "./pod.js";
 
 /** Builds the pod of a store. `hasLogVolume` defaults to what the spec says. */
 export function buildStorePod(input: PodInput & { readonly hasLogVolume?: boolean }): Pod {
   const { cluster, desired, hasLogVolume = desired.logStorage !== undefined } = input;
+  const { configMap, paths = [] } = desired.procedures;
   const settings = {
     clusterName: cluster.name,
     pd: serviceAddress(cluster, "pd"),
     logDir: hasLogVolume ? LOG_DIRECTORY : undefined,
     labels: "host=$(NODE_NAME)",
     ...storeSettings(desired),
+    procedures: configMap === undefined ? paths : [...paths, PROCEDURES_DIRECTORY],
   };
-  return buildPod({ ...input, component: "store", hasLogVolume, settings });
+  return buildPod({ ...input, component: "store", hasLogVolume, procedures: configMap, settings });
 }

@@ -647,6 +647,24 @@ spec:
                               description: Either read or write. Write access includes read access.
                               type: string
                               enum: [read, write]
+                procedures:
+                  description: ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time.
+                  type: object
+                  properties:
+                    configMap:
+                      description: Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs or .js is a module. Do not edit it; create one with a new name. Stores cannot start without it.
+                      type: string
+                      maxLength: 253
+                      pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    paths:
+                      description: Modules, or folders of them, in the stores' own file system. On Kubernetes, they must be in the image.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 64
+                      items:
+                        type: string
+                        maxLength: 1024
+                        pattern: "^[^,$]+$"
                 networkPolicy:
                   description: NetworkPolicySpec controls network access to the pods.
                   type: object

@@ -229,6 +229,14 @@ export interface UserSpec {
   readonly grants: readonly GrantSpec[];
 }
 
+/** ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time. */
+export interface ProceduresSpec {
+  /** Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs or .js is a module. Do not edit it; create one with a new name. Stores cannot start without it. */
+  readonly configMap?: string;
+  /** Modules, or folders of them, in the stores' own file system. On Kubernetes, they must be in the image. */
+  readonly paths?: readonly string[];
+}
+
 /** NamespaceSelector selects the namespaces that clients may connect from. Defaults to all namespaces. Clients still need a certificate. */
 export interface NamespaceSelector {
   /** Labels a namespace must have. If unset, all namespaces match. */
@@ -275,6 +283,8 @@ export interface RheaClusterSpec {
   readonly tls?: TlsSpec;
   /** Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart. */
   readonly users?: readonly UserSpec[];
+  /** ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time. */
+  readonly procedures?: ProceduresSpec;
   /** NetworkPolicySpec controls network access to the pods. */
   readonly networkPolicy?: NetworkPolicySpec;
 }
@@ -1535,6 +1545,29 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     }
                   }
                 }
+              }
+            }
+          }
+        },
+        "procedures": {
+          "description": "ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time.",
+          "type": "object",
+          "properties": {
+            "configMap": {
+              "description": "Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs or .js is a module. Do not edit it; create one with a new name. Stores cannot start without it.",
+              "type": "string",
+              "maxLength": 253,
+              "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+            },
+            "paths": {
+              "description": "Modules, or folders of them, in the stores' own file system. On Kubernetes, they must be in the image.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 64,
+              "items": {
+                "type": "string",
+                "maxLength": 1024,
+                "pattern": "^[^,$]+$"
               }
             }
           }

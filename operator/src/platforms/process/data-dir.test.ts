@@ -198,6 +198,7 @@ describe("settings of a process", () => {
   const desired = {
     logLevel: "info",
     raft: { tickMs: 100, electionTicks: 8, heartbeatTicks: 2 },
+    procedures: {},
   } as Parameters<typeof startedWith>[1];
 
   it("differ where a user changed them or PD has moved", () => {

@@ -146,7 +146,7 @@ describe("a watch", () => {
   });
 
   it("is cut with the oldest position when it falls behind the changelog, which spares a quiet region", async () => {
-    const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { changelogBytes: 1 << 20 });
+    const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { limits: { changelogBytes: 1 << 20 } });
     const [slow, quiet] = [await watch({ prefix: "" }), await watch({ prefix: "x" })];
     quiet.close();
     await run(client.put("x", "1"));
@@ -163,7 +163,7 @@ describe("a watch", () => {
   });
 
   it("can resume for as long as changes are kept, and is told when they are not", async () => {
-    const { client, run, watch, take, time } = await start([], {}, 3, { changelogMs: 60_000 });
+    const { client, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 60_000 } });
     const [first, other] = [await watch({ key: "a" }), await watch({ key: "b" })];
     first.close();
     await run(client.put("a", "1"));
@@ -177,7 +177,7 @@ describe("a watch", () => {
   });
 
   it("is told of the gap when nobody has watched, and when previous values were not kept", async () => {
-    const { client, run, watch, time } = await start([], {}, 3, { changelogMs: 10_000 });
+    const { client, run, watch, time } = await start([], {}, 3, { limits: { changelogMs: 10_000 } });
     const first = await watch({ key: "a" });
     first.close();
     await run(client.put("a", "1"));

@@ -7,6 +7,7 @@ import {
   openMemoryKv,
   openStoreEngine,
   type InitialRegion,
+  type Procedure,
   type RegionHandle,
   type StoreEngine,
   type StoreEngineOptions,
@@ -24,6 +25,8 @@ export class Stores {
   makeDisk = (): Disk => new TestDisk();
   /** Of each store that starts. */
   limits: StoreEngineOptions["limits"] = {};
+  /** Gives each store that starts its procedures. */
+  proceduresOf = (_storeId: number): readonly Procedure[] => [];
   readonly #time: VirtualTime;
   readonly #net: TestNet;
   readonly #engines: StoreEngine[] = [];
@@ -167,6 +170,7 @@ export class Stores {
       logDirectory: "log",
       snapshotDirectory: "snapshots",
       initialRegions,
+      procedures: this.proceduresOf(storeId),
       limits: { scanRows: 100, ...this.limits },
       resolveStore: engineAddressOf,
       clientAddress: addressOf,

@@ -45,12 +45,12 @@ export async function makeWorld(
   borders: readonly string[] = [],
   options: Partial<ConnectOptions> = {},
   count = 3,
-  limits: Stores["limits"] = {},
+  setting: Partial<Pick<Stores, "limits" | "proceduresOf">> = {},
 ) {
   const time = new VirtualTime();
   const network = new TestNet(time, 0);
   const stores = new Stores(time, network, count);
-  stores.limits = limits;
+  Object.assign(stores, setting);
   const front = new Front(time, network, stores);
   await front.start(PD, ...stores.ids);
   await stores.start(borders);

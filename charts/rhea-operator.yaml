@@ -122,9 +122,29 @@ spec:
               stores is required.
             properties:
               config:
-                description: ConfigSpec tunes the processes. Changes to raft trigger
-                  a rolling restart; changes to logLevel and schedule apply immediately.
+                description: ConfigSpec tunes the processes. Changes to raft and changelog
+                  trigger a rolling restart; changes to logLevel and schedule apply
+                  immediately.
                 properties:
+                  changelog:
+                    description: ChangelogSpec bounds the changes that stores keep
+                      for watches. Only regions that are watched have any.
+                    properties:
+                      keepSeconds:
+                        description: Seconds for which changes are kept, and so for
+                          which a watch can resume. Defaults to 3600.
+                        format: int32
+                        maximum: 2592000
+                        minimum: 1
+                        type: integer
+                      maxBytes:
+                        description: Bytes of changes on one store. The busiest regions
+                          lose theirs first. Defaults to 268435456 (256 MiB).
+                        format: int64
+                        maximum: 1099511627776
+                        minimum: 1048576
+                        type: integer
+                    type: object
                   logLevel:
                     description: Log level of all processes. Defaults to info.
                     enum:
@@ -1746,4 +1766,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: b2ba5c4bd6734657be4b24c8e04dbb3104d63ea2c8c5036241a85d768cb7c88d
+# checksum: 01ed08954d30675c08f6018b76a68bf8691f898a30139a65d29cf86ffdcdb65e

@@ -445,7 +445,7 @@ spec:
                       minimum: 0
                       maximum: 99
                 config:
-                  description: ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately.
+                  description: ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately.
                   type: object
                   properties:
                     logLevel:
@@ -478,6 +478,22 @@ spec:
                           format: int32
                           minimum: 1
                           maximum: 100
+                    changelog:
+                      description: ChangelogSpec bounds the changes that stores keep for watches. Only regions that are watched have any.
+                      type: object
+                      properties:
+                        keepSeconds:
+                          description: Seconds for which changes are kept, and so for which a watch can resume. Defaults to 3600.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 2592000
+                        maxBytes:
+                          description: Bytes of changes on one store. The busiest regions lose theirs first. Defaults to 268435456 (256 MiB).
+                          type: integer
+                          format: int64
+                          minimum: 1048576
+                          maximum: 1099511627776
                     schedule:
                       description: ScheduleSpec limits how much work PD schedules at once.
                       type: object

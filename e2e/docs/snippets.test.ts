@@ -36,7 +36,7 @@ function claimOf({ code }: Block): RegExp {
 describe("the snippets of", function () {
   this.timeout(400_000);
   afterEach(killAll);
-  const cluster = suiteCluster("docs");
+  const cluster = suiteCluster("docs", 3, { procedures: { paths: [inClone("examples/procedures")] } });
 
   for (const page of PAGES) {
     it(`${page} compile, run, and print what they say`, async () => {

@@ -70,6 +70,9 @@ spec:
       tickMs: 75
       electionTicks: 8
       heartbeatTicks: 2
+    changelog:
+      keepSeconds: 3600
+      maxBytes: 268435456
     schedule:
       operationLimit: 8
   mode: Paused # defaults to Reconcile

@@ -2,8 +2,8 @@
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
 import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
-import type { ProceduresSpec, RaftSpec } from "./gen/rhea-cluster.js";
-import type { DesiredCluster } from "./resolve.js";
+import type { ChangelogSpec, ProceduresSpec, RaftSpec } from "./gen/rhea-cluster.js";
+import { DEFAULT_CHANGELOG, type DesiredCluster } from "./resolve.js";
 
 /** Values by their dotted keys in a program's configuration. What is undefined or an empty list is left out. */
 export type ProcessSettings = Readonly<Record<string, string | number | readonly (string | number)[] | undefined>>;
@@ -27,16 +27,24 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
 }
 
 export function storeSettings(desired: DesiredCluster): ProcessSettings {
-  const { engine, logLevel, raft, procedures } = desired;
-  return { engine, logLevel, ...restartSettings(raft, procedures) };
+  return { engine: desired.engine, logLevel: desired.logLevel, ...restartSettings(desired) };
 }
 
-/** The settings of a store whose change takes a restart. */
-export function restartSettings(raft: RaftSpec, procedures: ProceduresSpec) {
+interface RestartSpecs {
+  readonly raft?: RaftSpec;
+  readonly changelog?: ChangelogSpec;
+  readonly procedures?: ProceduresSpec;
+}
+
+/** The settings of a store whose change takes a restart. Those that an older image does not know are left out unless they are needed. */
+export function restartSettings({ raft = {}, changelog, procedures = {} }: RestartSpecs) {
+  const { keepSeconds, maxBytes } = { ...DEFAULT_CHANGELOG, ...changelog };
   return {
     "raft.tickMs": raft.tickMs,
     "raft.electionTicks": raft.electionTicks,
     "raft.heartbeatTicks": raft.heartbeatTicks,
+    "changelog.keepMs": keepSeconds === DEFAULT_CHANGELOG.keepSeconds ? undefined : 1_000 * keepSeconds,
+    "changelog.maxBytes": maxBytes === DEFAULT_CHANGELOG.maxBytes ? undefined : maxBytes,
     procedures: procedures.paths,
   };
 }

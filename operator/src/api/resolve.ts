@@ -77,6 +77,7 @@ export interface DesiredCluster {
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
+  readonly changelog: { readonly keepSeconds: number; readonly maxBytes: number };
   readonly raft: { readonly tickMs: number; readonly electionTicks: number; readonly heartbeatTicks: number };
   readonly operationLimit: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";
@@ -95,6 +96,8 @@ export interface DesiredCluster {
 
 const TOPOLOGY_KEYS = ["topology.kubernetes.io/zone", "kubernetes.io/hostname"] as const;
 const DAY_MS = 86_400_000;
+/** As a store has them by itself. */
+export const DEFAULT_CHANGELOG = { keepSeconds: 3_600, maxBytes: 256 * 2 ** 20 } as const;
 const PD_REQUESTS = { cpu: "100m", memory: "128Mi" };
 const STORE_REQUESTS = { cpu: "100m", memory: "256Mi" };
 const STORAGE_SIZE = "10Gi";
@@ -139,6 +142,7 @@ export function resolveCluster(
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",
+    changelog: { ...DEFAULT_CHANGELOG, ...config.changelog },
     raft: {
       tickMs: config.raft?.tickMs ?? 75,
       electionTicks: config.raft?.electionTicks ?? 8,

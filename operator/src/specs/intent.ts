@@ -17,7 +17,7 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
   const demand: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
     (component === "pd" ? spec.pd : spec.stores) ?? {};
   const { config = {}, procedures = {} } = spec;
-  const ofStores = { ...restartSettings(config.raft ?? {}, procedures), "procedures.configMap": procedures.configMap };
+  const ofStores = { ...restartSettings({ ...config, procedures }), "procedures.configMap": procedures.configMap };
   return {
     ...(image === undefined ? {} : { image }),
     resources: textOf(demand.resources),

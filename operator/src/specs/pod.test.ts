@@ -69,6 +69,8 @@ const STORE_POD = {
         "raft.tickMs": "50",
         "raft.electionTicks": "",
         "raft.heartbeatTicks": "",
+        "changelog.keepMs": "",
+        "changelog.maxBytes": "",
         procedures: "",
         "procedures.configMap": "",
         image: "rhea:1",
@@ -242,5 +244,20 @@ describe("procedures", () => {
     const pd = { name: "demo-pd-0", hasServed: false, others: [], isFirst: true, isInitialised: false };
     for (const pod of [buildPdPod({ ...input, ...pd }), buildStorePod({ ...inputOf(rheaCluster()), name: "s" })])
       assert.doesNotMatch(JSON.stringify(pod.spec), /procedures/);
+  });
+});
+
+describe("the bounds of the changelog", () => {
+  const flagsFor = (changelog: object) =>
+    buildStorePod({ ...inputOf(rheaCluster({ config: { changelog } })), name: "s" }).spec?.containers[0]?.args?.filter(
+      (flag) => flag.startsWith("--changelog"),
+    );
+
+  it("reach a store only where they differ from its own, as an older image would refuse them", () => {
+    assert.deepEqual(flagsFor({ keepSeconds: 3_600 }), []);
+    assert.deepEqual(flagsFor({ keepSeconds: 60, maxBytes: 2 ** 21 }), [
+      "--changelog.keep-ms=60000",
+      "--changelog.max-bytes=2097152",
+    ]);
   });
 });

@@ -179,18 +179,28 @@ export interface RaftSpec {
   readonly heartbeatTicks?: number;
 }
 
+/** ChangelogSpec bounds the changes that stores keep for watches. Only regions that are watched have any. */
+export interface ChangelogSpec {
+  /** Seconds for which changes are kept, and so for which a watch can resume. Defaults to 3600. */
+  readonly keepSeconds?: number;
+  /** Bytes of changes on one store. The busiest regions lose theirs first. Defaults to 268435456 (256 MiB). */
+  readonly maxBytes?: number;
+}
+
 /** ScheduleSpec limits how much work PD schedules at once. */
 export interface ScheduleSpec {
   /** Maximum number of concurrent operations of each kind for draining, balancing and replacement. Defaults to 8. */
   readonly operationLimit?: number;
 }
 
-/** ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately. */
+/** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately. */
 export interface ConfigSpec {
   /** Log level of all processes. Defaults to info. */
   readonly logLevel?: "error" | "warn" | "info" | "debug";
   /** RaftSpec configures the timing of the raft groups. */
   readonly raft?: RaftSpec;
+  /** ChangelogSpec bounds the changes that stores keep for watches. Only regions that are watched have any. */
+  readonly changelog?: ChangelogSpec;
   /** ScheduleSpec limits how much work PD schedules at once. */
   readonly schedule?: ScheduleSpec;
 }
@@ -269,7 +279,7 @@ export interface RheaClusterSpec {
   readonly regions?: RegionsSpec;
   /** FailoverSpec controls when a store is declared dead and replaced. */
   readonly failover?: FailoverSpec;
-  /** ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately. */
+  /** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately. */
   readonly config?: ConfigSpec;
   /** Reconcile applies changes; Plan only reports them in status.plan; Paused only observes. Defaults to Reconcile. */
   readonly mode?: "Reconcile" | "Plan" | "Paused";
@@ -1364,7 +1374,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "config": {
-          "description": "ConfigSpec tunes the processes. Changes to raft trigger a rolling restart; changes to logLevel and schedule apply immediately.",
+          "description": "ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately.",
           "type": "object",
           "properties": {
             "logLevel": {
@@ -1408,6 +1418,26 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 100
+                }
+              }
+            },
+            "changelog": {
+              "description": "ChangelogSpec bounds the changes that stores keep for watches. Only regions that are watched have any.",
+              "type": "object",
+              "properties": {
+                "keepSeconds": {
+                  "description": "Seconds for which changes are kept, and so for which a watch can resume. Defaults to 3600.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 1,
+                  "maximum": 2592000
+                },
+                "maxBytes": {
+                  "description": "Bytes of changes on one store. The busiest regions lose theirs first. Defaults to 268435456 (256 MiB).",
+                  "type": "integer",
+                  "format": "int64",
+                  "minimum": 1048576,
+                  "maximum": 1099511627776
                 }
               }
             },

@@ -63,7 +63,7 @@ export function storeConfig(
 
 /** The settings of a store whose change takes a restart: what a user can change, and where PD is. */
 export function startedWith(state: OperatorState, desired: DesiredCluster): Readonly<Record<string, string>> {
-  return asTexts({ ...restartSettings(desired.raft, desired.procedures), [PD_KEY]: pdAddresses(state) });
+  return asTexts({ ...restartSettings(desired), [PD_KEY]: pdAddresses(state) });
 }
 
 /**

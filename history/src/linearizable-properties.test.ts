@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { checkLinearizable } from "./linearizable.js";
+import { type Grant, type LockOp, type LockResult, lockModel } from "./models/lock.js";
 import { type RegisterOp, type RegisterResult, registerModel } from "./models/register.js";
 import type { Operation } from "./record.js";
 
@@ -11,29 +12,39 @@ const heldArb = fc.option(fc.constantFrom("1", "2", "3", "1,2", "2,1"), { nil: n
 
 const opArb = (keys: readonly string[]): fc.Arbitrary<RegisterOp> => {
   const key = fc.constantFrom(...keys);
+  const ttlMs = fc.constantFrom(undefined, 5);
   return fc.oneof(
-    fc.record({ kind: fc.constant("get" as const), key }),
-    fc.record({ kind: fc.constant("put" as const), key, value: valueArb }),
-    fc.record({ kind: fc.constant("merge" as const), key, value: valueArb }),
+    fc.record({ kind: fc.constantFrom("get", "contains", "ttl"), key }),
+    fc.record({ kind: fc.constant("put" as const), key, value: valueArb, ttlMs }),
+    fc.record({ kind: fc.constant("merge" as const), key, value: valueArb, ttlMs }),
     fc.record({ kind: fc.constant("delete" as const), key }),
-    fc.record({ kind: fc.constant("getAndPut" as const), key, value: valueArb }),
-    fc.record({ kind: fc.constant("putIfAbsent" as const), key, value: valueArb }),
-    fc.record({ kind: fc.constant("cas" as const), key, expected: heldArb, value: heldArb }),
+    fc.record({ kind: fc.constant("getAndPut" as const), key, value: valueArb, ttlMs }),
+    fc.record({ kind: fc.constant("putIfAbsent" as const), key, value: valueArb, ttlMs }),
+    fc.record({ kind: fc.constant("cas" as const), key, expected: heldArb, value: heldArb, ttlMs }),
+    fc.record({ kind: fc.constant("expire" as const), key, value: valueArb }),
   );
 };
 
 /** Answers each operation as one copy of the data would that runs them in the order given. */
 function answersOf(ops: readonly RegisterOp[]): RegisterResult[] {
   const held = new Map<string, string>();
+  /** For each key with a TTL, the value that came with it. */
+  const ttls = new Map<string, string>();
   return ops.map((op) => {
     const before = held.get(op.key) ?? null;
     const set = (value: string | null): void => {
       if (value === null) held.delete(op.key);
       else held.set(op.key, value);
+      if ("ttlMs" in op && op.ttlMs !== undefined && op.value !== null) ttls.set(op.key, op.value);
+      else if (op.kind !== "merge") ttls.delete(op.key);
     };
     switch (op.kind) {
       case "get":
         return before;
+      case "contains":
+        return held.has(op.key);
+      case "ttl":
+        return held.has(op.key) ? ttls.has(op.key) : null;
       case "put":
         set(op.value);
         return null;
@@ -52,20 +63,64 @@ function answersOf(ops: readonly RegisterOp[]): RegisterResult[] {
       case "cas":
         if (before === op.expected) set(op.value);
         return before === op.expected;
+      case "expire":
+        if (ttls.get(op.key) === op.value) set(null);
+        return null;
     }
   });
 }
 
-interface Timed {
-  readonly op: RegisterOp;
+/** `unheard`: a grant whose answer is lost. `leaseEnds` is in no history. */
+const lockEventArb = fc.record({
+  kind: fc.constantFrom("lock", "lock", "keep", "unlock", "owner", "unheard", "leaseEnds"),
+  /** Whose token a `keep` or `unlock` has: 0 is the newest grant. */
+  back: fc.constantFrom(0, 0, 0, 1),
+  before: fc.double({ min: 0.01, max: 4, noNaN: true }),
+  after: fc.double({ min: 0.01, max: 4, noNaN: true }),
+});
+type LockEvent = typeof lockEventArb extends fc.Arbitrary<infer Event> ? Event : never;
+
+/** What acquirers are told by one lock with a lease that runs the events in the order given. Each call lasts a while around its instant. */
+function lockCallsOf(events: readonly LockEvent[]): Timed<LockOp, LockResult>[] {
+  const key = "k";
+  const tokens: number[] = [];
+  let owner: Grant | null = null;
+  return events.flatMap(({ kind, back, before, after }, at) => {
+    const call = (op: LockOp, result: LockResult, to = at + after) => [{ op, from: at - before, to, result }];
+    const [holder, token] = [`h${at}`, tokens.at(-1 - back) ?? 0];
+    switch (kind) {
+      case "lock":
+        if (owner !== null) return call({ kind, key, holder }, owner);
+        owner = { holder, token: at + 1 };
+        tokens.push(owner.token);
+        return call({ kind, key, holder }, owner.token);
+      case "unheard":
+        owner ??= { holder, token: at + 1 };
+        return call({ kind: "lock", key, holder }, null, Infinity);
+      case "keep":
+        return owner?.token === token ? call({ kind, key, token }, null) : [];
+      case "unlock":
+        if (owner?.token === token) owner = null;
+        return token === 0 ? [] : call({ kind, key, token }, null);
+      case "owner":
+        return call({ kind, key }, owner);
+      case "leaseEnds":
+        owner = null;
+        return [];
+    }
+  });
+}
+
+interface Timed<Op = RegisterOp, Result = RegisterResult> {
+  readonly op: Op;
   readonly from: number;
   /** Infinity: open. */
   readonly to: number;
-  readonly result: RegisterResult;
+  readonly result: Result;
 }
 
 /** Makes operations of intervals on any scale; equal times count as overlapping. */
-function operationsOf(timed: readonly Timed[]): RegisterOperation[] {
+function operationsOf<Op, Result>(timed: readonly Timed<Op, Result>[]): Operation<Op, Result>[] {
   const events = timed.flatMap(({ from, to }, id) => [
     { at: from, id, isReturn: false },
     { at: to, id, isReturn: true },
@@ -221,5 +276,31 @@ describe("history: linearizability of random histories", () => {
       result: answers[at]!,
     }));
     assert.deepEqual(checkLinearizable(operationsOf(timed), registerModel), { ok: true });
+  });
+});
+
+describe("history: linearizability of random histories of a lock", () => {
+  it("accepts whatever one lock answers, also if leases end and grants go unheard", () => {
+    fc.assert(
+      fc.property(fc.array(lockEventArb, { maxLength: 60, size: "max" }), (events) => {
+        assert.deepEqual(checkLinearizable(operationsOf(lockCallsOf(events)), lockModel), { ok: true });
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  it("refuses each of them once a holder counts on its lease after the next grant", () => {
+    fc.assert(
+      fc.property(fc.array(lockEventArb, { minLength: 40, maxLength: 60 }), fc.nat(), (events, pick) => {
+        const calls = lockCallsOf(events);
+        const grants = calls.filter(({ result }) => typeof result === "number");
+        fc.pre(grants.length > 1);
+        const [first, next] = grants.slice(pick % (grants.length - 1));
+        const op = { kind: "keep", key: "k", token: first!.result as number } as const;
+        calls.push({ op, from: next!.to + 0.1, to: next!.to + 0.2, result: null });
+        const verdict = checkLinearizable(operationsOf(calls), lockModel);
+        assert.ok(!verdict.ok && verdict.kind === "violation");
+      }),
+    );
   });
 });

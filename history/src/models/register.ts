@@ -1,31 +1,42 @@
+import { InvariantError } from "@rhea/common";
 import type { Model, Step } from "../model.js";
+
+interface Write {
+  readonly key: string;
+  /** Whether the value expires; when, an `expire` says. Without it the key loses its TTL, unless the write is a merge. */
+  readonly ttlMs?: number | undefined;
+}
 
 /** An operation on one key that holds a value or nothing. `null` is "absent", everywhere. */
 export type RegisterOp =
   | { readonly kind: "get"; readonly key: string }
-  | { readonly kind: "put"; readonly key: string; readonly value: string }
+  | { readonly kind: "contains"; readonly key: string }
+  | { readonly kind: "ttl"; readonly key: string }
+  | (Write & { readonly kind: "put"; readonly value: string })
   /** Appends "," and `value`, or writes `value` where there is nothing. */
-  | { readonly kind: "merge"; readonly key: string; readonly value: string }
+  | (Write & { readonly kind: "merge"; readonly value: string })
   | { readonly kind: "delete"; readonly key: string }
-  | { readonly kind: "getAndPut"; readonly key: string; readonly value: string }
-  | { readonly kind: "putIfAbsent"; readonly key: string; readonly value: string }
-  | {
+  | (Write & { readonly kind: "getAndPut"; readonly value: string })
+  | (Write & { readonly kind: "putIfAbsent"; readonly value: string })
+  | (Write & {
       readonly kind: "cas";
-      readonly key: string;
       readonly expected: string | null;
       /** `null` deletes. */
       readonly value: string | null;
-    };
+    })
+  /** Deletes the key if it has the TTL that the write of `value` gave it. Nobody calls it: record it with that write, and leave it open. */
+  | { readonly kind: "expire"; readonly key: string; readonly value: string };
 
 /**
  * What the operation answered: `get`, `getAndPut` and `putIfAbsent` the value held before (null: absent), `cas` whether it was applied,
- * `put`, `merge` and `delete` always null.
+ * `contains` whether there is a value, `ttl` whether it expires (null: absent), the others always null.
  */
 export type RegisterResult = string | boolean | null;
 
-type Held = string | null;
+/** `ttlFrom`: the value of the write whose TTL it has. */
+type Held = { readonly value: string; readonly ttlFrom: string | undefined } | null;
 
-/** Models put, merge, get, delete, getAndPut, putIfAbsent and compare-and-put on independent keys. */
+/** Models the reads and writes of single keys, with and without a TTL. */
 export const registerModel: Model<RegisterOp, RegisterResult, Held> = {
   name: "register",
   keyOf: (op) => op.key,
@@ -38,46 +49,49 @@ export const registerModel: Model<RegisterOp, RegisterResult, Held> = {
     return { ok: true, state };
   },
   isReadOnly(op, { result }) {
-    if (op.kind === "get") return true;
+    if (op.kind === "get" || op.kind === "contains" || op.kind === "ttl") return true;
     if (op.kind === "putIfAbsent") return result !== null;
     return op.kind === "cas" && result === false;
   },
-  // No value can be the number.
-  identify: (held) => held ?? 0,
+  identify: (held) => (held === null ? 0 : `${held.ttlFrom?.length ?? ""}:${held.ttlFrom ?? ""}${held.value}`),
   describe(op, outcome) {
     const answer = outcome === undefined ? "open" : show(outcome.result);
-    switch (op.kind) {
-      case "get":
-      case "delete":
-        return `${op.kind} -> ${answer}`;
-      case "put":
-      case "merge":
-      case "getAndPut":
-      case "putIfAbsent":
-        return `${op.kind} ${show(op.value)} -> ${answer}`;
-      case "cas":
-        return `cas ${show(op.expected)} => ${show(op.value)} -> ${answer}`;
-    }
+    const ttl = "ttlMs" in op && op.ttlMs !== undefined ? ` for ${op.ttlMs} ms` : "";
+    if (op.kind === "cas") return `cas ${show(op.expected)} => ${show(op.value)}${ttl} -> ${answer}`;
+    return "value" in op ? `${op.kind} ${show(op.value)}${ttl} -> ${answer}` : `${op.kind} -> ${answer}`;
   },
-  describeState: show,
+  describeState: (held) => `${show(held?.value ?? null)}${held?.ttlFrom === undefined ? "" : " with a TTL"}`,
 };
 
+function written(value: string | null, { ttlMs }: Write): Held {
+  return value === null ? null : { value, ttlFrom: ttlMs === undefined ? undefined : value };
+}
+
 function run(held: Held, op: RegisterOp): { result: RegisterResult; state: Held } {
+  const before = held?.value ?? null;
   switch (op.kind) {
     case "get":
-      return { result: held, state: held };
+      return { result: before, state: held };
+    case "contains":
+      return { result: held !== null, state: held };
+    case "ttl":
+      return { result: held && held.ttlFrom !== undefined, state: held };
     case "put":
-      return { result: null, state: op.value };
-    case "merge":
-      return { result: null, state: held === null ? op.value : `${held},${op.value}` };
+      return { result: null, state: written(op.value, op) };
+    case "merge": {
+      const value = before === null ? op.value : `${before},${op.value}`;
+      return { result: null, state: { value, ttlFrom: op.ttlMs === undefined ? held?.ttlFrom : op.value } };
+    }
     case "delete":
       return { result: null, state: null };
     case "getAndPut":
-      return { result: held, state: op.value };
+      return { result: before, state: written(op.value, op) };
     case "putIfAbsent":
-      return { result: held, state: held ?? op.value };
+      return { result: before, state: held ?? written(op.value, op) };
     case "cas":
-      return held === op.expected ? { result: true, state: op.value } : { result: false, state: held };
+      return before === op.expected ? { result: true, state: written(op.value, op) } : { result: false, state: held };
+    case "expire":
+      return { result: null, state: held?.ttlFrom === op.value ? null : held };
   }
 }
 
@@ -87,40 +101,64 @@ function show(value: RegisterResult): string {
 }
 
 /** A value as clients give it back. */
-interface Bytes {
+export interface Bytes {
   toString(): string;
 }
 
+/** The options of a read that keep it linearizable. */
+export interface Reading {
+  readonly readFrom: "leader" | "nearest" | "any";
+}
+
+/** The options of a write. */
+export type Writing = Pick<Write, "ttlMs">;
+
 /** What a client must be able to do to be driven by register operations: the calls of Rhea's client. */
 export interface RegisterCalls {
-  get(key: string): Promise<Bytes | undefined>;
-  put(key: string, value: string): Promise<void>;
-  merge(key: string, value: string): Promise<void>;
+  get(key: string, options?: Reading): Promise<Bytes | undefined>;
+  containsKey(key: string, options?: Reading): Promise<boolean>;
+  ttl(key: string, options?: Reading): Promise<number | undefined>;
+  put(key: string, value: string, options?: Writing): Promise<void>;
+  merge(key: string, value: string, options?: Writing): Promise<void>;
   delete(key: string): Promise<void>;
-  getAndPut(key: string, value: string): Promise<Bytes | undefined>;
-  putIfAbsent(key: string, value: string): Promise<Bytes | undefined>;
-  compareAndPut(key: string, expect: string | undefined, update: string | undefined): Promise<boolean>;
+  getAndPut(key: string, value: string, options?: Writing): Promise<Bytes | undefined>;
+  putIfAbsent(key: string, value: string, options?: Writing): Promise<Bytes | undefined>;
+  compareAndPut(
+    key: string,
+    expect: string | undefined,
+    update: string | undefined,
+    options?: Writing,
+  ): Promise<boolean>;
 }
 
 /** Runs a register operation on a client and gives its answer in the model's terms. Rejects as the client does. */
-export async function runRegisterOp(client: RegisterCalls, op: RegisterOp): Promise<RegisterResult> {
+export async function runRegisterOp(client: RegisterCalls, op: RegisterOp, reading?: Reading): Promise<RegisterResult> {
+  const writing = "ttlMs" in op ? { ttlMs: op.ttlMs } : undefined;
   switch (op.kind) {
     case "get":
-      return (await client.get(op.key))?.toString() ?? null;
+      return (await client.get(op.key, reading))?.toString() ?? null;
+    case "contains":
+      return client.containsKey(op.key, reading);
+    case "ttl": {
+      const ttlMs = await client.ttl(op.key, reading);
+      return ttlMs === undefined ? null : ttlMs !== Infinity;
+    }
     case "put":
-      await client.put(op.key, op.value);
+      await client.put(op.key, op.value, writing);
       return null;
     case "merge":
-      await client.merge(op.key, op.value);
+      await client.merge(op.key, op.value, writing);
       return null;
     case "delete":
       await client.delete(op.key);
       return null;
     case "getAndPut":
-      return (await client.getAndPut(op.key, op.value))?.toString() ?? null;
+      return (await client.getAndPut(op.key, op.value, writing))?.toString() ?? null;
     case "putIfAbsent":
-      return (await client.putIfAbsent(op.key, op.value))?.toString() ?? null;
+      return (await client.putIfAbsent(op.key, op.value, writing))?.toString() ?? null;
     case "cas":
-      return client.compareAndPut(op.key, op.expected ?? undefined, op.value ?? undefined);
+      return client.compareAndPut(op.key, op.expected ?? undefined, op.value ?? undefined, writing);
+    case "expire":
+      throw new InvariantError(`history: ${op.key} cannot be told to expire`);
   }
 }

@@ -188,7 +188,7 @@ export class Clients {
       this.history.complete(id, result);
       if (op.kind === "get") this.#held.set(op.key, typeof result === "string" ? result : null);
       else if (op.kind === "delete") this.#held.set(op.key, null);
-      else if (op.kind === "put" || result === true) this.#held.set(op.key, op.value);
+      else if (op.kind === "put" || (op.kind === "cas" && result === true)) this.#held.set(op.key, op.value);
       return true;
     } catch (thrown) {
       // Outcome unknown unless the client is certain; reads have no effect either way.

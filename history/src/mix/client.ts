@@ -1,0 +1,48 @@
+/** What a mix needs of Rhea's client, which this package does not import. */
+import type { Bytes, Reading, RegisterCalls, Writing } from "../models/register.js";
+
+export interface Entry {
+  readonly key: Bytes;
+  readonly value: Bytes;
+}
+
+export interface Range extends Reading {
+  readonly start: string;
+  readonly end: string;
+  readonly limit?: number;
+}
+
+export interface Owner {
+  readonly context: Bytes;
+  readonly fencingToken: number;
+}
+
+interface Acquirer {
+  readonly isHeld: boolean;
+  readonly fencingToken: number;
+  readonly owner: Owner | undefined;
+  tryLock(options: { readonly context: string; readonly timeoutMs: number }): Promise<boolean>;
+  unlock(): Promise<void>;
+  readOwner(): Promise<Owner | undefined>;
+}
+
+interface Comparison {
+  readonly key: string;
+  readonly expect: string | undefined;
+  readonly update: string | undefined;
+}
+
+export interface MixClient extends RegisterCalls {
+  multiGet(keys: readonly string[], options: Reading): Promise<(Bytes | undefined)[]>;
+  scan(range: Range): Promise<Entry[]>;
+  reverseScan(range: Range): Promise<Entry[]>;
+  iterator(range: Range & { readonly bufSize: number }): AsyncIterable<Entry>;
+  putAll(entries: readonly { readonly key: string; readonly value: string }[], options: Writing): Promise<void>;
+  compareAndPutAll(entries: readonly Comparison[], options: Writing): Promise<boolean>;
+  deleteAll(keys: readonly string[]): Promise<void>;
+  deleteRange(start: string, end: string): Promise<void>;
+  getSequence(key: string, step: number): Promise<{ readonly start: number }>;
+  getLatestSequence(key: string, options?: Reading): Promise<number>;
+  resetSequence(key: string): Promise<void>;
+  lock(key: string, options: { readonly leaseMs: number; readonly watchdog: boolean }): Acquirer;
+}

@@ -1,0 +1,128 @@
+/** The client's calls on values and sequences, and what each means for the keys that it touches. */
+import { runRegisterOp, type Reading, type RegisterOp, type RegisterResult } from "../models/register.js";
+import type { SequenceOp } from "../models/sequence.js";
+import type { Entry, MixClient, Range } from "./client.js";
+
+/** What chance has given for one call. */
+export interface Draw {
+  /** The first of `keys`. */
+  readonly key: string;
+  /** One to three neighbours in rising order. No other key lies between them. */
+  readonly keys: readonly string[];
+  readonly reading: Reading;
+  readonly ttlMs: number | undefined;
+  /** Gives a value that was never used. */
+  readonly fresh: () => string;
+  /** What a key probably holds, so that a fair share of comparisons succeed. */
+  readonly guess: (key: string) => string | null;
+  readonly chance: (ratio: number) => boolean;
+}
+
+/** One call, as one operation for each key. */
+export interface Call<Op, Result> {
+  readonly ops: readonly Op[];
+  /** Gives a result for each operation, or none if the call changed nothing and its answer says nothing about any one key. */
+  run(client: MixClient): Promise<readonly Result[]>;
+}
+
+type ValueCall = Call<RegisterOp, RegisterResult>;
+
+export function callOf(op: RegisterOp, reading?: Reading): ValueCall {
+  return { ops: [op], run: async (client) => [await runRegisterOp(client, op, reading)] };
+}
+
+const read = (kind: "get" | "contains" | "ttl") => (draw: Draw) => callOf({ kind, key: draw.key }, draw.reading);
+
+const write =
+  (kind: "put" | "putIfAbsent" | "getAndPut" | "merge") =>
+  ({ key, fresh, ttlMs }: Draw) =>
+    callOf({ kind, key, value: fresh(), ttlMs });
+
+function comparison({ guess, fresh, chance, ttlMs }: Draw, key: string) {
+  return { kind: "cas", key, expected: guess(key), value: chance(0.25) ? null : fresh(), ttlMs } as const;
+}
+
+function rangeOf({ key, keys, reading }: Draw): Range {
+  return { start: key, end: `${keys.at(-1) ?? key}\0`, ...reading };
+}
+
+function scanning(draw: Draw, scan: (client: MixClient, range: Range) => Promise<readonly Entry[]>): ValueCall {
+  return {
+    ops: draw.keys.map((key) => ({ kind: "get", key })),
+    async run(client) {
+      const entries = await scan(client, rangeOf(draw));
+      return draw.keys.map((key) => entries.find((entry) => entry.key.toString() === key)?.value.toString() ?? null);
+    },
+  };
+}
+
+function writing(ops: readonly RegisterOp[], run: (client: MixClient) => Promise<void>): ValueCall {
+  return { ops, run: (client) => run(client).then(() => ops.map(() => null)) };
+}
+
+const deletions = ({ keys }: Draw) => keys.map((key) => ({ kind: "delete", key }) as const);
+
+/** By the name of the client's call. */
+export const VALUE_COMMANDS = {
+  get: read("get"),
+  containsKey: read("contains"),
+  ttl: read("ttl"),
+  multiGet: ({ keys, reading }) => ({
+    ops: keys.map((key) => ({ kind: "get", key })),
+    run: async (client) => (await client.multiGet(keys, reading)).map((value) => value?.toString() ?? null),
+  }),
+  scan: (draw) => scanning(draw, (client, range) => client.scan(range)),
+  // With a limit, regions are read one after the other. This one cuts nothing off.
+  reverseScan: (draw) => scanning(draw, (client, range) => client.reverseScan({ ...range, limit: draw.keys.length })),
+  iterator: (draw) =>
+    scanning(draw, async (client, range) => {
+      const entries: Entry[] = [];
+      for await (const entry of client.iterator({ ...range, bufSize: 1 })) entries.push(entry);
+      return entries;
+    }),
+  put: write("put"),
+  putIfAbsent: write("putIfAbsent"),
+  getAndPut: write("getAndPut"),
+  merge: write("merge"),
+  compareAndPut: (draw) => callOf(comparison(draw, draw.key)),
+  delete: ({ key }) => callOf({ kind: "delete", key }),
+  putAll({ keys, fresh, ttlMs }) {
+    const ops = keys.map((key) => ({ kind: "put", key, value: fresh(), ttlMs }) as const);
+    return writing(ops, (client) => client.putAll(ops, { ttlMs }));
+  },
+  compareAndPutAll(draw) {
+    const ops = draw.keys.map((key) => comparison(draw, key));
+    const entries = ops.map(({ key, expected, value }) => ({
+      key,
+      expect: expected ?? undefined,
+      update: value ?? undefined,
+    }));
+    return {
+      ops,
+      async run(client) {
+        const isApplied = await client.compareAndPutAll(entries, { ttlMs: draw.ttlMs });
+        return isApplied || ops.length === 1 ? ops.map(() => isApplied) : [];
+      },
+    };
+  },
+  deleteAll: (draw) => writing(deletions(draw), (client) => client.deleteAll(draw.keys)),
+  deleteRange(draw) {
+    const { start, end } = rangeOf(draw);
+    return writing(deletions(draw), (client) => client.deleteRange(start, end));
+  },
+} satisfies Record<string, (draw: Draw) => ValueCall>;
+
+/** By the name of the client's call. */
+export const SEQUENCE_COMMANDS = {
+  getSequence({ key, keys: { length: step } }) {
+    return { ops: [{ kind: "next", key, step }], run: async (client) => [(await client.getSequence(key, step)).start] };
+  },
+  getLatestSequence: ({ key, reading }) => ({
+    ops: [{ kind: "latest", key }],
+    run: async (client) => [await client.getLatestSequence(key, reading)],
+  }),
+  resetSequence: ({ key }) => ({
+    ops: [{ kind: "reset", key }],
+    run: (client) => client.resetSequence(key).then(() => [0]),
+  }),
+} satisfies Record<string, (draw: Draw) => Call<SequenceOp, number>>;

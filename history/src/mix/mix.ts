@@ -1,0 +1,245 @@
+import { RheaError, type Clock } from "@rhea/common";
+import { checkLinearizable, type CheckLimits, type Verdict } from "../linearizable.js";
+import type { Model } from "../model.js";
+import { lockModel, type Grant, type LockOp, type LockResult } from "../models/lock.js";
+import { registerModel, type RegisterOp, type RegisterResult } from "../models/register.js";
+import { sequenceModel, type SequenceOp } from "../models/sequence.js";
+import { createHistory, type History } from "../record.js";
+import type { MixClient } from "./client.js";
+import { SEQUENCE_COMMANDS, VALUE_COMMANDS, callOf, type Call, type Draw } from "./commands.js";
+import { LOCK_COMMANDS, type LockScene } from "./lock-commands.js";
+
+type Command = keyof typeof VALUE_COMMANDS | keyof typeof SEQUENCE_COMMANDS | keyof typeof LOCK_COMMANDS;
+
+/** How often each is drawn. */
+const SHARES: Readonly<Record<Command, number>> = {
+  ...{ get: 10, containsKey: 1, ttl: 3, multiGet: 2, scan: 2, reverseScan: 1, iterator: 1 },
+  ...{ put: 4, putIfAbsent: 2, getAndPut: 2, merge: 3, compareAndPut: 4, delete: 1 },
+  ...{ putAll: 1, compareAndPutAll: 3, deleteAll: 1, deleteRange: 1 },
+  ...{ getSequence: 3, getLatestSequence: 1, resetSequence: 1, lock: 4, readOwner: 2 },
+};
+
+/** The client's calls that a mix makes. `lock` stands for renewing and releasing too. */
+export const MIX_COMMANDS = Object.keys(SHARES) as readonly Command[];
+const LOTS = MIX_COMMANDS.flatMap((command) => Array.from({ length: SHARES[command] }, () => command));
+
+/** A value with this TTL never goes while it is looked at. One with a shorter TTL may go at any time. */
+const LONG_TTL_MS = 30 * 86_400_000;
+const TTLS_MS = [1, 10, 100, LONG_TTL_MS];
+const MAX_LIST_KEYS = 3;
+/** The client's id of what a history begins with. */
+const BEFORE = "the round before";
+
+interface MixOptions {
+  /** In rising order. Nobody else may use a key from the first to the last. These two are also the names of its sequences and locks. */
+  readonly keys: readonly string[];
+  /** For the times in a witness. */
+  readonly clock: Clock;
+  /** Gives numbers in [0, 1). */
+  readonly random: () => number;
+  readonly sleep: (ms: number) => Promise<void>;
+}
+
+/** A client, and what a witness calls it. */
+export interface MixCaller {
+  readonly name: string;
+  readonly client: MixClient;
+}
+
+/** What became of a call. `failed` changed no value and no sequence; `unknown` may have, or may yet. */
+export interface Called {
+  readonly command: Command;
+  readonly outcome: "read" | "written" | "failed" | "unknown";
+  /** Absent also for a refusal that is the rule: a comparison over several regions, an unlock after the lease. */
+  readonly error?: RheaError;
+}
+
+/** A history with its model. */
+interface Book<Op, Result> {
+  readonly history: History<Op, Result>;
+  readonly model: Pick<Model<Op, Result, never>, "isReadOnly">;
+  /** Hears each answer. */
+  learn(op: Op, result: Result): void;
+}
+
+const READS: ReadonlySet<string> = new Set(["get", "contains", "ttl", "latest"]);
+const isIn = <T extends object>(table: T, name: PropertyKey): name is keyof T => name in table;
+
+/** Random calls of every kind on a few keys, and the history of what they were told. Any number of calls may be under way. */
+export class Mix {
+  /** Of its sequences and locks. Deleting the keys removes neither. */
+  readonly names: readonly string[];
+  readonly #options: MixOptions;
+  #values: Book<RegisterOp, RegisterResult>;
+  #sequences: Book<SequenceOp, number>;
+  #locks: History<LockOp, LockResult>;
+  /** What was heard last. Exact after {@link Mix.readBack}, unless a call has an unknown outcome. */
+  readonly #held = new Map<string, string | null>();
+  readonly #expiring = new Map<string, boolean>();
+  readonly #next = new Map<string, number>();
+  readonly #grants = new Map<string, Grant>();
+  #serial = 0;
+
+  constructor(options: MixOptions) {
+    const { keys, clock } = options;
+    this.names = [...new Set([...keys.slice(0, 1), ...keys.slice(-1)])];
+    this.#options = options;
+    this.#values = { history: createHistory(clock), model: registerModel, learn: (op, to) => this.#learn(op, to) };
+    this.#sequences = {
+      history: createHistory(clock),
+      model: sequenceModel,
+      learn: (op, to) => this.#next.set(op.key, to),
+    };
+    this.#locks = createHistory(clock);
+  }
+
+  /** Draws one call and runs it. Throws only what is no RheaError. */
+  async call(caller: MixCaller): Promise<Called> {
+    const command = this.#pick(LOTS);
+    const draw = this.#draw();
+    const ofName = { ...draw, key: this.#pick(this.names) };
+    if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);
+    if (isIn(SEQUENCE_COMMANDS, command))
+      return this.#run<SequenceOp, number>(command, caller, this.#sequences, SEQUENCE_COMMANDS[command](ofName));
+    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command](draw);
+    for (const op of call.ops) this.#letExpire(op);
+    return this.#run(command, caller, this.#values, call);
+  }
+
+  /** Reads every key and sequence once more, so that a lost write shows. Ends at the first call that fails. */
+  async readBack(caller: MixCaller): Promise<Called> {
+    // The TTL first: a key that has none then cannot go before its value is read.
+    const reads = [
+      ...(["ttl", "get"] as const).flatMap((kind) =>
+        this.#options.keys.map((key) => () => this.#run(kind, caller, this.#values, callOf({ kind, key }))),
+      ),
+      ...this.names.map((key) => () => {
+        const call = SEQUENCE_COMMANDS.getLatestSequence({ ...this.#draw(), key });
+        return this.#run<SequenceOp, number>("getLatestSequence", caller, this.#sequences, call);
+      }),
+    ];
+    for (const read of reads) {
+      const called = await read();
+      if (called.outcome !== "read") return called;
+    }
+    return { command: "get", outcome: "read" };
+  }
+
+  /** What is wrong or undecided in its history; empty: it is linearizable. A key that cannot be decided hides no violation of another. */
+  judge(limits?: CheckLimits): Extract<Verdict, { ok: false }>[] {
+    const judge = <Op extends { readonly key: string }, Result, State>(
+      history: History<Op, Result>,
+      model: Model<Op, Result, State>,
+    ) =>
+      this.#options.keys.flatMap((key) => {
+        const verdict = checkLinearizable(
+          history.operations().filter(({ op }) => op.key === key),
+          model,
+          limits,
+        );
+        return verdict.ok ? [] : [verdict];
+      });
+    return [
+      ...judge(this.#values.history, registerModel),
+      ...judge(this.#sequences.history, sequenceModel),
+      ...judge(this.#locks, lockModel),
+    ];
+  }
+
+  /** Forgets its history, and begins the next with what {@link Mix.readBack} has just found. No call may be under way or have an unknown outcome. */
+  beginRound(): void {
+    const { clock } = this.#options;
+    const note = <Op, Result>(history: History<Op, Result>, op: Op, result: Result): void =>
+      history.complete(history.invoke(BEFORE, op), result);
+    this.#values = { ...this.#values, history: createHistory(clock) };
+    this.#sequences = { ...this.#sequences, history: createHistory(clock) };
+    this.#locks = createHistory(clock);
+    for (const [key, value] of this.#held) {
+      if (value === null) continue;
+      const op = { kind: "put", key, value, ttlMs: this.#expiring.get(key) === true ? 1 : undefined } as const;
+      note(this.#values.history, op, null);
+      this.#letExpire(op);
+    }
+    for (const [key, step] of this.#next) if (step > 0) note(this.#sequences.history, { kind: "next", key, step }, 0);
+    for (const [key, { holder, token }] of this.#grants) note(this.#locks, { kind: "lock", key, holder }, token);
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[Math.floor(this.#options.random() * items.length)] as T;
+  }
+
+  #draw(): Draw {
+    const { keys, random } = this.#options;
+    const key = this.#pick(keys);
+    const from = keys.indexOf(key);
+    return {
+      key,
+      keys: keys.slice(from, from + 1 + Math.floor(random() * MAX_LIST_KEYS)),
+      reading: { readFrom: this.#pick(["leader", "nearest", "any"] as const) },
+      ttlMs: random() < 0.25 ? this.#pick(TTLS_MS) : undefined,
+      fresh: () => `v${this.#serial++}`,
+      guess: (one) => this.#held.get(one) ?? null,
+      chance: (ratio) => random() < ratio,
+    };
+  }
+
+  #letExpire(op: RegisterOp): void {
+    if (!("ttlMs" in op) || op.value === null || (op.ttlMs ?? LONG_TTL_MS) === LONG_TTL_MS) return;
+    this.#values.history.invoke("its TTL", { kind: "expire", key: op.key, value: op.value });
+  }
+
+  #learn(op: RegisterOp, result: RegisterResult): void {
+    if (op.kind === "ttl") this.#expiring.set(op.key, result === true);
+    else if (op.kind === "get") this.#held.set(op.key, result as string | null);
+    else if (!registerModel.isReadOnly(op, { result })) this.#held.set(op.key, "value" in op ? op.value : null);
+  }
+
+  async #run<Op extends { readonly kind: string }, Result>(
+    command: Command,
+    { name, client }: MixCaller,
+    book: Book<Op, Result>,
+    call: Call<Op, Result>,
+  ): Promise<Called> {
+    const { history, model } = book;
+    const begun = call.ops.map((op) => ({ op, id: history.invoke(name, op) }));
+    let results: readonly Result[];
+    try {
+      results = await call.run(client);
+    } catch (error) {
+      if (!(error instanceof RheaError)) throw error;
+      const isHarmless = error.details.maybeApplied === false || call.ops.every(({ kind }) => READS.has(kind));
+      if (isHarmless) for (const { id } of begun) history.fail(id);
+      const isUsual = command === "compareAndPutAll" && begun.length > 1 && error.code === "INVALID_ARGUMENT";
+      return { command, outcome: isHarmless ? "failed" : "unknown", ...(!isUsual && { error }) };
+    }
+    let hasWritten = false;
+    for (const [at, { op, id }] of begun.entries()) {
+      const result = results[at];
+      if (result === undefined) history.fail(id);
+      else {
+        history.complete(id, result);
+        book.learn(op, result);
+        hasWritten ||= !model.isReadOnly(op, { result });
+      }
+    }
+    return { command, outcome: hasWritten ? "written" : "read" };
+  }
+
+  async #useLock(command: keyof typeof LOCK_COMMANDS, { name, client }: MixCaller, draw: Draw): Promise<Called> {
+    const begin: LockScene["begin"] = (op) => {
+      const id = this.#locks.invoke(name, op);
+      return (result) => {
+        this.#locks.complete(id, result);
+        if (op.kind === "lock" && typeof result === "number" && result > (this.#grants.get(op.key)?.token ?? 0))
+          this.#grants.set(op.key, { holder: op.holder, token: result });
+      };
+    };
+    try {
+      const hasWritten = await LOCK_COMMANDS[command](draw, { client, sleep: this.#options.sleep, begin });
+      return { command, outcome: hasWritten ? "written" : "read" };
+    } catch (error) {
+      if (!(error instanceof RheaError)) throw error;
+      return { command, outcome: "failed", ...(error.code !== "INVALID_LOCK_ACQUIRER" && { error }) };
+    }
+  }
+}

@@ -2,18 +2,12 @@
  * One seed, one run: clients compete for locks while clocks step, processes pause beyond their leases, leaders change, stores restart and regions
  * split. Then all heals, and every client must get every lock.
  */
-import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
-import { Clients, createSimAdmin } from "../world/clients.js";
-import { ConsensusChecker } from "../world/consensus-checker.js";
-import { createUntil } from "../world/progress.js";
-import { SimPd } from "../world/sim-pd.js";
-import { SimStore } from "../world/sim-store.js";
 import type { WorldReport } from "../world/sim-world.js";
 import { drawLeader, type Site } from "../world/site.js";
-import { createStage, outcomeOf } from "../world/stage.js";
+import { startSmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
-import { isConverged } from "../world/world-checks.js";
 import { Contenders } from "./contenders.js";
 
 const CHAOS_MS = 8_000;
@@ -63,50 +57,22 @@ const OFTEN = [
   ...["restartAndLead", "restartAndLead"],
 ] as const;
 
-function createSite(seed: number): Site {
-  const stage = createStage(seed);
-  stage.net.faults.unreliable = [RaftMethods.Messages.path];
-  const member = new SimPd({ ...stage, settings: {}, clusterId: 1 }, 1);
-  const pd = [member.address];
-  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft: RAFT, compareMs: 0 };
-  // With a fourth store regions move, and locks travel in snapshots.
-  const stores = Array.from({ length: stage.random.pick([3, 3, 4]) }, (_, i) => new SimStore(setting, `s${i + 1}`));
-  const clients = new Clients({ ...stage, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
-  const admin = createSimAdmin(stage, pd);
-  return { ...stage, focus: undefined, members: [member], stores: () => stores, admin, clients };
-}
-
 /** Runs one world to its end. Never throws for a finding: the report has it. */
 export async function runLockWorld(seed: number): Promise<WorldReport> {
-  const site = createSite(seed);
-  const { queue, random, net, walls, members, stores, violations } = site;
-  const until = createUntil(queue, violations);
-  const contenders = new Contenders(
-    site,
-    members.map(({ address }) => address),
-  );
-  for (const one of [...members, ...stores()]) one.start();
-  await until(LIMIT_MS, "no first region with all its replicas", () =>
-    stores().every(({ engine }) => engine?.featureLevel === FEATURE_LEVEL)
-      ? isConverged(stores(), "members")
-      : "no locks yet",
-  );
+  const stage = createStage(seed);
+  const { queue, random, violations } = stage;
+  const site = await startSmallSite(stage, { storeCount: random.pick([3, 3, 4]), raft: RAFT, limitMs: LIMIT_MS });
+  const contenders = new Contenders(site, site.pd);
   contenders.start();
   const endMs = queue.nowMs + CHAOS_MS;
   while (queue.nowMs < endMs && violations.length === 0) {
     await queue.runUntil(queue.nowMs + random.between(50, 700));
     FAULTS[random.pick(OFTEN)](site, contenders);
   }
-  Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
-  walls.raze();
-  for (const store of stores()) store.heal();
+  site.heal();
   contenders.stop();
-  await until(LIMIT_MS, "no progress after healing", () =>
+  await site.until("no progress after healing", () =>
     contenders.running > 0 ? `${contenders.running} clients still wait for a lock` : "",
   );
-  const report = { ...outcomeOf(site, contenders), faults: { ...site.counts } };
-  await contenders.close();
-  site.admin.close();
-  for (const one of [...stores(), ...members]) one.kill();
-  return report;
+  return site.end(contenders);
 }

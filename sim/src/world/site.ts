@@ -30,3 +30,13 @@ export function drawLeader({ stores, pickAny }: Site): { store: SimStore; region
 export function mayTakeDown({ stores }: Site): boolean {
   return stores().every((store) => store.isUp);
 }
+
+/** All stores forget the region time that they have measured since their last entries. */
+export function restartAll(site: Site): void {
+  if (!mayTakeDown(site)) return;
+  for (const store of site.stores()) {
+    store.kill();
+    store.startLater(10, 50);
+  }
+  site.count("siteRestart");
+}

@@ -171,7 +171,7 @@ function executeRead(
     }
     case ReadKind.READ_LOCK:
       ownKey(region, read.key);
-      return readLock(region, read, id, sink);
+      return readLock(region, read, id, sink, sight);
     case ReadKind.READ_MULTI_GET:
       return multiGet(region, read, sink, sight);
     case ReadKind.READ_LATEST_SEQUENCE: {

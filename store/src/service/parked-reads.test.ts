@@ -47,6 +47,22 @@ async function openStore() {
   return { ...subject, ask, command, shares, time: env.time };
 }
 
+describe("a read of a lock's owner", () => {
+  it("says that a lease is over only once the log does, so that no restart brings the owner back", async () => {
+    const { ask, command, time, engine } = await openStore();
+    // So that it ends between two sweeps.
+    await time.advance(137);
+    await command(CommandKind.CMD_LOCK, 2);
+    const region = engine.internal(REGION)!;
+    const endsAt = region.time.stamp + 3_000;
+    const owner = async () => (await ask([{ kind: ReadKind.READ_LOCK, key }])).heard;
+    await time.advance(2_999);
+    assert.deepEqual(await owner(), ["0 held"]);
+    await time.advance(1);
+    assert.deepEqual([await owner(), region.time.stamp >= endsAt], [["0 free"], true]);
+  });
+});
+
 describe("reads that wait for a lock", () => {
   it("are woken one for each release, the longest waiting first", async () => {
     const { ask, command, time } = await openStore();

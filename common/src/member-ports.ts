@@ -78,6 +78,8 @@ export interface MemberServices {
   addTo(server: RpcServer): void;
   /** True where nobody would tell the peers of a second port. */
   readonly hasOnePort?: boolean;
+  /** True where the level waits for peers that may never answer: a cluster key then holds from the start, unless `insecure` is set too. */
+  readonly isWithoutPd?: boolean;
 }
 
 /** Listens. Throws UNAVAILABLE where an address is taken. */
@@ -85,9 +87,11 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
   const isGuarded = () => services.featureLevel() >= GUARDED_LEVEL;
   // Certificates get their roles before anything else changes, so a new process need not wait to hear of the level.
   const isBornGuarded = !services.hadData && config["tls.certFile"] !== undefined;
+  const hasKey = config.clusterKeyFile !== undefined && config["tls.certFile"] === undefined;
+  const insistsOnKey = services.isWithoutPd === true && hasKey && config.insecure !== true;
   const rules = {
-    requiresRoles: () => (isBornGuarded || isGuarded()) && config["tls.allowWithoutRole"] !== true,
-    isUpgraded: services.hadData && !isGuarded(),
+    requiresRoles: () => (isBornGuarded || insistsOnKey || isGuarded()) && config["tls.allowWithoutRole"] !== true,
+    isUpgraded: services.hadData && !insistsOnKey && !isGuarded(),
   };
   const clients = services.net.createServer(rules);
   const peers = services.hasOnePort === true ? undefined : services.net.createServer(rules);

@@ -276,6 +276,7 @@ async function openPorts(
       ...env,
       hadData: !isNew,
       hasOnePort: fakePd !== undefined && listed === undefined,
+      isWithoutPd: fakePd !== undefined,
       featureLevel: () => engine.featureLevel,
       addTo: (server) => engine.addServices(server),
     },

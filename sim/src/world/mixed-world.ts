@@ -1,0 +1,97 @@
+/** A small store world whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split, stores crash and clocks step. */
+import { createClient } from "@rhea/client";
+import { InvariantError, sleep } from "@rhea/common";
+import { Mix } from "@rhea/history";
+import { createProcessTime } from "@rhea/testkit";
+import { ADMIN_FAULTS } from "./admin-faults.js";
+import type { WorldReport } from "./sim-world.js";
+import { restartAll } from "./site.js";
+import { startSmallSite, type SmallSite } from "./small-site.js";
+import { createStage } from "./stage.js";
+import { STORE_FAULTS } from "./store-faults.js";
+import { compareReplicas, isConverged } from "./world-checks.js";
+
+const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, restartAll };
+const OFTEN = [
+  ...["crash", "kill", "partition", "pause", "loss", "reset", "stormyLeader", "restartAll", "clockJump", "clockJump"],
+  ...["split", "split", "busySplit", "transfer", "transfer", "move"],
+] as const;
+const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };
+const CHAOS_MS = 10_000;
+const CLIENTS = 8;
+/** Among the keys at which regions are split. */
+const KEYS = ["k02", "k05", "k08", "k11", "k14", "k17", "k20", "k23"];
+
+/** Runs one world to its end. Never throws for a finding: the report has it. Its counts include the commands that were answered. */
+export async function runMixedWorld(seed: number): Promise<WorldReport> {
+  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT });
+  const { queue, random, stores, violations, until } = site;
+  const clients = new MixedClients(site);
+  const endMs = queue.nowMs + CHAOS_MS;
+  while (queue.nowMs < endMs && violations.length === 0) {
+    await queue.runUntil(queue.nowMs + random.between(100, 900));
+    FAULTS[random.pick(OFTEN)](site);
+  }
+  site.heal();
+  clients.stop();
+  await until("no progress after healing", () => (clients.running > 0 ? `${clients.running} calls go on` : ""));
+  await until("the last reads did not end", () => clients.readBack());
+  await until(
+    "the replicas did not converge",
+    async () => isConverged(stores()) || compareReplicas(stores()).then(() => ""),
+  );
+  const [wrong] = clients.mix.judge();
+  if (wrong !== undefined) violations.push(new InvariantError(`not linearizable: ${wrong.witness}`));
+  return site.end(clients);
+}
+
+/** They begin at once, each with one call at a time. */
+class MixedClients {
+  readonly mix: Mix;
+  operations = 0;
+  completed = 0;
+  running = CLIENTS;
+  readonly #site: SmallSite;
+  readonly #callers;
+  #isStopping = false;
+
+  constructor(site: SmallSite) {
+    const { queue, random, net, pd } = site;
+    const { clock, scheduler } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+    this.#site = site;
+    this.mix = new Mix({ keys: KEYS, clock, random: () => random.fraction(), sleep: (ms) => sleep(scheduler, ms) });
+    this.#callers = Array.from({ length: CLIENTS }, (_, i) => {
+      const name = `c${i}`;
+      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: random.between(-1_000, 1_000) });
+      // Some give up during a fault, so that outcomes stay unknown.
+      const options = { pd, timeoutMs: random.pick([300, 3_000]), attemptTimeoutMs: random.pick([70, 300]) };
+      return { name, client: createClient(options, { ...time, net: net.processNet(name, time).net, rng: random }) };
+    });
+    for (const caller of this.#callers) {
+      const work = async (): Promise<void> => {
+        while (!this.#isStopping) {
+          this.operations++;
+          const { command, outcome } = await this.mix.call(caller);
+          const isAnswered = outcome === "read" || outcome === "written";
+          if (isAnswered) this.completed++;
+          site.count(isAnswered ? command : outcome);
+          await sleep(scheduler, random.between(1, 80));
+        }
+      };
+      work().then(() => this.running--, site.onViolation);
+    }
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  /** Says what is missing. */
+  async readBack(): Promise<string> {
+    return (await this.mix.readBack(this.#site.random.pick(this.#callers))).error?.message ?? "";
+  }
+
+  async close(): Promise<void> {
+    for (const { client } of this.#callers) await client.close();
+  }
+}

@@ -46,7 +46,7 @@ export async function startLoneStore(dataDir: string, fakePd: string, ...flags: 
   const regions = [{ regionId: 3, startKey: "", endKey: "", voters: [{ storeId: 2, peerId: 4 }] }];
   const stores = [{ storeId: 2, name: basename(dataDir), address: "127.0.0.1:1" }];
   writeFileSync(fakePd, JSON.stringify({ clusterId: 1, initialState: "new", stores, regions }));
-  const { process, id, address } = await ready(launchMember("store", dataDir, ["--fake-pd", fakePd, ...flags]));
+  const { process, id, address, status } = await ready(launchMember("store", dataDir, ["--fake-pd", fakePd, ...flags]));
   assert.equal(id, 2);
-  return { store: process, kv: await connect({ stores: [address] }) };
+  return { store: process, address, status, kv: await connect({ stores: [address] }) };
 }

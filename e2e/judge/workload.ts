@@ -1,32 +1,18 @@
 /**
  * Clients that call everything a store offers on hot and cold keys, write down what they asked and were told, and judge it at the end.
- * The keys lie in areas, so that regions can be split between and inside of them: `q/` sequences, `r/` registers, `row/` rows (several keys
+ * The keys lie in areas, so that regions can be split between and inside of them: `r/` mixes of every command, `row/` rows (several keys
  * written at once, never divided by a split of ours) and `s/` keys that are written once and must all be there at the end.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import {
-  checkLinearizable,
-  createHistory,
-  registerModel,
-  rowModel,
-  runRegisterOp,
-  sequenceModel,
-  type History,
-  type RegisterOp,
-  type RegisterResult,
-  type Row,
-  type RowOp,
-  type RowResult,
-  type SequenceOp,
-} from "@rhea/history";
+import { Mix, checkLinearizable, createHistory, rowModel, type Row, type RowOp, type RowResult } from "@rhea/history";
 
-const HOT = 4;
+const HOT = 6;
 const WIDE = 40;
 const ROWS = 3;
-const SEQUENCES = 2;
 const COLUMNS = ["a", "b", "c", "d"] as const;
 /** Hot keys change after so many calls: the search for an order grows with the writes of one key that overlap. */
 const CALLS_PER_EPOCH = 600;
@@ -46,7 +32,7 @@ export type Choice = (bound: number) => number;
 /** Where a region may be split: anywhere but inside a row. */
 export function chooseSplitKey(choose: Choice, clients: number): string {
   const client = `c${choose(clients)}`;
-  const keys = [`s/${client}/`, `r/w${10 + choose(WIDE)}`, `row/${choose(ROWS)}`, "q/1"];
+  const keys = [`s/${client}/`, `r/w${10 + choose(WIDE)}`, `row/${choose(ROWS)}`, "r/w"];
   return keys[choose(keys.length)] ?? "r/";
 }
 
@@ -59,7 +45,7 @@ export async function startWorkload(pd: readonly string[], clients: number, choo
   const connections = await Promise.all(
     [40, 150, 1_000].map((attemptTimeoutMs) => connect({ pd, timeoutMs: 10_000, attemptTimeoutMs })),
   );
-  const records = new Records();
+  const records = new Records(choose);
   let isOver = false;
   const working = Array.from({ length: clients }, async (_, index) => {
     const client = connections[index % connections.length];
@@ -67,7 +53,7 @@ export async function startWorkload(pd: readonly string[], clients: number, choo
     const worker = new Worker(client, `c${index}`, records, choose);
     while (!isOver) {
       await worker.callOnce();
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      await sleep(PAUSE_MS);
     }
   });
   return {
@@ -87,25 +73,33 @@ const SILENCE_MS = 60_000;
 
 /** What all clients asked and were told. */
 class Records {
-  readonly registers = createHistory<RegisterOp, RegisterResult>(nodeClock);
-  readonly sequences = createHistory<SequenceOp, number>(nodeClock);
   readonly rows = createHistory<RowOp, RowResult>(nodeClock);
   /** Keys that were written once, with their acknowledged values. */
   readonly once = new Map<string, string>();
-  /** The last value that somebody saw in a register or a row: makes conditions hold now and then. */
-  readonly seen = new Map<string, string | null>();
+  /** The last row that somebody saw: makes conditions hold now and then. */
   readonly seenRows = new Map<string, Row>();
   answered = 0;
   #waiting: { readonly goal: number; readonly go: () => void } | undefined;
+  /** By what their keys begin with. */
+  readonly #mixes = new Map<string, Mix>();
+  readonly #choose: Choice;
 
-  /** Runs one call and writes it down. An error leaves it open unless it certainly had no effect. */
-  async run<Op, Result>(
-    history: History<Op, Result>,
-    client: string,
-    op: Op,
-    call: () => Promise<Result>,
-    isRead: boolean,
-  ): Promise<Result | undefined> {
+  constructor(choose: Choice) {
+    this.#choose = choose;
+  }
+
+  /** The mix on so many keys below `prefix`. */
+  mixOf(prefix: string, count: number): Mix {
+    const random = () => this.#choose(2 ** 30) / 2 ** 30;
+    const keys = Array.from({ length: count }, (_, at) => `${prefix}${10 + at}`);
+    const mix = this.#mixes.get(prefix) ?? new Mix({ keys, clock: nodeClock, random, sleep });
+    this.#mixes.set(prefix, mix);
+    return mix;
+  }
+
+  /** Runs one call on a row and writes it down. An error leaves it open unless it certainly had no effect. */
+  async run(client: string, op: RowOp, call: () => Promise<RowResult>): Promise<RowResult | undefined> {
+    const history = this.rows;
     const id = history.invoke(client, op);
     try {
       const result = await call();
@@ -114,7 +108,7 @@ class Records {
       return result;
     } catch (error) {
       if (!(error instanceof RheaError)) throw error;
-      if (isRead || error.details.maybeApplied === false) history.fail(id);
+      if (op.kind === "read" || error.details.maybeApplied === false) history.fail(id);
       return undefined;
     }
   }
@@ -139,15 +133,18 @@ class Records {
 
   judge(): string[] {
     const verdicts = [
-      checkLinearizable(this.registers, registerModel),
-      checkLinearizable(this.sequences, sequenceModel),
+      ...[...this.#mixes.values()].flatMap((mix) => mix.judge()),
       checkLinearizable(this.rows, rowModel),
     ];
     return verdicts.flatMap((verdict) => (verdict.ok ? [] : [`${verdict.kind}: ${verdict.witness}`]));
   }
 
-  /** Reads every key that was written once. */
+  /** Reads the keys of the mixes once more, and says which of those that were written once are gone. */
   async findLost(client: RheaClient): Promise<string[]> {
+    for (const mix of this.#mixes.values()) {
+      const { error } = await mix.readBack({ name: "reader", client });
+      if (error !== undefined) throw error;
+    }
     const found = new Map((await client.scan({ start: "s/", end: "s0" })).map((e) => [String(e.key), String(e.value)]));
     const lost = [...this.once].filter(([key, value]) => found.get(key) !== value);
     return lost.map(
@@ -173,45 +170,26 @@ class Worker {
 
   async callOnce(): Promise<void> {
     const dice = this.#choose(20);
-    if (dice < 12) await this.#register();
-    else if (dice < 15) await this.#row();
-    else if (dice < 17) await this.#sequence();
+    if (dice < 14) await this.#mix();
+    else if (dice < 17) await this.#row();
     else await this.#once();
   }
 
-  async #register(): Promise<void> {
-    const { registers, seen, answered } = this.#records;
-    const isHot = this.#choose(2) === 0;
-    const epoch = Math.floor(answered / CALLS_PER_EPOCH);
-    const key = isHot ? `r/${this.#choose(HOT)}/${epoch}` : `r/w${10 + this.#choose(WIDE)}`;
-    const value = this.#value();
-    const expected = seen.get(key) ?? null;
-    const ops: readonly RegisterOp[] = [
-      ...[{ kind: "get", key } as const, { kind: "get", key } as const, { kind: "put", key, value } as const],
-      ...[{ kind: "delete", key } as const, { kind: "putIfAbsent", key, value } as const],
-      ...[{ kind: "getAndPut", key, value } as const, { kind: "cas", key, expected, value } as const],
-      { kind: "cas", key, expected, value } as const,
-    ];
-    const op = ops[this.#choose(ops.length)] ?? { kind: "get", key };
-    const result = await this.#records.run(
-      registers,
-      this.#name,
-      op,
-      () => runRegisterOp(this.#client, op),
-      op.kind === "get",
-    );
-    if (op.kind === "get" && typeof result === "string") seen.set(key, result);
-    if (op.kind === "cas" && result === true) seen.set(key, value);
+  async #mix(): Promise<void> {
+    const records = this.#records;
+    const epoch = Math.floor(records.answered / CALLS_PER_EPOCH);
+    const mix = this.#choose(2) === 0 ? records.mixOf(`r/${epoch}/`, HOT) : records.mixOf("r/w", WIDE);
+    const { outcome } = await mix.call({ name: this.#name, client: this.#client });
+    if (outcome === "read" || outcome === "written") records.count();
   }
 
   async #row(): Promise<void> {
-    const { rows, seenRows } = this.#records;
+    const { seenRows } = this.#records;
     const key = `row/${this.#choose(ROWS)}`;
     const values = Object.fromEntries(COLUMNS.map((column) => [column, this.#value()]));
     const expected = seenRows.get(key);
     const dice = this.#choose(4);
-    const run = (op: RowOp, call: () => Promise<RowResult>) =>
-      this.#records.run(rows, this.#name, op, call, op.kind === "read");
+    const run = (op: RowOp, call: () => Promise<RowResult>) => this.#records.run(this.#name, op, call);
     if (dice < 2) {
       const row = await run({ kind: "read", key }, () => this.#readRow(key));
       if (typeof row === "object" && row !== null) seenRows.set(key, row);
@@ -235,13 +213,6 @@ class Worker {
   async #readRow(key: string): Promise<Row> {
     const entries = await this.#client.scan({ start: `${key}/`, end: `${key}0` });
     return Object.fromEntries(entries.map((entry) => [String(entry.key).slice(key.length + 1), String(entry.value)]));
-  }
-
-  async #sequence(): Promise<void> {
-    const key = `q/${this.#choose(SEQUENCES)}`;
-    const step = 1 + this.#choose(3);
-    const take = async () => (await this.#client.getSequence(key, step)).start;
-    await this.#records.run(this.#records.sequences, this.#name, { kind: "next", key, step }, take, false);
   }
 
   async #once(): Promise<void> {

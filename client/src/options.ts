@@ -1,6 +1,7 @@
 /** The options of a client: what callers may leave out, and what is in force. */
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
+import { whole } from "./option-range.js";
 import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.js";
 
 /** How to reach a cluster and how to behave. Of `pd` and `stores` at least one names an address. */
@@ -71,12 +72,6 @@ export interface WriteOptions extends CallOptions {
 
 export interface ReadOptions extends CallOptions, ReadModeOptions {}
 
-function whole(value: number | undefined, name: string, fallback: number, min: number, max: number): number {
-  if (value === undefined) return fallback;
-  if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, expected a whole number in ${min}..${max}`);
-}
-
 function addresses(list: readonly string[] | undefined, name: string): readonly string[] {
   for (const address of list ?? []) {
     if (!/^[^\s:]+:\d{1,5}$|^\[[^\]\s]+\]:\d{1,5}$/.test(address)) {
@@ -103,10 +98,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
   return Object.freeze({
     pd,
     stores,
-    clusterId:
-      options.clusterId === undefined
-        ? undefined
-        : whole(options.clusterId, "clusterId", 1, 1, Number.MAX_SAFE_INTEGER),
+    clusterId: whole(options.clusterId, "clusterId", undefined, 1, Number.MAX_SAFE_INTEGER),
     timeoutMs: whole(options.timeoutMs, "timeoutMs", 10_000, 1, 86_400_000),
     attemptTimeoutMs: whole(options.attemptTimeoutMs, "attemptTimeoutMs", 1_000, 10, 60_000),
     isBatching: options.batching ?? true,
@@ -120,7 +112,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
 
 /** The TTL of a write, undefined for none. Throws INVALID_ARGUMENT. */
 export function ttlOf(options: WriteOptions | undefined): number | undefined {
-  return options?.ttlMs === undefined ? undefined : whole(options.ttlMs, "ttlMs", 0, 1, LIMITS.ttlMs);
+  return whole(options?.ttlMs, "ttlMs", undefined, 1, LIMITS.ttlMs);
 }
 
 /** The time for a call. Throws INVALID_ARGUMENT. */

@@ -1,5 +1,6 @@
 /** Where a read goes and how old its answer may be: what the options of client and call come to. Pure. */
 import { RheaError } from "@rhea/common";
+import { whole } from "./option-range.js";
 
 /**
  * Which replica a read asks. The answer is linearizable with each of them: a follower or learner first asks its leader how far it must have applied.
@@ -61,10 +62,5 @@ export function readModeOf(options: ReadModeOptions | undefined, fallback: ReadF
     const why = "the first bounds the age of the answer, the second does not: give one of them";
     throw new RheaError("INVALID_ARGUMENT", `options maxStalenessMs and readOnlySafe: false: ${why}`);
   }
-  if (Number.isInteger(maxStalenessMs) && maxStalenessMs >= 0 && maxStalenessMs <= MAX_STALENESS_MS)
-    return { ...mode, maxStalenessMs };
-  throw new RheaError(
-    "INVALID_ARGUMENT",
-    `option maxStalenessMs: ${maxStalenessMs} given, expected a whole number in 0..${MAX_STALENESS_MS}`,
-  );
+  return { ...mode, maxStalenessMs: whole(maxStalenessMs, "maxStalenessMs", 0, 0, MAX_STALENESS_MS) };
 }

@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
 import { detach, encodeRange, keyAfter, lastKeyBelow, ownBytes, type Key } from "../keys.js";
+import { whole } from "../option-range.js";
 import { timeoutOf, type ReadOptions } from "../options.js";
 import { readModeOf, type ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
@@ -61,6 +62,8 @@ interface PageRequest extends Range {
   readonly limit: number;
   readonly isKeysOnly: boolean;
   readonly mode: ReadMode;
+  /** When the call began, if its time is for all pages together. Monotonic. */
+  readonly sinceMs?: number;
 }
 
 interface Page {
@@ -127,13 +130,8 @@ function fetchPage(kit: Kit, request: PageRequest, timeoutMs: number, signal: Ab
       resolve,
       reject,
     });
-    kit.sender.submit(operation, timeoutMs, signal);
+    kit.sender.submit(operation, timeoutMs, signal, request.sinceMs);
   });
-}
-
-function checkCount(value: number | undefined, name: string, max: number): number | undefined {
-  if (value === undefined || (Number.isSafeInteger(value) && value >= 1 && value <= max)) return value;
-  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${value} given, expected a whole number in 1..${max}`);
 }
 
 function firstRequest(kit: Kit, options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
@@ -147,9 +145,10 @@ function firstRequest(kit: Kit, options: IteratorOptions | undefined, isReverse:
 }
 
 async function scanAll(kit: Kit, options: ScanOptions | undefined, isReverse: boolean): Promise<Entry[]> {
-  const limit = checkCount(options?.limit, "limit", Number.MAX_SAFE_INTEGER) ?? Infinity;
-  let request = firstRequest(kit, options, isReverse);
-  const deadlineMs = kit.clock.monotonicMs() + timeoutOf(options, kit.options.timeoutMs);
+  const limit = whole(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
+  const sinceMs = kit.clock.monotonicMs();
+  let request: PageRequest = { ...firstRequest(kit, options, isReverse), sinceMs };
+  const deadlineMs = sinceMs + timeoutOf(options, kit.options.timeoutMs);
   const remainingMs = (): number => Math.max(1, deadlineMs - kit.clock.monotonicMs());
   if (limit === Infinity) {
     // Always forwards: a lookup brings the routes that follow a key, not those before it.
@@ -176,8 +175,8 @@ async function scanAll(kit: Kit, options: ScanOptions | undefined, isReverse: bo
 }
 
 async function* iterate(kit: Kit, options: IteratorOptions | undefined): AsyncGenerator<Entry, void, undefined> {
-  const bufSize = checkCount(options?.bufSize, "bufSize", MAX_BUF_SIZE) ?? DEFAULT_BUF_SIZE;
-  let left = checkCount(options?.limit, "limit", Number.MAX_SAFE_INTEGER) ?? Infinity;
+  const bufSize = whole(options?.bufSize, "bufSize", DEFAULT_BUF_SIZE, 1, MAX_BUF_SIZE);
+  let left = whole(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
   const timeoutMs = timeoutOf(options, kit.options.timeoutMs);
   let request = firstRequest(kit, options, options?.reverse === true);
   const fetch = (): Promise<Page> =>

@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { LOCK_LIMITS } from "@rhea/proto";
 import { encodeValue, type Value } from "../keys.js";
+import { within } from "../option-range.js";
 
 export interface LockOptions {
   /** How long the lock stays taken after it was granted or renewed: 100 to 86,400,000 ms. The holder counts on 95 % of it. */
@@ -30,14 +31,6 @@ export interface Lease {
 
 const MIN_INTERVAL_MS = 10;
 const MAX_INTERVAL_RATIO = 0.8;
-
-function within(value: unknown, name: string, min: number, max: number): number {
-  if (typeof value === "number" && value >= min && value <= max) return value;
-  throw new RheaError(
-    "INVALID_ARGUMENT",
-    `option ${name}: ${String(value)} given, expected a number in ${min}..${max}`,
-  );
-}
 
 /** Throws INVALID_ARGUMENT. Callers without types may give nothing. */
 export function resolveLease(options: LockOptions | undefined): Lease {

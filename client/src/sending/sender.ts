@@ -98,13 +98,13 @@ export class Sender {
 
   /**
    * Takes an operation. Throws, with nothing sent, when the client is closed (SHUTTING_DOWN), too much is outstanding (SERVER_BUSY) or
-   * the signal has fired already (CANCELLED).
+   * the signal has fired already (CANCELLED). `sinceMs`: when its call began, if that was earlier; `timeoutMs` counts from now all the same.
    */
-  submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined): void {
+  submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined, sinceMs?: number): void {
     const now = this.#env.clock.monotonicMs();
     this.#admit(operation, signal);
     this.requireRoom(1);
-    operation.startedMs = now;
+    operation.startedMs = sinceMs ?? now;
     operation.timeoutMs = timeoutMs;
     operation.deadlineMs = now + timeoutMs;
     if (signal !== undefined) this.#watch(operation, signal);

@@ -88,6 +88,14 @@ describe("a scan without a limit", () => {
     await assert.rejects(client.scan({ signal }), { code: "CANCELLED" });
   });
 
+  it("names the time of the whole call when a late page times out, as does one with a limit", async () => {
+    for (const limit of [undefined, 1_000]) {
+      const { client, front, time } = await makeFilledWorld(1, 500);
+      front.answerAfterMs = 400;
+      await assert.rejects(time.finish(client.scan({ limit, timeoutMs: 1_000 })), /timed out after 10\d\d ms/);
+    }
+  });
+
   it("keeps within the room that its client has", async () => {
     const { client, time, keys } = await makeFilledWorld(6, 1, { maxOutstanding: 2 });
     assert.deepEqual(keysOf(await time.finish(client.scan())), keys);

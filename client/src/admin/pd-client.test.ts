@@ -26,3 +26,24 @@ describe("a connection to a PD that is slow to answer", () => {
     );
   });
 });
+
+describe("a call to PD whose time runs out", () => {
+  for (const [code, said] of [
+    ["UNAVAILABLE", "no answer from PD"],
+    ["PD_NOT_LEADER", "not accepted by PD"],
+  ] as const) {
+    it(`says "${said}" after ${code}`, async () => {
+      const time = new VirtualTime();
+      const connect = () => ({ unary: () => Promise.reject(new RheaError(code, "why")), close: () => undefined });
+      const env = {
+        net: { connect } as unknown as Net,
+        clock: time.clock,
+        scheduler: time.scheduler,
+        rng: createRandom(1),
+      };
+      const call = new PdClient(env, ["pd:1"], new KnownCluster(1)).call(PdMethods.GetStores, {}, { timeoutMs: 500 });
+      const message = new RegExp(`: ${said} \\(pd:1\\) within 500 ms, \\d+ attempts; last error: ${code}: why$`);
+      await assert.rejects(time.finish(call), { code: "DEADLINE_EXCEEDED", message });
+    });
+  }
+});

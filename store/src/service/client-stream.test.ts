@@ -67,7 +67,7 @@ async function openStore() {
     return { wire, stream, send };
   };
   const pass = (ms: number) => env.time.settle().then(() => env.time.advance(ms));
-  return { subject, ask, order, pass, shares: store.shares };
+  return { subject, ask, order, pass, turns, shares: store.shares };
 }
 
 describe("clients' streams", () => {
@@ -85,6 +85,19 @@ describe("clients' streams", () => {
     send(merges(1, "large"));
     await pass(5_000);
     assert.equal(wire.answers, 3 + 100);
+  });
+
+  it("ask for one turn for all reads of a wave", async () => {
+    const { ask, pass, turns } = await openStore();
+    const offer = turns.offer.bind(turns);
+    let offers = 0;
+    const { wire } = ask("reader", gets(30, "k"));
+    turns.offer = (worker) => {
+      offers++;
+      offer(worker);
+    };
+    await pass(1);
+    assert.deepEqual([wire.answers, offers], [30, 1]);
   });
 
   it("count a large value against merges before it is applied", async () => {

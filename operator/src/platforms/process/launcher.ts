@@ -37,7 +37,12 @@ export async function launch(layout: Layout, supervisor: Supervisor, name: strin
   mkdirSync(dirname(configFile), { recursive: true });
   makeKey(layout.keyFile);
   writeFileSync(configFile, config);
-  const command = { script, args: ["--config", configFile], env: childEnvironment(), logFile: layout.logFile(name) };
+  const command = {
+    script,
+    args: ["--config", configFile],
+    env: childEnvironment(process.env),
+    logFile: layout.logFile(name),
+  };
   return { ...(await supervisor.start(name, command)), startedAt: nodeClock.wallMs() };
 }
 
@@ -50,8 +55,8 @@ function makeKey(file: string): void {
 }
 
 /** The environment of this process, without settings of Rhea's own: a process gets those from its file alone. */
-function childEnvironment(): Record<string, string | undefined> {
-  const inherited = Object.entries(process.env).filter(([key]) => !key.startsWith("RHEA_"));
-  const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} ${process.env["NODE_OPTIONS"] ?? ""}`.trim();
+export function childEnvironment(own: NodeJS.ProcessEnv): Record<string, string | undefined> {
+  const inherited = Object.entries(own).filter(([key]) => !key.startsWith("RHEA_"));
+  const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} ${own["NODE_OPTIONS"] ?? ""}`.trim();
   return { ...Object.fromEntries(inherited), ...MEMBER_ENVIRONMENT, NODE_OPTIONS };
 }

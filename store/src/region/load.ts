@@ -48,10 +48,10 @@ export class RegionLoad {
     return Math.max(0, this.#keys);
   }
 
-  /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. `isUrgent`: writes alone are no reason. */
-  isDue(limit: Extent | undefined, isUrgent = false): boolean {
+  /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. `isOnlyIfUrgent`: writes alone are no reason. */
+  isDue(limit: Extent | undefined, isOnlyIfUrgent = false): boolean {
     if (this.#changedBytes === UNKNOWN) return true;
-    if (!isUrgent && this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
+    if (!isOnlyIfUrgent && this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
     if (limit === undefined) return false;
     const estimate = { bytes: this.#size, keys: this.#keys };
     const found = this.#found;

@@ -101,10 +101,8 @@ export async function write(stream: Writable, chunk: string | Uint8Array): Promi
 }
 
 /**
- * A field of JSON output: text, or base64 where asked for. Bytes that are no text go into `<name>Base64`, so that nothing is lost; `import`
- * reads either.
+ * A field of JSON output. Bytes that are no text, and all with `isBase64`, go into `<name>Base64`: the name says the encoding, and `import` reads either.
  */
 export function jsonBytes(name: string, bytes: Buffer, isBase64: boolean): Readonly<Record<string, string>> {
-  if (isBase64) return { [name]: bytes.toString("base64") };
-  return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString("base64") };
+  return !isBase64 && isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString("base64") };
 }

@@ -143,6 +143,17 @@ describe("rheactl", () => {
     assert.equal((await rheactl(["put", "a", "%", "--base64"])).code, 2);
   });
 
+  it("imports what scan --base64 printed, with or without that flag", async () => {
+    values.set("a", Buffer.from("1"));
+    const { out } = await rheactl(["scan", "--base64", "-o", "json"]);
+    assert.equal(out, '{"keyBase64":"YQ==","valueBase64":"MQ=="}\n');
+    for (const flags of [[], ["--base64"]]) {
+      values.clear();
+      await rheactl(["import", ...flags], out);
+      assert.deepEqual([...values], [["a", Buffer.from("1")]]);
+    }
+  });
+
   it("ends with 1 and one line on stderr when a key is absent", async () => {
     const { code, out, err } = await rheactl(["get", "nobody"]);
     assert.deepEqual([code, out, err], [1, "", 'error NOT_FOUND: key "nobody" does not exist\n']);

@@ -43,7 +43,7 @@ export interface PartFailure<P extends Piece> {
 export interface FanOutWork<P extends Piece> {
   readonly name: string;
   /** The command of one part. Absent for reads. */
-  readonly command?: (pieces: readonly P[]) => CommandBody;
+  readonly command?: ((pieces: readonly P[]) => CommandBody) | undefined;
   /** The read of one part. Absent for writes. */
   readonly read?: (pieces: readonly P[]) => NonNullable<Operation["read"]>;
   readonly isStale?: boolean;
@@ -51,7 +51,7 @@ export interface FanOutWork<P extends Piece> {
   /** Pieces per part at most; default unlimited. Only for reads: a write is atomic per region. */
   readonly maxPieces?: number;
   /** Cuts a range at a region's end. Absent for keys. */
-  readonly cut?: (piece: P, start: string, end: string) => P;
+  readonly cut?: ((piece: P, start: string, end: string) => P) | undefined;
   /** Takes one part's answer. Throwing fails the part. */
   onAnswer(pieces: readonly P[], result: KvResult): void;
 }
@@ -117,10 +117,12 @@ class FanOut<P extends Piece> {
     const first = pieces[0];
     if (first === undefined) return;
     this.#open++;
+    const { command, read } = this.#work;
     const operation: Operation = new Operation({
       name: this.#work.name,
       routeKey: first.start,
-      ...this.#request(pieces),
+      seal: command && ((sealed) => sealCommand(this.#kit, sealed, command(pieces))),
+      read: read?.(pieces),
       isStale: this.#work.isStale ?? false,
       prefers: parent === undefined ? this.#work.prefers : parent.prefers,
       span: this.#span(pieces),
@@ -137,12 +139,6 @@ class FanOut<P extends Piece> {
       identity?.session.end(identity.seq);
       this.#fail(pieces, operation, RheaError.from(error));
     }
-  }
-
-  #request(pieces: readonly P[]): { seal?: (operation: Operation) => void; read?: Operation["read"] } {
-    const { command, read } = this.#work;
-    if (command !== undefined) return { seal: (operation) => sealCommand(this.#kit, operation, command(pieces)) };
-    return { read: read?.(pieces) };
   }
 
   #span(pieces: readonly P[]): Span {
@@ -191,7 +187,10 @@ function partition<P extends Piece>(pieces: readonly P[], kit: Kit, work: FanOut
     if (piece.end === undefined || work.cut === undefined) add(kit.router.get(piece.start), piece);
     else cutByRegion(piece, piece.end, kit, work.cut, add);
   }
-  return [...byRoute.values()].flat();
+  // `flat` is several times slower.
+  const all: P[][] = [];
+  for (const parts of byRoute.values()) for (const part of parts) all.push(part);
+  return all;
 }
 
 function cutByRegion<P extends Piece>(

@@ -91,17 +91,17 @@ async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): 
 async function writeInParts<P extends Piece>(
   kit: Kit,
   pieces: readonly P[],
-  work: Pick<FanOutWork<P>, "name" | "command" | "cut">,
+  { name, command, cut }: Pick<FanOutWork<P>, "name" | "command" | "cut">,
   options: CallOptions | undefined,
 ): Promise<boolean> {
-  const record = new WriteRecord<P>(work.name);
+  const record = new WriteRecord<P>(name);
   let isApplied = true;
   const onAnswer = (part: readonly P[], result: KvResult): void => {
     const { applied } = commandResult(result);
     record.answer(part, applied);
     isApplied &&= applied;
   };
-  record.end(await fanOut(kit, pieces, { ...work, onAnswer }, options));
+  record.end(await fanOut(kit, pieces, { name, command, cut, onAnswer }, options));
   return isApplied;
 }
 

@@ -8,6 +8,7 @@ import { cancelDrain, cancelOperation, drain, onStore, removePeer, split } from 
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { optionalNumber, wholeNumber, type CommandContext } from "./commands/context.js";
 import { append, del, get, put, scan, seq, ttl } from "./commands/data.js";
+import { durationMs } from "./commands/duration.js";
 import { endWait } from "./commands/end-wait.js";
 import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
@@ -43,7 +44,7 @@ async function runCommand(
   command: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
   const { pd, clusterFile, dataDir, caFile, certFile, keyFile, output } = options;
-  const timeoutMs = wholeNumber(options.timeout, "--timeout");
+  const timeoutMs = durationMs(options.timeout, "--timeout", { bare: "ms" });
   const clusterId = optionalNumber(options.clusterId, "--cluster-id");
   const target = (): Target => ({
     ...findCluster({ ...cli, pd, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } }),
@@ -81,7 +82,7 @@ function buildProgram(cli: CliEnvironment): Command {
     .option("--ca-file <path>", "CA bundle to verify the servers with; default: RHEA_CA_FILE")
     .option("--cert-file <path>", "your certificate; default: RHEA_CERT_FILE")
     .option("--key-file <path>", "your private key; default: RHEA_KEY_FILE")
-    .option("--timeout <ms>", "timeout of the command's calls", "10000")
+    .option("--timeout <time>", "timeout of the command's calls", "10s")
     .addOption(outputOption())
     .option("--progress", "report the progress of long work on standard error; default: on a terminal")
     .option("--no-progress", "never report progress")
@@ -159,8 +160,8 @@ function addDataCommands(program: Command, run: Runner): void {
   program
     .command("lock <name> <command...>")
     .description("run a command under a lock (lock NAME -- COMMAND); it is killed if the lease is lost")
-    .option("--lease <ms>", "how long the lock outlives this process", "10000")
-    .option("--wait <ms>", "how long to wait for the lock, 0: not at all; default: no limit")
+    .option("--lease <time>", "how long the lock outlives this process", "10s")
+    .option("--wait <time>", "how long to wait for the lock, such as 30s, 0: not at all; default: no limit")
     .option("--context <text>", "shown to those who find the lock taken; default: host and pid")
     .action(run(lock));
 }
@@ -329,7 +330,7 @@ function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): vo
     .command("top")
     .description("watch the stores, the busiest regions and running operations; q quits")
     .option("--once", "print one frame, as without a terminal")
-    .option("--interval <seconds>", "time between two looks", "2")
+    .option("--interval <time>", "time between two looks", "2s")
     .option("--limit <n>", "maximum number of regions", "10")
     .action(run(lazy(async () => (await import("./top/top.js")).top)));
   program
@@ -346,15 +347,15 @@ function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): vo
     .option("--scan-length <n>", "entries per scan", "100")
     .option("--concurrency <n>", "calls at a time", "32")
     .addOption(new Option("--rate <n>", "start this many calls a second, however many wait").conflicts("concurrency"))
-    .option("--duration <seconds>", "how long to measure", "10")
+    .option("--duration <time>", "how long to measure", "10s")
     .option("--prefix <prefix>", prefix)
     .action(run(lazy(async () => (await import("./bench/bench.js")).bench)));
   program
     .command("check")
     .description(
-      "run random reads and writes on keys of its own and check that they are linearizable; exit code 6 if not, 4 if undecided",
+      "run every kind of call at random on keys of its own and check that they are linearizable; exit code 6 if not, 4 if undecided",
     )
-    .option("--duration <seconds>", "how long to work", "60")
+    .option("--duration <time>", "how long to work", "1m")
     .option("--clients <n>", "clients, each with its own connections", "5")
     .option("--prefix <prefix>", prefix)
     .action(run(lazy(async () => (await import("./check/check.js")).check)));

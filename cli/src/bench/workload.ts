@@ -1,6 +1,7 @@
 /** What `bench` asks of the cluster: its options, and the choice of calls and keys. Pure. */
 import { RheaError } from "@rhea/common";
 import { numberWithin, wholeNumber } from "../commands/context.js";
+import { durationMs } from "../commands/duration.js";
 import { bytesText } from "../output.js";
 
 export const CALL_KINDS = ["put", "get", "scan"] as const;
@@ -82,7 +83,7 @@ export function workloadOf(options: BenchOptions): Workload {
           ),
         }
       : { perSecond: numberWithin(options.rate, "--rate", 1, 1_000_000) };
-  const seconds = numberWithin(options.duration, "--duration", 1, 86_400);
+  const seconds = durationMs(options.duration, "--duration", { bare: "s", minMs: 1_000, maxMs: 86_400_000 }) / 1_000;
   return { mix, distribution: options.distribution, keys, valueBytes, scanLength, pace, seconds, maxOpen };
 }
 

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
+import { MIX_COMMANDS } from "@rhea/history";
 import { createRandom } from "@rhea/testkit";
 import { Keyboard, rheactl } from "../testing/command-run.js";
 import { MapStore } from "../testing/map-store.js";
@@ -40,7 +42,8 @@ describe("rheactl check", () => {
     store.values.set("theirs", "1");
     const { code, out, err } = await check("--duration 3");
     assert.deepEqual([code, err, [...store.values.keys()]], [0, "", ["theirs"]]);
-    assert.match(out, /^linearizable: \d{4} reads and \d{4} writes by 2 clients in 3 s; 0 more failed, 0 have/);
+    assert.deepEqual([store.sequences.size, store.owners.size], [0, 0]);
+    assert.match(out, /^linearizable: \d{3,} reads and \d{3,} writes by 2 clients in 3 s; 0 more failed, 0 have/);
   });
 
   it("prints the witness and ends with 6 when reads are stale", async () => {
@@ -52,25 +55,59 @@ describe("rheactl check", () => {
     };
     const { code, out, err } = await check("--duration 60");
     assert.deepEqual([code, store.values.size], [6, 0]);
-    assert.match(out, /^violation: .*\nkey "rheactl-check-\w+\/\d+": no order[^]*client \d: get -> .*would answer/);
+    assert.match(out, /^violation: .*\nkey "rheactl-check-\w+\/0\/\d+": no order[^]*client \d: \w+ .*would answer/);
     assert.match(err, /^error CORRUPTION: check: no order of the operations on rheactl-check-/);
   });
 
   it("catches writes that are lost between two rounds", async () => {
-    store.serve = (_, apply) => {
-      if (store.calls === 1_005) store.values.clear();
+    let names = "";
+    store.serve = ({ name }, apply) => {
+      // The reads that end a round.
+      if (names.endsWith(`${"get ".repeat(4)}${"getLatestSequence ".repeat(2)}`)) store.sequences.clear();
+      names = `${names.slice(-100)}${name} `;
       return apply();
     };
     const { verdict, witness } = await rounds();
     assert.equal(verdict, "violation");
-    assert.match(witness.join("\n"), /the round before: put/);
+    assert.match(witness.join("\n"), /the round before: next/);
+  });
+
+  const WRITES = MIX_COMMANDS.filter((name) => /put|merge|delete|(get|reset)Sequence/i.test(name));
+  for (const lost of [...WRITES, "unlock"]) {
+    it(`catches a store that answers ${lost} and forgets it`, async () => {
+      store.serve = ({ name }, apply) => {
+        if (name !== lost) return apply();
+        const maps: Map<string, unknown>[] = [store.values, store.sequences, store.owners];
+        const before = maps.map((map) => [...map]);
+        const result = apply();
+        for (const [at, map] of maps.entries()) {
+          map.clear();
+          for (const [key, value] of before[at]!) map.set(key, value);
+        }
+        return result;
+      };
+      assert.equal((await rounds()).verdict, "violation");
+    });
+  }
+
+  it("catches a lock that is given to a second holder", async () => {
+    store.serve = ({ name }, apply) => {
+      if (name === "tryLock") store.owners.clear();
+      return apply();
+    };
+    // So that holds last for some calls.
+    const sleep = async () => {
+      for (let i = 0; i < 10; i++) await setImmediate();
+    };
+    const { witness } = await rounds({ time: { now: () => store.calls, sleep } });
+    assert.match(witness.join("\n"), /model: lock[^]*keep \d+ -> done .*: the newest grant is/);
   });
 
   it("accepts writes without an answer, whether they take effect at once, rounds later or never", async () => {
     const delayed = new Map<number, () => unknown>();
-    store.serve = ({ name }, apply) => {
+    store.serve = ({ isRead }, apply) => {
       delayed.get(store.calls)?.();
-      if (name === "get" || store.calls % 37 !== 0) return apply();
+      if (isRead || store.calls % 37 !== 0) return apply();
       const delay = [0, 5, 50, 500, 1_500, Infinity][(store.calls / 37) % 6]!;
       if (delay === 0) apply();
       else delayed.set(store.calls + delay, apply);
@@ -116,14 +153,14 @@ describe("rheactl check", () => {
   });
 
   it("is undecided when no write succeeded", async () => {
-    store.serve = ({ name }, apply) => (name === "get" ? apply() : Promise.reject(timeout(false)));
+    store.serve = ({ isRead }, apply) => (isRead ? apply() : Promise.reject(timeout(false)));
     const { verdict, reason } = await rounds();
     assert.deepEqual([verdict, reason], ["undecided", "no write succeeded"]);
   });
 
   it("ends at once for a user who may only read", async () => {
     const denied = new RheaError("PERMISSION_DENIED", "no grant", { details: { maybeApplied: false } });
-    store.serve = ({ name }, apply) => (name === "get" || name === "scan" ? apply() : Promise.reject(denied));
+    store.serve = ({ isRead }, apply) => (isRead ? apply() : Promise.reject(denied));
     const { code, out, err } = await check("--duration 60");
     assert.deepEqual([code, out, err], [1, "", "error PERMISSION_DENIED: no grant\n"]);
     assert.ok(store.calls < 100);

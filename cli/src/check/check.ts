@@ -1,6 +1,7 @@
 /** `check`: random work on the running cluster, through the linearizability checker. */
 import { RheaError } from "@rhea/common";
 import { numberWithin, printText, type CommandContext } from "../commands/context.js";
+import { durationMs } from "../commands/duration.js";
 import { withScratch } from "../commands/scratch.js";
 import { runRounds } from "./rounds.js";
 
@@ -13,7 +14,8 @@ export interface CheckOptions {
 /** Runs the command. After the result it throws CORRUPTION for a violation, CANCELLED if it was interrupted, UNAVAILABLE if undecided. */
 export async function check(context: CommandContext, options: CheckOptions): Promise<void> {
   const { cli } = context;
-  const seconds = numberWithin(options.duration, "--duration", 1, 7 * 86_400);
+  const seconds =
+    durationMs(options.duration, "--duration", { bare: "s", minMs: 1_000, maxMs: 7 * 86_400_000 }) / 1_000;
   const count = numberWithin(options.clients, "--clients", 1, 32);
   const clients = [await context.client()];
   while (clients.length < count) clients.push(await context.anotherClient());

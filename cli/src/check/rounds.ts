@@ -1,21 +1,12 @@
 /**
- * Random work on a few keys, judged in rounds so that memory and search stay bounded however long it runs.
+ * Every kind of call at random on a few keys, judged in rounds so that memory and search stay bounded however long it runs.
  *
  * A round ends when none of its calls is under way. Each key is then read once more and its history is judged. The next history of the key
  * begins with what that read found, so a write that is lost between two rounds is noticed. A write without an answer may take effect at any
- * later time, in a history that would not know of it: its key is not used again.
+ * later time, in a history that would not know of it: the next round then takes new keys.
  */
 import { RheaError } from "@rhea/common";
-import {
-  checkLinearizable,
-  createHistory,
-  registerModel,
-  runRegisterOp,
-  type History,
-  type RegisterCalls,
-  type RegisterOp,
-  type RegisterResult,
-} from "@rhea/history";
+import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/history";
 import { mayPass } from "../commands/context.js";
 import type { Scratch } from "../commands/scratch.js";
 import type { CliEnvironment } from "../environment.js";
@@ -30,7 +21,7 @@ const MAX_STEPS_PER_KEY = 200_000;
 const PAUSE_AFTER_ERROR_MS = 100;
 
 export interface RoundsOptions {
-  readonly clients: readonly RegisterCalls[];
+  readonly clients: readonly MixClient[];
   readonly seconds: number;
   readonly scratch: Omit<Scratch, "end">;
   readonly time: Pick<CliEnvironment, "now" | "sleep">;
@@ -47,6 +38,8 @@ interface Counts {
   unknown: number;
 }
 
+const COUNTED_AS = { read: "reads", written: "writes", failed: "failed", unknown: "unknown" } as const;
+
 export interface Judgement {
   /** `undecided`: no violation was found, but there may be one. */
   readonly verdict: "linearizable" | "violation" | "undecided";
@@ -57,50 +50,63 @@ export interface Judgement {
   readonly operations: Readonly<Counts>;
 }
 
-/** A key and its history in this round. */
-interface Register {
-  readonly key: string;
-  readonly history: History<RegisterOp, RegisterResult>;
-  /** What it probably holds, so that a fair share of comparisons succeed. */
-  guess: string | null;
-  hasUnknownWrite: boolean;
-}
-
 /** Works until the time is over, a violation is found, or it is interrupted. Throws an error that will not pass, such as PERMISSION_DENIED. */
-export function runRounds(options: RoundsOptions): Promise<Judgement> {
-  return new Rounds(options).run();
+export async function runRounds(options: RoundsOptions): Promise<Judgement> {
+  const rounds = new Rounds(options);
+  try {
+    return await rounds.run();
+  } finally {
+    await rounds.removeSequences();
+  }
 }
 
 class Rounds {
   readonly #options: RoundsOptions;
+  readonly #callers: readonly MixCaller[];
   readonly #beginMs: number;
   readonly #counts: Counts = { reads: 0, writes: 0, failed: 0, unknown: 0 };
-  /** Makes keys and values that were never used before. */
-  #serial = 0;
+  /** All that were used. */
+  readonly #sequences: string[] = [];
+  #mixes = 0;
   #failure: RheaError | undefined;
   #doubt: Pick<Judgement, "reason" | "witness"> | undefined;
 
   constructor(options: RoundsOptions) {
     this.#options = options;
+    this.#callers = options.clients.flatMap((client, at) =>
+      Array.from({ length: CALLS_PER_CLIENT }, () => ({ name: `client ${at + 1}`, client })),
+    );
     this.#beginMs = options.time.now();
   }
 
   async run(): Promise<Judgement> {
     const operations = this.#counts;
-    let registers = Array.from({ length: this.#options.clients.length * CALLS_PER_CLIENT }, () => this.#register());
+    let mix: Mix | undefined;
     while (!this.#isOver()) {
-      await this.#work(registers);
-      const found = await Promise.all(registers.map((register, at) => this.#readBack(register, at)));
-      const violation = this.#judge(registers);
+      const unknownBefore = operations.unknown;
+      mix ??= this.#newMix();
+      await this.#work(mix);
+      await this.#readBack(mix);
+      const violation = this.#judge(mix);
       if (violation !== undefined) return { verdict: "violation", ...violation, operations };
-      registers = registers.map(({ key, hasUnknownWrite }, at) =>
-        hasUnknownWrite || found[at] === undefined ? this.#register() : this.#register(key, found[at]),
-      );
+      if (operations.unknown > unknownBefore) mix = undefined;
+      else mix.beginRound();
     }
     if (this.#failure !== undefined) throw this.#failure;
     if (operations.writes === 0) this.#doubt ??= { reason: "no write succeeded", witness: [] };
     if (this.#doubt !== undefined) return { verdict: "undecided", ...this.#doubt, operations };
     return { verdict: "linearizable", reason: "", witness: [], operations };
+  }
+
+  /** They have a namespace of their own, so they do not go with the keys. Locks go with their leases. */
+  async removeSequences(): Promise<void> {
+    if (this.#counts.writes + this.#counts.unknown === 0) return;
+    const { clients, scratch } = this.#options;
+    const remove = (key: string) =>
+      clients[0]?.resetSequence(key).catch(() => {
+        scratch.progress.warn(`the sequence ${key} is still there; rheactl seq --reset removes it`, { key });
+      });
+    await Promise.all(this.#sequences.map(async (key) => remove(key)));
   }
 
   #elapsedMs(): number {
@@ -112,87 +118,58 @@ class Rounds {
     return this.#elapsedMs() >= seconds * 1_000 || scratch.signal.aborted || this.#failure !== undefined;
   }
 
-  #register(key = `${this.#options.scratch.prefix}${this.#serial++}`, held: string | null = null): Register {
+  #newMix(): Mix {
+    const { scratch, random, time } = this.#options;
+    const prefix = `${scratch.prefix}${this.#mixes++}/`;
+    const keys = this.#callers.map((_, at) => `${prefix}${String(at).padStart(2, "0")}`);
     const now = () => this.#elapsedMs();
-    const history = createHistory<RegisterOp, RegisterResult>({ monotonicMs: now, wallMs: now });
-    if (held !== null) history.complete(history.invoke("the round before", { kind: "put", key, value: held }), null);
-    return { key, history, guess: held, hasUnknownWrite: false };
+    const mix = new Mix({ keys, random, clock: { monotonicMs: now, wallMs: now }, sleep: (ms) => time.sleep(ms) });
+    this.#sequences.push(...mix.names);
+    return mix;
   }
 
-  async #work(registers: readonly Register[]): Promise<void> {
-    const { random, scratch, seconds } = this.#options;
+  async #work(mix: Mix): Promise<void> {
+    const { scratch, seconds } = this.#options;
     const counts = this.#counts;
     const maxUnknown = counts.unknown + MAX_UNKNOWN_PER_ROUND;
-    let left = registers.length * OPERATIONS_PER_KEY;
-    const call = async (caller: number): Promise<void> => {
+    let left = this.#callers.length * OPERATIONS_PER_KEY;
+    const call = async (caller: MixCaller): Promise<void> => {
       while (left-- > 0 && counts.unknown < maxUnknown && !this.#isOver()) {
-        const register = registers[Math.floor(random() * registers.length)] as Register;
-        await this.#perform(caller, register, this.#choose(register));
+        await this.#note(await mix.call(caller));
         const done = `${counts.reads + counts.writes} operations, ${counts.failed} failed, ${counts.unknown} unknown`;
         scratch.progress.show(`${Math.floor(this.#elapsedMs() / 1_000)} of ${seconds} s: ${done}`);
       }
     };
-    await Promise.all(registers.map((_, caller) => call(caller)));
+    await Promise.all(this.#callers.map(call));
   }
 
-  #choose({ key, guess }: Register): RegisterOp {
-    const value = `v${this.#serial++}`;
-    const percent = this.#options.random() * 100;
-    if (percent < 40) return { kind: "get", key };
-    if (percent < 60) return { kind: "put", key, value };
-    if (percent < 78) return { kind: "cas", key, expected: guess, value };
-    if (percent < 88) return { kind: "getAndPut", key, value };
-    return percent < 94 ? { kind: "putIfAbsent", key, value } : { kind: "delete", key };
+  async #note({ outcome, error }: Called): Promise<void> {
+    const { scratch, time } = this.#options;
+    this.#counts[COUNTED_AS[outcome]]++;
+    if (error === undefined) return;
+    if (outcome === "unknown") scratch.writeFailed(error);
+    if (mayPass(error)) await time.sleep(PAUSE_AFTER_ERROR_MS);
+    else this.#failure ??= error;
   }
 
-  /** Returns the answer, undefined if there was none. */
-  async #perform(caller: number, register: Register, op: RegisterOp): Promise<RegisterResult | undefined> {
-    const { clients, scratch, time } = this.#options;
-    const index = caller % clients.length;
-    const id = register.history.invoke(`client ${index + 1}`, op);
-    try {
-      const result = await runRegisterOp(clients[index] as RegisterCalls, op);
-      register.history.complete(id, result);
-      const isRead = registerModel.isReadOnly(op, { result });
-      this.#counts[isRead ? "reads" : "writes"]++;
-      if (!isRead) register.guess = "value" in op ? op.value : null;
-      return result;
-    } catch (thrown) {
-      const error = RheaError.from(thrown);
-      if (op.kind === "get" || error.details.maybeApplied === false) {
-        register.history.fail(id);
-        this.#counts.failed++;
-      } else {
-        register.hasUnknownWrite = true;
-        this.#counts.unknown++;
-        scratch.writeFailed(error);
-      }
-      if (mayPass(error)) await time.sleep(PAUSE_AFTER_ERROR_MS);
-      else this.#failure ??= error;
-      return undefined;
-    }
-  }
-
-  /** Asks until the cluster answers: what it holds after an outage is what matters most. Undefined if the run is over first. */
-  async #readBack(register: Register, firstCaller: number): Promise<string | null | undefined> {
-    const { key } = register;
-    for (let caller = firstCaller; ; caller++) {
-      const held = await this.#perform(caller, register, { kind: "get", key });
-      if (held !== undefined) return held as string | null;
+  /** Asks until the cluster answers, or the run is over: what it holds after an outage is what matters most. */
+  async #readBack(mix: Mix): Promise<void> {
+    for (let turn = 0; ; turn++) {
+      const called = await mix.readBack(this.#callers[turn % this.#callers.length] as MixCaller);
+      await this.#note(called);
+      if (called.outcome === "read") return;
       if (!this.#isOver()) continue;
-      this.#doubt ??= { reason: `${key} could not be read at the end, so a lost write would not show`, witness: [] };
-      return undefined;
+      this.#doubt ??= { reason: "a key could not be read at the end, so a lost write would not show", witness: [] };
+      return;
     }
   }
 
-  /** Returns the first violation. A key that cannot be decided hides none of another. */
-  #judge(registers: readonly Register[]): Pick<Judgement, "reason" | "witness"> | undefined {
+  /** Returns the first violation. */
+  #judge(mix: Mix): Pick<Judgement, "reason" | "witness"> | undefined {
     const { maxStepsPerKey = MAX_STEPS_PER_KEY } = this.#options;
-    for (const { key, history } of registers) {
-      const verdict = checkLinearizable(history, registerModel, { maxStepsPerKey });
-      if (verdict.ok) continue;
-      const witness = verdict.witness.split("\n");
-      if (verdict.kind === "violation")
+    for (const { kind, key, witness: text } of mix.judge({ maxStepsPerKey })) {
+      const witness = text.split("\n");
+      if (kind === "violation")
         return { reason: `no order of the operations on ${key} explains their answers`, witness };
       this.#doubt ??= { reason: `the search for an order of the operations on ${key} was given up`, witness };
     }

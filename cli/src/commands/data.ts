@@ -4,6 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
 import { jsonBytes, keyText, renderRecord, write } from "../output.js";
 import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
+import { durationMs } from "./duration.js";
 
 /** Options of commands that show or take bytes. */
 export interface BytesOptions {
@@ -15,16 +16,9 @@ interface WriteOptions extends BytesOptions {
   readonly ttl?: string;
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** A unit is a must: other stores take a bare number for seconds, our other flags for ms. */
 function ttlMsOf({ ttl }: WriteOptions): number | undefined {
-  if (ttl === undefined) return undefined;
-  const [, count, unit = ""] = /^(\d+)(ms|s|m|h|d)$/.exec(ttl) ?? [];
-  const ttlMs = Number(count) * (UNIT_MS[unit] ?? 0);
-  if (ttlMs > 0) return ttlMs;
-  const expected = "a whole number above 0 with a unit, such as 500ms, 30s, 10m, 2h or 7d";
-  throw new RheaError("INVALID_ARGUMENT", `--ttl: ${JSON.stringify(ttl)} given, expected ${expected}`);
+  return ttl === undefined ? undefined : durationMs(ttl, "--ttl");
 }
 
 async function valueOf(

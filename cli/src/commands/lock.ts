@@ -7,7 +7,8 @@ import { RheaError } from "@rhea/common";
 import type { Lock } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
 import { warn } from "../notes.js";
-import { wholeNumber, type CommandContext } from "./context.js";
+import type { CommandContext } from "./context.js";
+import { durationMs } from "./duration.js";
 
 interface LockFlags {
   readonly lease: string;
@@ -20,8 +21,8 @@ const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 /** Ends with the command's exit code. Throws LOCK_HELD, LOCK_LOST. */
 export async function lock(context: CommandContext, name: string, command: string[], flags: LockFlags): Promise<void> {
-  const leaseMs = wholeNumber(flags.lease, "--lease");
-  const timeoutMs = flags.wait === undefined ? undefined : wholeNumber(flags.wait, "--wait", 0);
+  const leaseMs = durationMs(flags.lease, "--lease", { bare: "ms" });
+  const timeoutMs = flags.wait === undefined ? undefined : durationMs(flags.wait, "--wait", { bare: "ms", minMs: 0 });
   const held = (await context.client()).lock(name, { leaseMs, watchdog: true });
   await held.lock({ timeoutMs, context: flags.context ?? `${hostname()}, pid ${process.pid}` });
   let code: number;

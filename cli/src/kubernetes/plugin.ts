@@ -1,7 +1,7 @@
 /** The commands of `kubectl rhea`. */
 import type { Command } from "commander";
 import { createProgram, outputOption, runProgram } from "../command-line.js";
-import { wholeNumber } from "../commands/context.js";
+import { durationMs } from "../commands/duration.js";
 import type { OutputFormat } from "../output.js";
 import { drainStore, restartAll, undoDrain } from "./change.js";
 import { connectCluster } from "./connection.js";
@@ -51,7 +51,7 @@ function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => v
     .option("-n, --namespace <namespace>", "namespace of the cluster; default: the context's")
     .option("--context <name>", "kubeconfig context to use")
     .option("--kubeconfig <file>", "default: KUBECONFIG, then ~/.kube/config")
-    .option("--timeout <ms>", "timeout of each call to the cluster", "10000")
+    .option("--timeout <time>", "timeout of each call to the cluster", "10s")
     .addOption(outputOption())
     .enablePositionalOptions();
   /** Makes an action of a command, which may return an exit code. */
@@ -59,7 +59,7 @@ function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => v
     <A extends unknown[]>(work: (context: PluginContext, ...args: A) => Promise<unknown>) =>
     async (...args: A) => {
       const { timeout, output, ...choice } = program.opts<GlobalOptions>();
-      const timeoutMs = wholeNumber(timeout, "--timeout");
+      const timeoutMs = durationMs(timeout, "--timeout", { bare: "ms" });
       const kube = environment.openKube(choice);
       try {
         const code = await work({ kube, cli: environment.cli, output, timeoutMs, wallMs: environment.wallMs }, ...args);

@@ -1,58 +1,155 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Key, RheaClient, Value } from "@rhea/client";
+import type { CompareAndPutEntry, Key, Lock, LockOwner, PutEntry, RheaClient, Value, WriteOptions } from "@rhea/client";
 
-/** A correct store in a map, until a test replaces {@link MapStore.serve}. */
+const READS = ["get", "containsKey", "ttl", "multiGet", "scan", "getLatestSequence", "readOwner"];
+
+interface Call {
+  readonly name: string;
+  readonly key: string;
+  readonly isRead: boolean;
+}
+
+/** A correct store in a map, until a test replaces {@link MapStore.serve}. No time passes in it: TTLs and leases never end. */
 export class MapStore {
   readonly values = new Map<string, string>();
+  readonly sequences = new Map<string, number>();
+  readonly owners = new Map<string, LockOwner>();
   /** Calls so far. */
   calls = 0;
   /** Stands between every call and its effect, `apply`. */
-  serve: (call: { readonly name: string; readonly key: string }, apply: () => unknown) => unknown = (_, apply) =>
-    apply();
+  serve: (call: Call, apply: () => unknown) => unknown = (_, apply) => apply();
+  readonly #expiring = new Set<string>();
 
-  /** Each call takes effect in a later turn, and is answered in yet another. */
   client(): RheaClient {
-    const { values } = this;
-    const call =
-      <A extends unknown[], R>(name: string, apply: (key: string, ...rest: A) => R) =>
-      async (key: Key | undefined, ...rest: A): Promise<R> => {
-        await nextTurn();
-        this.calls++;
-        const result = await this.serve({ name, key: String(key) }, () => apply(String(key), ...rest));
-        await nextTurn();
-        return result as R;
-      };
-    const read = (key: string) => (values.has(key) ? Buffer.from(values.get(key) ?? "") : undefined);
-    const swap = (key: string, value: Value | undefined) => {
-      const before = read(key);
-      if (value === undefined) values.delete(key);
-      else values.set(key, String(value));
-      return before;
-    };
-    const within = (start: string, end?: Key) => [...values.keys()].filter((key) => key >= start && key < String(end));
-    const scan = call("scan", (start, end?: Key, limit?: number) =>
-      within(start, end)
-        .sort()
+    const scan = this.#call("scan", (start, end?: Key, limit?: number) =>
+      this.#within(start, end)
         .slice(0, limit)
-        .map((key) => ({ key: Buffer.from(key), value: Buffer.from(values.get(key) ?? "") })),
+        .map((key) => ({ key: Buffer.from(key), value: Buffer.from(this.values.get(key) ?? "") })),
     );
     const client: Partial<RheaClient> = {
-      get: call("get", read),
-      put: call("put", (key, value: Value) => void swap(key, value)),
-      delete: call("delete", (key) => void swap(key, undefined)),
-      getAndPut: call("getAndPut", swap),
-      putIfAbsent: call("putIfAbsent", (key, value: Value) => read(key) ?? swap(key, value)),
-      compareAndPut: call("compareAndPut", (key, expect: Value | undefined, update: Value | undefined) => {
-        const isEqual = values.get(key) === expect;
-        if (isEqual) swap(key, update);
-        return isEqual;
-      }),
+      ...this.#keyCalls(),
+      ...this.#listCalls(),
       scan: ({ start, end, limit } = {}) => scan(start, end, limit),
-      deleteRange: call("deleteRange", (start, end?: Key) => {
-        for (const key of within(start, end)) values.delete(key);
+      reverseScan: async ({ start, end, limit } = {}) => (await scan(start, end)).reverse().slice(0, limit),
+      async *iterator({ start, end, limit } = {}) {
+        yield* await scan(start, end, limit);
+      },
+      getSequence: this.#call("getSequence", (key, step?: number) => {
+        const start = this.sequences.get(key) ?? 0;
+        const end = start + (step ?? 1);
+        this.sequences.set(key, end);
+        return { start, end };
       }),
+      getLatestSequence: this.#call("getLatestSequence", (key) => this.sequences.get(key) ?? 0),
+      resetSequence: this.#call("resetSequence", (key) => void this.sequences.delete(key)),
+      lock: (name) => this.#lock(name),
       close: async () => undefined,
     };
     return client as RheaClient;
+  }
+
+  /** Each call takes effect in a later turn, and is answered in yet another. */
+  #call<A extends unknown[], R>(name: string, apply: (key: string, ...rest: A) => R) {
+    return async (key: Key | undefined, ...rest: A): Promise<R> => {
+      await nextTurn();
+      this.calls++;
+      const call = { name, key: String(key), isRead: READS.includes(name) };
+      const result = await this.serve(call, () => apply(String(key), ...rest));
+      await nextTurn();
+      return result as R;
+    };
+  }
+
+  #keyCalls(): Partial<RheaClient> {
+    const { values } = this;
+    return {
+      get: this.#call("get", (key) => this.#read(key)),
+      containsKey: this.#call("containsKey", (key) => values.has(key)),
+      ttl: this.#call("ttl", (key) => (values.has(key) ? (this.#expiring.has(key) ? 1 : Infinity) : undefined)),
+      put: this.#call("put", (key, value: Value, options?: WriteOptions) => void this.#swap(key, value, options)),
+      delete: this.#call("delete", (key) => void this.#swap(key, undefined)),
+      getAndPut: this.#call("getAndPut", (key, value: Value, options?: WriteOptions) =>
+        this.#swap(key, value, options),
+      ),
+      putIfAbsent: this.#call(
+        "putIfAbsent",
+        (key, value: Value, options?: WriteOptions) => this.#read(key) ?? this.#swap(key, value, options),
+      ),
+      merge: this.#call("merge", (key, value: Value, options?: WriteOptions) => {
+        values.set(key, [values.get(key) ?? [], String(value)].flat().join());
+        if (options?.ttlMs !== undefined) this.#expiring.add(key);
+      }),
+      compareAndPut: this.#call(
+        "compareAndPut",
+        (key, expect: Value | undefined, update: Value | undefined, options?: WriteOptions) =>
+          this.#compare([{ key, expect, update }], options),
+      ),
+    };
+  }
+
+  #listCalls(): Partial<RheaClient> {
+    const list =
+      <T, R>(name: string, apply: (items: readonly T[], options?: WriteOptions) => R) =>
+      (items: readonly T[], options?: WriteOptions) =>
+        this.#call(name, () => apply(items, options))("");
+    const remove = (keys: readonly Key[]) => keys.forEach((key) => this.#swap(String(key), undefined));
+    return {
+      multiGet: list("multiGet", (keys: readonly Key[]) => keys.map((key) => this.#read(String(key)))),
+      putAll: list("putAll", (entries: readonly PutEntry[], options) =>
+        entries.forEach(({ key, value }) => this.#swap(String(key), value, options)),
+      ),
+      compareAndPutAll: list("compareAndPutAll", (entries: readonly CompareAndPutEntry[], options) =>
+        this.#compare(entries, options),
+      ),
+      deleteAll: list("deleteAll", remove),
+      deleteRange: this.#call("deleteRange", (start, end?: Key) => remove(this.#within(start, end))),
+    };
+  }
+
+  /** Never waits. */
+  #lock(name: Key): Lock {
+    const { owners } = this;
+    const lock = {
+      isHeld: false,
+      fencingToken: 0,
+      owner: undefined as LockOwner | undefined,
+      tryLock: ({ context = "" }) =>
+        this.#call("tryLock", (key) => {
+          lock.owner = owners.get(key);
+          if (lock.owner !== undefined) return false;
+          lock.fencingToken = this.calls;
+          owners.set(key, { context: Buffer.from(context), fencingToken: this.calls, remainingMs: 1 });
+          return (lock.isHeld = true);
+        })(name),
+      unlock: () =>
+        this.#call("unlock", (key) => {
+          if (owners.get(key)?.fencingToken === lock.fencingToken) owners.delete(key);
+        })(name),
+      readOwner: () => this.#call("readOwner", (key) => owners.get(key))(name),
+    };
+    return lock as unknown as Lock;
+  }
+
+  #read(key: string): Buffer | undefined {
+    return this.values.has(key) ? Buffer.from(this.values.get(key) ?? "") : undefined;
+  }
+
+  #swap(key: string, value: Value | undefined, options?: WriteOptions): Buffer | undefined {
+    const before = this.#read(key);
+    if (value === undefined) this.values.delete(key);
+    else this.values.set(key, String(value));
+    if (value === undefined || options?.ttlMs === undefined) this.#expiring.delete(key);
+    else this.#expiring.add(key);
+    return before;
+  }
+
+  #compare(entries: readonly CompareAndPutEntry[], options: WriteOptions | undefined): boolean {
+    const isEqual = entries.every(({ key, expect }) => this.values.get(String(key)) === expect);
+    if (isEqual) for (const { key, update } of entries) this.#swap(String(key), update, options);
+    return isEqual;
+  }
+
+  #within(start: string, end: Key | undefined): string[] {
+    return [...this.values.keys()].filter((key) => key >= start && key < String(end)).sort();
   }
 }

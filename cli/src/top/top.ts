@@ -10,6 +10,7 @@ import {
   wholeNumber,
   type CommandContext,
 } from "../commands/context.js";
+import { durationMs } from "../commands/duration.js";
 import type { CliEnvironment, Screen } from "../environment.js";
 import { durationText } from "../output.js";
 import { renderFrame } from "./frame.js";
@@ -29,7 +30,7 @@ export interface TopOptions {
 /** Runs until the user quits. Prints one frame instead with `--once`, without a terminal, or as JSON or YAML. */
 export async function top(context: CommandContext, options: TopOptions): Promise<void> {
   const { cli, output } = context;
-  const intervalMs = numberWithin(options.interval, "--interval", 1, 3_600) * 1_000;
+  const intervalMs = durationMs(options.interval, "--interval", { bare: "s", minMs: 1_000, maxMs: 3_600_000 });
   const limit = wholeNumber(options.limit, "--limit");
   const admin = await context.admin();
   const { openScreen } = cli;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
+import { Latencies } from "../load/index.js";
 import { Keyboard, rheactl } from "../testing/command-run.js";
 import { MapStore } from "../testing/map-store.js";
 import type { BenchReport } from "./report.js";
@@ -65,6 +66,18 @@ describe("rheactl bench", () => {
   beforeEach(() => {
     [store, keyboard] = [new MapStore(), new Keyboard()];
     for (const key of OTHERS) store.values.set(key, "theirs");
+  });
+
+  it("records each latency once", async () => {
+    const real = Object.getOwnPropertyDescriptor(Latencies.prototype, "add") as { value: Latencies["add"] };
+    let added = 0;
+    Latencies.prototype.add = function (ms) {
+      added++;
+      real.value.call(this, ms);
+    };
+    interruptAt(100);
+    const { out } = await bench("--mix put,get").finally(() => (Latencies.prototype.add = real.value));
+    assert.equal(added, (JSON.parse(out) as BenchReport).total.succeeded);
   });
 
   it("stays under a prefix of its own, counts every call, and on Ctrl-C removes its keys after the last write", async () => {

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";
 import { mayPass, printText, type CommandContext } from "../commands/context.js";
 import { withScratch, type Scratch } from "../commands/scratch.js";
-import { createValues, runLoad } from "../load/index.js";
+import { createValues, keepCalling } from "../load/index.js";
 import { renderReport, reportOf, Tally } from "./report.js";
 import { keyChooser, kindAt, workloadOf, type BenchOptions, type CallKind, type Workload } from "./workload.js";
 
@@ -87,9 +87,7 @@ async function measure(calls: Calls, workload: Workload, scratch: Scratch, tally
     const second = Math.floor((startMs - beginMs) / 1_000);
     if (second > shownSecond) {
       shownSecond = second;
-      scratch.progress.show(
-        `${second} of ${seconds} s: ${tally.latencies.all.count} calls, ${tally.failed.all} failed`,
-      );
+      scratch.progress.show(`${second} of ${seconds} s: ${tally.succeeded} calls, ${tally.failed.all} failed`);
     }
     if (open >= maxOpen) {
       tally.notSent++;
@@ -109,7 +107,7 @@ async function measure(calls: Calls, workload: Workload, scratch: Scratch, tally
     }
     open--;
   };
-  const result = await runLoad({ ...pace, seconds, signal: stop.signal }, { call });
+  const result = await keepCalling({ ...pace, seconds, signal: stop.signal }, { call });
   if (failure !== undefined) throw failure;
   return result.seconds;
 }

@@ -8,7 +8,8 @@ const BAR_WIDTH = 40;
 
 /** Counts the calls of a run. Only those that succeeded have a latency. */
 export class Tally {
-  readonly latencies = { put: new Latencies(), get: new Latencies(), scan: new Latencies(), all: new Latencies() };
+  readonly latencies = { put: new Latencies(), get: new Latencies(), scan: new Latencies() };
+  succeeded = 0;
   readonly failed = { put: 0, get: 0, scan: 0, all: 0 };
   readonly errors: Partial<Record<ErrorCode, number>> = {};
   firstError: RheaError | undefined;
@@ -17,7 +18,7 @@ export class Tally {
 
   succeed(kind: CallKind, ms: number): void {
     this.latencies[kind].add(ms);
-    this.latencies.all.add(ms);
+    this.succeeded++;
   }
 
   fail(kind: CallKind, error: RheaError): void {
@@ -34,7 +35,7 @@ const rounded = (value: number): number => Number(value.toFixed(3));
 export function reportOf(workload: Workload, prefix: string, tally: Tally, seconds: number) {
   const { mix, distribution, keys, valueBytes, scanLength, pace } = workload;
   const figures = (kind: CallKind | "all") => {
-    const latencies = tally.latencies[kind];
+    const latencies = kind === "all" ? Latencies.sum(Object.values(tally.latencies)) : tally.latencies[kind];
     const at = (share: number): number => rounded(latencies.quantile(share));
     return {
       kind,

@@ -3,6 +3,6 @@
  * It runs on the real clock, and knows nothing of what a call does.
  */
 export { Latencies } from "./latencies.js";
-export { runLoad } from "./run-load.js";
+export { keepCalling, runLoad } from "./run-load.js";
 export type { Load, LoadResult, Operation } from "./run-load.js";
 export { createValues } from "./values.js";

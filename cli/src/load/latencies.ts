@@ -16,6 +16,16 @@ export class Latencies {
     this.count++;
   }
 
+  /** One that has counted what all of these have. */
+  static sum(parts: readonly Latencies[]): Latencies {
+    const sum = new Latencies();
+    for (const part of parts) {
+      sum.count += part.count;
+      for (const [bucket, count] of part.#buckets.entries()) sum.#buckets[bucket] = (sum.#buckets[bucket] ?? 0) + count;
+    }
+    return sum;
+  }
+
   /** The time that a share `q` of 0..1 of the operations did not exceed, to within a bucket; 0 without operations. */
   quantile(q: number): number {
     let left = this.count * q;

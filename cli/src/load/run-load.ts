@@ -32,24 +32,31 @@ interface Slot {
   readonly onAnswer: (answer: unknown) => void;
 }
 
-/**
- * Runs a load and waits for its last answer. The first failure ends the run. In an open loop, latency counts from the planned start, so
- * it includes up to 1 ms of waiting for the timer.
- */
+/** As {@link keepCalling}, with latencies. In an open loop they count from the planned start, so they include up to 1 ms of waiting for the timer. */
 export async function runLoad(load: Load, operation: Operation): Promise<LoadResult> {
   const latencies = new Latencies();
+  const result = await keepCalling(load, operation, latencies);
+  return { ...result, p50Ms: latencies.quantile(0.5), p99Ms: latencies.quantile(0.99) };
+}
+
+/** Runs a load and waits for its last answer. The first failure ends the run. */
+export async function keepCalling(
+  load: Load,
+  operation: Operation,
+  latencies?: Latencies,
+): Promise<Omit<LoadResult, "p50Ms" | "p99Ms">> {
   const idle: Slot[] = [];
   const beginMs = performance.now();
   const isClosed = "outstanding" in load;
   let endMs = load.signal?.aborted === true ? 0 : beginMs + load.seconds * 1000;
-  let [lastAnswerMs, longestPauseMs, sent] = [beginMs, 0, 0];
+  let [lastAnswerMs, longestPauseMs, sent, answered] = [beginMs, 0, 0, 0];
   let timer: NodeJS.Timeout | undefined;
   load.signal?.addEventListener("abort", () => (endMs = 0));
   await new Promise<void>((resolve, reject) => {
     const fail = (cause: unknown): void => {
       endMs = 0;
       const { code, message } = RheaError.from(cause);
-      reject(new RheaError(code, `an operation failed after ${latencies.count} had succeeded: ${message}`, { cause }));
+      reject(new RheaError(code, `an operation failed after ${answered} had succeeded: ${message}`, { cause }));
     };
     const send = (slot: Slot, startMs: number): void => {
       slot.startMs = startMs;
@@ -65,12 +72,13 @@ export async function runLoad(load: Load, operation: Operation): Promise<LoadRes
           return;
         }
         const nowMs = performance.now();
-        latencies.add(nowMs - slot.startMs);
+        answered++;
+        latencies?.add(nowMs - slot.startMs);
         longestPauseMs = Math.max(longestPauseMs, nowMs - lastAnswerMs);
         lastAnswerMs = nowMs;
         if (!isClosed) idle.push(slot);
         else if (nowMs < endMs) send(slot, nowMs);
-        else if (latencies.count === sent) resolve();
+        else if (answered === sent) resolve();
       };
       const slot: Slot = { startMs: 0, onAnswer };
       return slot;
@@ -79,12 +87,11 @@ export async function runLoad(load: Load, operation: Operation): Promise<LoadRes
       const nowMs = performance.now();
       for (let dueMs; (dueMs = beginMs + (sent * 1000) / perSecond) < Math.min(nowMs, endMs);)
         send(idle.pop() ?? newSlot(), dueMs);
-      if (nowMs >= endMs && latencies.count === sent) resolve();
+      if (nowMs >= endMs && answered === sent) resolve();
     };
     if (isClosed) while (sent < load.outstanding) send(newSlot(), beginMs);
     else timer = setInterval(sendDue, 1, load.perSecond);
   }).finally(() => clearInterval(timer));
   const seconds = (performance.now() - beginMs) / 1000;
-  const [p50Ms, p99Ms] = [latencies.quantile(0.5), latencies.quantile(0.99)];
-  return { operations: sent, seconds, perSecond: sent / seconds, p50Ms, p99Ms, longestPauseMs };
+  return { operations: sent, seconds, perSecond: sent / seconds, longestPauseMs };
 }

@@ -7,6 +7,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   matrix: () => import("./matrix.js"),
   failover: () => import("./failover.js"),
   locks: () => import("./locks.js"),
+  commands: () => import("./commands.js"),
+  scan: () => import("./scan.js"),
   soak: () => import("./soak.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),

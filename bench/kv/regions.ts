@@ -32,9 +32,14 @@ async function isBalanced(admin: Admin): Promise<boolean> {
   return counts.length === Math.min(STORES, routes.length) && Math.max(...counts) - Math.min(...counts) <= 1;
 }
 
-/** Resolves when there are `count` equal regions, all replicated, and no store leads two more than another. */
-export async function makeRegions(admin: Admin, count: number): Promise<void> {
+/** Resolves when there are `count` equal regions. */
+export async function splitEvenly(admin: Admin, count: number): Promise<void> {
   const keys = splitKeys(count);
   await until(`there are ${count} regions`, () => splitFurther(admin, keys), LIMIT_MS);
+}
+
+/** Resolves when there are `count` equal regions, all replicated, and no store leads two more than another. */
+export async function makeRegions(admin: Admin, count: number): Promise<void> {
+  await splitEvenly(admin, count);
   await until("the leaders are balanced", () => isBalanced(admin), LIMIT_MS);
 }

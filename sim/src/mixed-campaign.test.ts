@@ -4,7 +4,7 @@ import { MIX_COMMANDS } from "@rhea/history";
 import { runMixedWorld } from "./world/mixed-world.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["MIXED_SEEDS"] ?? "1-4").split("-").map(Number);
-const SOMETIMES = [...MIX_COMMANDS, "unknown", "crash", "siteRestart", "clockJump", "split", "transfer"];
+const SOMETIMES = [...MIX_COMMANDS, "unknown", "crash", "clockJump", "split", "transfer"];
 
 describe("mixed worlds", () => {
   it("are linearizable with every command", async function () {

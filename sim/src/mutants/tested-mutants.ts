@@ -1,7 +1,7 @@
 /** Planted bugs that worlds meet seldom or never: most are about real processes and folders, about time, or about what an error says. */
 import type { TestedMutant } from "./mutant.js";
 
-/** Each was found from outside once. */
+/** Most were found from outside once. */
 export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "adoptsAnyProcess",
@@ -122,5 +122,13 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     replace: "this.#clock.wallMs()",
     breaks: "a step of a store's wall clock ends a lease that its holder still counts on",
     test: ["sim/src/locks/lock-world.test.ts", "never have two holders"],
+  },
+  {
+    name: "renewalIsLost",
+    file: "store/src/region/commands/locks.ts",
+    find: "Math.max(held.endsAt, stamp + asked.leaseMs)",
+    replace: "Math.max(held.endsAt, stamp)",
+    breaks: "a renewal is acknowledged, and the lease ends as before",
+    test: ["sim/src/mixed-campaign.test.ts", "linearizable with every command"],
   },
 ];

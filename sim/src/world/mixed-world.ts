@@ -13,7 +13,19 @@ import { compareReplicas, isConverged } from "./world-checks.js";
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, restartAll };
 const OFTEN = [
-  ...["crash", "kill", "partition", "pause", "loss", "reset", "stormyLeader", "restartAll", "clockJump", "clockJump"],
+  ...[
+    "crash",
+    "crash",
+    "kill",
+    "partition",
+    "pause",
+    "loss",
+    "reset",
+    "stormyLeader",
+    "restartAll",
+    "clockJump",
+    "clockJump",
+  ],
   ...["split", "split", "busySplit", "transfer", "transfer", "move"],
 ] as const;
 const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };

@@ -5,7 +5,7 @@
  * begins with what that read found, so a write that is lost between two rounds is noticed. A write without an answer may take effect at any
  * later time, in a history that would not know of it: the next round then takes new keys.
  */
-import { RheaError } from "@rhea/common";
+import type { RheaError } from "@rhea/common";
 import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/history";
 import { mayPass } from "../commands/context.js";
 import type { Scratch } from "../commands/scratch.js";

@@ -2,14 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { Admin } from "@rhea/client";
 import { operationJson } from "../commands/cluster.js";
-import {
-  interruptible,
-  mayPass,
-  numberWithin,
-  printText,
-  wholeNumber,
-  type CommandContext,
-} from "../commands/context.js";
+import { interruptible, mayPass, printText, wholeNumber, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import type { CliEnvironment, Screen } from "../environment.js";
 import { durationText } from "../output.js";

@@ -23,7 +23,7 @@ function grantOf(owner: Owner | undefined): Grant | null {
 async function lock({ key, fresh, chance }: Draw, { client, sleep, begin }: LockScene): Promise<boolean> {
   const [acquirer, holder] = [client.lock(key, { leaseMs: LEASE_MS, watchdog: chance(0.6) }), fresh()];
   const answer = begin({ kind: "lock", key, holder });
-  const isGranted = await acquirer.tryLock({ context: holder, timeoutMs: chance(0.8) ? 0 : LEASE_MS / 8 });
+  const isGranted = await acquirer.tryLock({ context: holder, timeoutMs: chance(0.8) ? 0 : LEASE_MS });
   const token = acquirer.fencingToken;
   answer(isGranted ? token : grantOf(acquirer.owner));
   if (!isGranted) return false;

@@ -13,10 +13,28 @@ type Command = keyof typeof VALUE_COMMANDS | keyof typeof SEQUENCE_COMMANDS | ke
 
 /** How often each is drawn. */
 const SHARES: Readonly<Record<Command, number>> = {
-  ...{ get: 10, containsKey: 1, ttl: 3, multiGet: 2, scan: 2, reverseScan: 1, iterator: 1 },
-  ...{ put: 4, putIfAbsent: 2, getAndPut: 2, merge: 3, compareAndPut: 4, delete: 1 },
-  ...{ putAll: 1, compareAndPutAll: 3, deleteAll: 1, deleteRange: 1 },
-  ...{ getSequence: 3, getLatestSequence: 1, resetSequence: 1, lock: 4, readOwner: 2 },
+  get: 10,
+  containsKey: 1,
+  ttl: 3,
+  multiGet: 2,
+  scan: 2,
+  reverseScan: 1,
+  iterator: 1,
+  put: 4,
+  putIfAbsent: 2,
+  getAndPut: 2,
+  merge: 3,
+  compareAndPut: 4,
+  delete: 1,
+  putAll: 1,
+  compareAndPutAll: 3,
+  deleteAll: 1,
+  deleteRange: 1,
+  getSequence: 3,
+  getLatestSequence: 1,
+  resetSequence: 1,
+  lock: 4,
+  readOwner: 2,
 };
 
 /** The client's calls that a mix makes. `lock` stands for renewing and releasing too. */

@@ -299,6 +299,8 @@ export interface ReadResult {
   lockOwner: LockOwner | null;
   ttlMs: number;
   lastKey: Uint8Array | null;
+  leaderStoreId: number;
+  membersChanged: boolean;
 }
 export interface ReadResultInit {
   readonly value?: Uint8Array | null | undefined;
@@ -309,6 +311,8 @@ export interface ReadResultInit {
   readonly lockOwner?: LockOwnerInit | null | undefined;
   readonly ttlMs?: number | undefined;
   readonly lastKey?: Uint8Array | null | undefined;
+  readonly leaderStoreId?: number | undefined;
+  readonly membersChanged?: boolean | undefined;
 }
 export declare const ReadResult: MessageCodec<ReadResult, ReadResultInit>;
 export interface KvResult {
@@ -720,6 +724,7 @@ export interface ClusterConfig {
   regionBalanceLimit: number | null;
   logLevel: string | null;
   users: Users | null;
+  learners: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -734,6 +739,7 @@ export interface ClusterConfigInit {
   readonly regionBalanceLimit?: number | null | undefined;
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
+  readonly learners?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -1071,6 +1077,7 @@ export interface StoreToPd {
   knownStores: Store[];
   featureLevel: number;
   hasHistory: boolean;
+  learners: StoreLearners | null;
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1083,8 +1090,29 @@ export interface StoreToPdInit {
   readonly knownStores?: readonly StoreInit[] | undefined;
   readonly featureLevel?: number | undefined;
   readonly hasHistory?: boolean | undefined;
+  readonly learners?: StoreLearnersInit | null | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
+export interface StoreLearners {
+  storeId: number;
+  pinned: PinnedRange[];
+  perRegion: number;
+}
+export interface StoreLearnersInit {
+  readonly storeId?: number | undefined;
+  readonly pinned?: readonly PinnedRangeInit[] | undefined;
+  readonly perRegion?: number | undefined;
+}
+export declare const StoreLearners: MessageCodec<StoreLearners, StoreLearnersInit>;
+export interface PinnedRange {
+  startKey: Uint8Array;
+  endKey: Uint8Array;
+}
+export interface PinnedRangeInit {
+  readonly startKey?: Uint8Array | undefined;
+  readonly endKey?: Uint8Array | undefined;
+}
+export declare const PinnedRange: MessageCodec<PinnedRange, PinnedRangeInit>;
 export interface HeldPeer {
   regionId: number;
   peerId: number;
@@ -1117,6 +1145,7 @@ export interface PdToStore {
   destroy: DestroyPeer[];
   config: ClusterConfig | null;
   members: PdMember[];
+  learners: StoreLearners | null;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1126,6 +1155,7 @@ export interface PdToStoreInit {
   readonly destroy?: readonly DestroyPeerInit[] | undefined;
   readonly config?: ClusterConfigInit | null | undefined;
   readonly members?: readonly PdMemberInit[] | undefined;
+  readonly learners?: StoreLearnersInit | null | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -1232,6 +1262,8 @@ export interface RegionHealth {
   hasQuorum: boolean;
   fullyReplicated: boolean;
   traffic: RegionTraffic | null;
+  wantedLearners: number;
+  pinnedPeerIds: number[];
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1243,6 +1275,8 @@ export interface RegionHealthInit {
   readonly hasQuorum?: boolean | undefined;
   readonly fullyReplicated?: boolean | undefined;
   readonly traffic?: RegionTrafficInit | null | undefined;
+  readonly wantedLearners?: number | undefined;
+  readonly pinnedPeerIds?: readonly number[] | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
 export interface RegionTraffic {

@@ -491,6 +491,8 @@ function readReadResult(r) {
   let $lockOwner = null;
   let $ttlMs = 0;
   let $lastKey = null;
+  let $leaderStoreId = 0;
+  let $membersChanged = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -502,12 +504,14 @@ function readReadResult(r) {
       case 50: { const end = r.enter(); $lockOwner = readLockOwner(r); r.leave(end); break; }
       case 56: $ttlMs = r.uint64(); break;
       case 82: $lastKey = r.bytes(); break;
+      case 128: $leaderStoreId = r.uint64(); break;
+      case 136: $membersChanged = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, lastKey: $lastKey };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, lastKey: $lastKey, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, lastKey: $lastKey }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, lastKey: $lastKey, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
@@ -516,6 +520,8 @@ function writeReadResult({ value: $value, exists: $exists, entries: $entries, mo
   if ($lockOwner != null) writeLockOwner($lockOwner, w.uint32(50).fork()).ldelim();
   if ($ttlMs != null && $ttlMs !== 0) w.uint32(56).uint64($ttlMs);
   if ($lastKey != null) w.uint32(82).bytes($lastKey);
+  if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(128).uint64($leaderStoreId);
+  if ($membersChanged != null && $membersChanged !== false) w.uint32(136).bool($membersChanged);
   return w;
 }
 export const ReadResult = { encode: writeReadResult, decode: (bytes) => readReadResult(readerOf(bytes)) };
@@ -1285,6 +1291,7 @@ function readClusterConfig(r) {
   let $regionBalanceLimit = null;
   let $logLevel = null;
   let $users = null;
+  let $learners = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1300,12 +1307,13 @@ function readClusterConfig(r) {
       case 80: $regionBalanceLimit = r.uint32(); break;
       case 90: $logLevel = r.stringVerify(); break;
       case 98: { const end = r.enter(); $users = readUsers(r); r.leave(end); break; }
+      case 104: $learners = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -1318,6 +1326,7 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($regionBalanceLimit != null) w.uint32(80).uint32($regionBalanceLimit);
   if ($logLevel != null) w.uint32(90).string($logLevel);
   if ($users != null) writeUsers($users, w.uint32(98).fork()).ldelim();
+  if ($learners != null) w.uint32(104).uint32($learners);
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -1988,6 +1997,7 @@ function readStoreToPd(r) {
   let $knownStores = [];
   let $featureLevel = 0;
   let $hasHistory = false;
+  let $learners = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2001,12 +2011,13 @@ function readStoreToPd(r) {
       case 66: { const end = r.enter(); $knownStores.push(readStore(r)); r.leave(end); break; }
       case 72: $featureLevel = r.uint32(); break;
       case 80: $hasHistory = r.bool(); break;
+      case 90: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -2017,9 +2028,53 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($knownStores != null) for (let i = 0; i < $knownStores.length; i++) writeStore($knownStores[i], w.uint32(66).fork()).ldelim();
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(72).uint32($featureLevel);
   if ($hasHistory != null && $hasHistory !== false) w.uint32(80).bool($hasHistory);
+  if ($learners != null) writeStoreLearners($learners, w.uint32(90).fork()).ldelim();
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };
+
+function readStoreLearners(r) {
+  let $storeId = 0;
+  let $pinned = [];
+  let $perRegion = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $storeId = r.uint64(); break;
+      case 18: { const end = r.enter(); $pinned.push(readPinnedRange(r)); r.leave(end); break; }
+      case 24: $perRegion = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { storeId: $storeId, pinned: $pinned, perRegion: $perRegion };
+}
+function writeStoreLearners({ storeId: $storeId, pinned: $pinned, perRegion: $perRegion }, w = new Writer()) {
+  if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
+  if ($pinned != null) for (let i = 0; i < $pinned.length; i++) writePinnedRange($pinned[i], w.uint32(18).fork()).ldelim();
+  if ($perRegion != null && $perRegion !== 0) w.uint32(24).uint32($perRegion);
+  return w;
+}
+export const StoreLearners = { encode: writeStoreLearners, decode: (bytes) => readStoreLearners(readerOf(bytes)) };
+
+function readPinnedRange(r) {
+  let $startKey = NO_BYTES;
+  let $endKey = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $startKey = r.bytes(); break;
+      case 18: $endKey = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { startKey: $startKey, endKey: $endKey };
+}
+function writePinnedRange({ startKey: $startKey, endKey: $endKey }, w = new Writer()) {
+  if ($startKey != null && $startKey.length > 0) w.uint32(10).bytes($startKey);
+  if ($endKey != null && $endKey.length > 0) w.uint32(18).bytes($endKey);
+  return w;
+}
+export const PinnedRange = { encode: writePinnedRange, decode: (bytes) => readPinnedRange(readerOf(bytes)) };
 
 function readHeldPeer(r) {
   let $regionId = 0;
@@ -2078,6 +2133,7 @@ function readPdToStore(r) {
   let $destroy = [];
   let $config = null;
   let $members = [];
+  let $learners = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2088,12 +2144,13 @@ function readPdToStore(r) {
       case 42: { const end = r.enter(); $destroy.push(readDestroyPeer(r)); r.leave(end); break; }
       case 50: { const end = r.enter(); $config = readClusterConfig(r); r.leave(end); break; }
       case 58: { const end = r.enter(); $members.push(readPdMember(r)); r.leave(end); break; }
+      case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -2101,6 +2158,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($destroy != null) for (let i = 0; i < $destroy.length; i++) writeDestroyPeer($destroy[i], w.uint32(42).fork()).ldelim();
   if ($config != null) writeClusterConfig($config, w.uint32(50).fork()).ldelim();
   if ($members != null) for (let i = 0; i < $members.length; i++) writePdMember($members[i], w.uint32(58).fork()).ldelim();
+  if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };
@@ -2277,6 +2335,8 @@ function readRegionHealth(r) {
   let $hasQuorum = false;
   let $fullyReplicated = false;
   let $traffic = null;
+  let $wantedLearners = 0;
+  let $pinnedPeerIds = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2291,12 +2351,15 @@ function readRegionHealth(r) {
       case 56: $hasQuorum = r.bool(); break;
       case 64: $fullyReplicated = r.bool(); break;
       case 74: { const end = r.enter(); $traffic = readRegionTraffic(r); r.leave(end); break; }
+      case 80: $wantedLearners = r.uint32(); break;
+      case 88: $pinnedPeerIds.push(r.uint64()); break;
+      case 90: { const end = r.enter(); while (r.pos < r.len) $pinnedPeerIds.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -2306,6 +2369,8 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($hasQuorum != null && $hasQuorum !== false) w.uint32(56).bool($hasQuorum);
   if ($fullyReplicated != null && $fullyReplicated !== false) w.uint32(64).bool($fullyReplicated);
   if ($traffic != null) writeRegionTraffic($traffic, w.uint32(74).fork()).ldelim();
+  if ($wantedLearners != null && $wantedLearners !== 0) w.uint32(80).uint32($wantedLearners);
+  if ($pinnedPeerIds != null && $pinnedPeerIds.length > 0) { w.uint32(90).fork(); for (const v of $pinnedPeerIds) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };

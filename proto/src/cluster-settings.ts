@@ -9,6 +9,13 @@ const MAX_UINT32 = 2 ** 32 - 1;
  */
 export const CLUSTER_SETTINGS = {
   replicas: { key: "replicas", type: "integer", default: 3, min: 1, max: 7, doc: "voters per region: 1, 3, 5 or 7" },
+  learners: {
+    key: "learners",
+    type: "integer",
+    default: 0,
+    max: 7,
+    doc: "learners per region: replicas that serve reads and do not vote",
+  },
   repair: {
     key: "repair",
     type: "string",

@@ -1,4 +1,5 @@
 /** The whole of what PD knows, in memory. */
+import { PinTable, type PinsView } from "./pins.js";
 import { RegionMap, type RegionsView } from "./region-map.js";
 import type { ClusterSettings } from "./settings.js";
 import { StoreTable, type StoresView } from "./store-table.js";
@@ -7,17 +8,22 @@ import { StoreTable, type StoresView } from "./store-table.js";
 export interface ClusterView {
   readonly regions: RegionsView;
   readonly stores: StoresView;
+  readonly pins: PinsView;
   readonly settings: ClusterSettings;
+  /** In force: all stores and members speak it. */
+  readonly featureLevel: number;
 }
 
 /** The model that the service changes. */
 export interface Cluster extends ClusterView {
   readonly regions: RegionMap;
   readonly stores: StoreTable;
+  readonly pins: PinTable;
   settings: ClusterSettings;
+  featureLevel: number;
 }
 
 /** Makes an empty model. */
-export function createCluster(settings: ClusterSettings): Cluster {
-  return { regions: new RegionMap(), stores: new StoreTable(), settings };
+export function createCluster(settings: ClusterSettings, featureLevel: number): Cluster {
+  return { regions: new RegionMap(), stores: new StoreTable(), pins: new PinTable(), settings, featureLevel };
 }

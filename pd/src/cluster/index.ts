@@ -1,10 +1,13 @@
 /**
- * cluster: what PD knows, in memory: regions ordered by key, stores, settings, the id window. Pure structures; the service changes them on
+ * cluster: what PD knows, in memory: regions ordered by key, stores, pinned learners, settings, the id window. Pure structures; the service changes them on
  * the event loop, everything else reads {@link ClusterView}. No clock, no I/O, no decision.
  */
 export { createCluster } from "./cluster.js";
 export type { Cluster, ClusterView } from "./cluster.js";
 export { IdWindow } from "./ids.js";
+export { LEARNERS_LEVEL, learnersOf, pinnedLearners, spareLearners, wantedLearners } from "./learners.js";
+export { pinsFromProto, pinsToProto, withPin } from "./pins.js";
+export type { KeyRange } from "./pins.js";
 export { regionScore } from "./region-map.js";
 export {
   describeRegion,

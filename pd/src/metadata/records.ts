@@ -1,4 +1,4 @@
-/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `store/ID`, `region/ID`, `operation/ID`, `member/ID` (ids as 16 hexadecimal digits). */
+/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `store/ID`, `pins/ID`, `region/ID`, `operation/ID`, `member/ID` (ids as 16 hexadecimal digits). */
 import { InvariantError, RheaError } from "@rhea/common";
 import {
   ClusterConfig,
@@ -10,13 +10,17 @@ import {
   PdMemberRecord,
   PdStoreRecord,
   Region,
+  StoreLearners,
   type PdBootstrapRecordInit,
 } from "@rhea/proto";
 import {
+  pinsFromProto,
+  pinsToProto,
   regionFromProto,
   regionToProto,
   storeFromRecord,
   storeToRecord,
+  type KeyRange,
   type RegionDescriptor,
   type StoreView,
 } from "../cluster/index.js";
@@ -35,7 +39,7 @@ const FIRST_ID = 2;
 /** Regions per write: below the message limit by far. */
 const BATCH = 1000;
 
-const idKey = (kind: "store" | "region" | "operation" | "member", id: number) =>
+const idKey = (kind: "store" | "pins" | "region" | "operation" | "member", id: number) =>
   `${kind}/${id.toString(16).padStart(16, "0")}`;
 
 /** Everything that was persisted. */
@@ -48,6 +52,8 @@ export interface PersistedState {
   readonly stores: readonly NonNullable<ReturnType<typeof storeFromRecord>>[];
   /** In no order; where two overlap the higher version is right. */
   readonly regions: readonly RegionDescriptor[];
+  /** By store. */
+  readonly pins: ReadonlyMap<number, readonly KeyRange[]>;
   readonly operations: readonly OperationView[];
   /** PD's members, removed ones too. */
   readonly members: readonly MemberRecord[];
@@ -80,6 +86,7 @@ export class Records {
     const stores = await this.#metadata.scan("store/");
     const regions = await this.#metadata.scan("region/");
     const operations = await this.#metadata.scan("operation/");
+    const pins = (await this.#metadata.scan("pins/")).map(({ value }) => StoreLearners.decode(value));
     return {
       bootstrap: bootstrap === undefined ? undefined : PdBootstrapRecord.decode(bootstrap),
       config: ClusterConfig.decode(config ?? new Uint8Array()),
@@ -90,6 +97,7 @@ export class Records {
         return store;
       }),
       regions: regions.map(({ value }) => regionFromProto(Region.decode(value))),
+      pins: new Map(pins.map((record) => [record.storeId, pinsFromProto(record)])),
       operations: operations.flatMap(({ value }) => operationFromProto(Operation.decode(value), nowMs) ?? []),
       members: await this.members(),
       featureLevel,
@@ -155,6 +163,13 @@ export class Records {
   async saveStore(store: StoreView): Promise<void> {
     const value = PdStoreRecord.encode(storeToRecord(store)).finish();
     await this.#put([{ key: idKey("store", store.storeId), value }]);
+  }
+
+  /** Replaces the ranges that are pinned on a store. */
+  async savePins(storeId: number, ranges: readonly KeyRange[]): Promise<void> {
+    const key = idKey("pins", storeId);
+    if (ranges.length === 0) await this.#delete([key]);
+    else await this.#put([{ key, value: StoreLearners.encode(pinsToProto(storeId, ranges)).finish() }]);
   }
 
   /** Moves the end of the id window from `from` to `to`. Returns false when another leader has moved it: this one is stale. */

@@ -1,9 +1,9 @@
 /**
- * Writes region changes and requested operations some time after they happened, one batch at a time. The heartbeats would bring a lost
+ * Writes region changes, pins and requested operations some time after they happened, one batch at a time. The heartbeats would bring a lost
  * region change again, so nobody waits for it; what must be durable first (ids, stores, bootstrap) does not pass here.
  */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
-import type { RegionDescriptor } from "../cluster/index.js";
+import type { KeyRange, RegionDescriptor } from "../cluster/index.js";
 import type { OperationView } from "../operations/index.js";
 import type { Records } from "./records.js";
 
@@ -19,6 +19,7 @@ export class WriteBehind {
   readonly #regions = new Map<number, RegionDescriptor | undefined>();
   /** Operation id -> what to write; undefined: remove. */
   readonly #operations = new Map<number, OperationView | undefined>();
+  readonly #pins = new Map<number, readonly KeyRange[]>();
   #isScheduled = false;
   #isClosed = false;
   #retry: TimerHandle | undefined;
@@ -32,7 +33,18 @@ export class WriteBehind {
 
   /** Region changes that are not durable yet. */
   get pending(): number {
-    return this.#regions.size + this.#operations.size;
+    return this.#regions.size + this.#operations.size + this.#pins.size;
+  }
+
+  /** Whether a change of pins is not durable yet. */
+  get hasPins(): boolean {
+    return this.#pins.size > 0;
+  }
+
+  /** Written before any operation that is removed after this call: until then PD's next leader would resume that, and pin again. */
+  savePins(storeId: number, ranges: readonly KeyRange[]): void {
+    this.#pins.set(storeId, ranges);
+    this.#schedule();
   }
 
   saveRegion(region: RegionDescriptor): void {
@@ -98,7 +110,12 @@ export class WriteBehind {
       for (const [regionId, region] of batch)
         if (this.#regions.get(regionId) === region) this.#regions.delete(regionId);
     }
-    for (const [operationId, operation] of [...this.#operations]) {
+    const operations = [...this.#operations];
+    for (const [storeId, ranges] of [...this.#pins]) {
+      await this.#records.savePins(storeId, ranges);
+      if (this.#pins.get(storeId) === ranges) this.#pins.delete(storeId);
+    }
+    for (const [operationId, operation] of operations) {
       if (operation === undefined) await this.#records.removeOperation(operationId);
       else await this.#records.saveOperation(operation, operation.createdAtMs);
       if (this.#operations.get(operationId) === operation) this.#operations.delete(operationId);

@@ -348,7 +348,9 @@ export class OperationTable {
   /** Whoever asked for it: the next choice of a store for the region goes by it. */
   #noteMisfit({ regionId, steps, currentStep, state }: OperationView, nowMs: number): void {
     for (const step of steps.slice(0, currentStep)) {
-      if (step.kind === "promote") this.#misfits.delete(`${regionId}/${step.storeId}`);
+      // A learner that is to stay one has made it once it has caught up.
+      const hasMadeIt = step.kind === "promote" || (step.kind === "addLearner" && state === "succeeded");
+      if (hasMadeIt) this.#misfits.delete(`${regionId}/${step.storeId}`);
     }
     const step = steps[currentStep];
     if (state !== "timed-out" && state !== "failed") return;

@@ -9,6 +9,7 @@ export type OperationOrigin = "operator" | "user" | "checker" | "scheduler";
 export type OperationKind =
   // asked for through the API
   | "add-peer"
+  | "add-learner"
   | "remove-peer"
   | "replace-peer"
   | "transfer-leader"
@@ -23,6 +24,7 @@ export type OperationKind =
   | "drain-region"
   | "remove-extra-peer"
   | "better-place"
+  | "make-up-learner"
   | SchedulerKind;
 
 /** Each scheduler names its own kind, such as `balance-leader`. */
@@ -88,7 +90,14 @@ export function operationToProto(operation: OperationView, nowMs: number): Opera
   };
 }
 
-const REQUESTED_KINDS: readonly string[] = ["add-peer", "remove-peer", "replace-peer", "transfer-leader", "split"];
+export const REQUESTED_KINDS: readonly string[] = [
+  "add-peer",
+  "add-learner",
+  "remove-peer",
+  "replace-peer",
+  "transfer-leader",
+  "split",
+];
 
 /** Whether the API may ask for operations of this kind. */
 export function isRequestedKind(kind: string): kind is OperationKind {

@@ -1,7 +1,9 @@
 /** What follows from the testimonies: stores, regions by newest epoch, gaps, ids above all seen, and what only a person can decide. Pure. */
 import {
   describeRegion,
+  pinsFromProto,
   votersOf,
+  type KeyRange,
   type RegionDescriptor,
   type StoreIdentity,
   type StoreView,
@@ -42,6 +44,10 @@ export interface Survey {
   readonly hasBegun: boolean;
   /** Voters that most regions have; 0: no region is known. */
   readonly replicas: number;
+  /** The setting, as the stores were told it. */
+  readonly learners: number;
+  /** By store, of those that say. */
+  readonly pins: ReadonlyMap<number, readonly KeyRange[]>;
   /** In force as far as any store knows. */
   readonly featureLevel: number;
 }
@@ -54,6 +60,7 @@ export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly
   );
   const believed = testimonies.filter(({ store }) => trusted.has(store.uuid));
   const chosen = chooseRegions(believed);
+  const told = believed.flatMap(({ store, learners }) => (learners?.storeId === store.storeId ? [learners] : []));
   const gaps = findGaps(chosen.regions);
   const used = new Set(chosen.regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
   const hasBegun = testimonies.some(({ hasHistory }) => hasHistory) || knowAnother(testimonies);
@@ -72,6 +79,8 @@ export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly
     nextId: hasBegun ? Math.max(highestId(testimonies, stores), nextId) + ID_MARGIN : nextId,
     hasBegun,
     replicas: usualReplicas(chosen.regions),
+    learners: Math.max(0, ...told.map(({ perRegion }) => perRegion)),
+    pins: new Map(told.map((learners) => [learners.storeId, pinsFromProto(learners)])),
     featureLevel: Math.max(1, ...testimonies.map(({ featureLevel }) => featureLevel)),
   };
 }

@@ -1,5 +1,5 @@
 /** What stores say to a PD that has lost its records: who they are, which peers they hold, which regions they lead, which stores they know. */
-import type { ErrorInit, HeldPeer, PdToStoreInit, StoreToPd } from "@rhea/proto";
+import type { ErrorInit, HeldPeer, PdToStoreInit, StoreLearners, StoreToPd } from "@rhea/proto";
 import {
   identityFromProto,
   regionFromProto,
@@ -21,6 +21,8 @@ export interface Testimony {
   readonly featureLevel: number;
   /** It holds or ever held a region. */
   readonly hasHistory: boolean;
+  /** What PD last told it of learners; absent: it did not say. */
+  readonly learners?: StoreLearners;
 }
 
 /** The sending side of a store's stream. */
@@ -36,6 +38,7 @@ interface Speaker extends Testimony {
   knows: readonly StoreIdentity[];
   featureLevel: number;
   hasHistory: boolean;
+  learners?: StoreLearners;
 }
 
 /** The testimonies of all that are connected. A store that is away is known only by what others say. */
@@ -62,6 +65,7 @@ export class Testimonies {
     }
     speaker.featureLevel = Math.max(speaker.featureLevel, message.featureLevel);
     speaker.hasHistory ||= message.hasHistory || message.heldPeers.length > 0;
+    if (message.learners !== null) speaker.learners = message.learners;
     if (message.knownStores.length > 0) speaker.knows = message.knownStores.map(identityFromProto);
     for (const { region } of message.regions) {
       if (region?.epoch !== null && region !== null) speaker.led.set(region.regionId, regionFromProto(region));

@@ -1,8 +1,16 @@
 /** The steps by which peers come and go: a new one is a learner first, and only a caught-up voter replaces another. */
-import { isLiveStore, isVoter, type RegionPeer, type RegionView } from "../cluster/index.js";
-import { isLivePeer, type Step } from "../operations/index.js";
+import {
+  isLiveStore,
+  isVoter,
+  learnersOf,
+  spareLearners,
+  votersOf,
+  type RegionPeer,
+  type RegionView,
+} from "../cluster/index.js";
+import { hasCaughtUp, isLivePeer, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
-import { chooseStore } from "./placement.js";
+import { chooseStore, hasFreeStore, neighboursOf, sharedByPeer, type Role } from "./placement.js";
 
 /** Adds a voter on a store; `peerId` 0 makes a new peer, else the learner that is there goes on. */
 export function addVoterSteps(storeId: number, peerId = 0): readonly Step[] {
@@ -12,6 +20,11 @@ export function addVoterSteps(storeId: number, peerId = 0): readonly Step[] {
   ];
 }
 
+/** Adds a peer in a role, as {@link addVoterSteps} does. */
+export function addPeerSteps(role: Role, storeId: number, peerId = 0): readonly Step[] {
+  return role === "voter" ? addVoterSteps(storeId, peerId) : [{ kind: "addLearner", storeId, peerId }];
+}
+
 export function removePeerStep(peer: RegionPeer): Step {
   return { kind: "removePeer", storeId: peer.storeId, peerId: peer.peerId };
 }
@@ -19,22 +32,39 @@ export function removePeerStep(peer: RegionPeer): Step {
 /** A learner that did not come to vote this often gives its place to another: waiting for it longer would leave the voter missing for ever. */
 const HOPELESS_FAILURES = 2;
 
-/** Whether a peer is a learner that did not become a voter again and again. */
+/** Whether a peer is a learner that did not catch up, or become a voter, again and again. */
 export function isHopeless(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
   return !isVoter(peer) && context.misfits(region.regionId, peer.storeId) >= HOPELESS_FAILURES;
 }
 
-/** A learner that no operation minds and that can become a voter where it stands. */
-export function usableLearner(region: RegionView, context: ScheduleContext): RegionPeer | undefined {
-  return region.peers.find((peer) => {
-    if (isVoter(peer) || isHopeless(region, peer, context)) return false;
-    const store = context.view.stores.get(peer.storeId);
-    if (store?.lifecycle !== "up" || store.diskLost) return false;
-    return (
-      isLiveStore(store, context.nowMs, context.view.settings) &&
-      store.faults.get(region.regionId)?.peerId !== peer.peerId
-    );
+/**
+ * The learner that best becomes a voter where it stands, in the place of `leaving` if given: one that has caught up, then the one that shares least
+ * with the voters. A pinned one only if the voter can go nowhere else.
+ */
+export function usableLearner(
+  region: RegionView,
+  context: ScheduleContext,
+  leaving?: RegionPeer,
+): RegionPeer | undefined {
+  const { view, nowMs } = context;
+  const usable = learnersOf(region).filter((peer) => {
+    const store = view.stores.get(peer.storeId);
+    if (store?.lifecycle !== "up" || store.diskLost || isHopeless(region, peer, context)) return false;
+    return isLiveStore(store, nowMs, view.settings) && store.faults.get(region.regionId)?.peerId !== peer.peerId;
   });
+  if (usable.length === 0) return undefined;
+  const voters = neighboursOf(region, "voter", leaving === undefined ? [] : [leaving.peerId]);
+  const lags = ({ peerId }: RegionPeer) => Number(!hasCaughtUp(region, peerId));
+  const shared = (peer: RegionPeer) => sharedByPeer(region, peer, context, voters);
+  usable.sort((a, b) => lags(a) - lags(b) || shared(a) - shared(b));
+  const unpinned = usable.find(({ storeId }) => !view.pins.has(storeId, region));
+  return unpinned ?? (hasFreeStore(region, context) ? undefined : usable[0]);
+}
+
+/** Whether a region may be moved for the sake of order: as many voters as wanted, no learner too many, all peers live. */
+export function isWell(region: RegionView, { view, nowMs }: ScheduleContext): boolean {
+  if (votersOf(region).length !== view.settings.replicas || spareLearners(region, view) > 0) return false;
+  return region.peers.every((peer) => isLivePeer(region, peer, view, nowMs));
 }
 
 /** Steps and the fact behind them, or why it cannot be done now. */
@@ -43,15 +73,13 @@ export type MovePlan =
   | { readonly kind: "none"; readonly reason: string };
 
 /**
- * Plans to get a peer out of its region without going below the wanted voters: a surplus voter or a learner is just removed,
+ * Plans to get a peer out of its region without going below the wanted voters: a surplus voter is just removed,
  * otherwise a learner that is there or a new peer takes its place first.
  */
 export function planReplacement(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
   const wanted = context.view.settings.replicas;
   const voters = region.peers.filter(isVoter);
-  if (!isVoter(leaving)) {
-    return { kind: "steps", steps: [removePeerStep(leaving)], fact: `peer ${leaving.peerId} is a learner` };
-  }
+  if (!isVoter(leaving)) return planLearnerExit(region, leaving, context);
   const healthy = voters.filter(
     (peer) => peer.peerId !== leaving.peerId && isLivePeer(region, peer, context.view, context.nowMs),
   ).length;
@@ -62,18 +90,41 @@ export function planReplacement(region: RegionView, leaving: RegionPeer, context
       fact: `${healthy} other voters are live, ${wanted} wanted`,
     };
   }
-  const learner = usableLearner(region, context);
-  if (learner !== undefined) {
+  const learner = usableLearner(region, context, leaving);
+  if (learner !== undefined && !isWorthACopy(region, leaving, learner, context)) {
     const steps = [...addVoterSteps(learner.storeId, learner.peerId), removePeerStep(leaving)];
     return { kind: "steps", steps, fact: `learner ${learner.peerId} on store ${learner.storeId} takes its place` };
   }
   return planMove(region, leaving, context);
 }
 
-/** A new voter on the best store takes the place of a peer. */
-export function planMove(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
+/** While the voter that leaves still works there is no hurry: a read replica stays what it is if a new voter would stand better. */
+function isWorthACopy(region: RegionView, leaving: RegionPeer, learner: RegionPeer, context: ScheduleContext): boolean {
+  const { view, nowMs } = context;
+  if (spareLearners(region, view) > 0 || !isLivePeer(region, leaving, view, nowMs)) return false;
   const placement = chooseStore(region, [leaving.peerId], context);
+  const shared = sharedByPeer(region, learner, context, neighboursOf(region, "voter", [leaving.peerId]));
+  return placement.kind === "found" && placement.shared < shared;
+}
+
+/** A learner that the setting needs serves until another has caught up, if there is a store for one. Nothing waits for any other learner. */
+function planLearnerExit(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
+  const { view, nowMs } = context;
+  const isNeeded = spareLearners(region, view) <= 0 && learnersOf(region).length <= view.settings.learners;
+  if (isNeeded && isLivePeer(region, leaving, view, nowMs) && hasFreeStore(region, context))
+    return planMove(region, leaving, context, "learner");
+  return { kind: "steps", steps: [removePeerStep(leaving)], fact: `peer ${leaving.peerId} is a learner` };
+}
+
+/** A new peer on the best store takes the place of a peer. */
+export function planMove(
+  region: RegionView,
+  leaving: RegionPeer,
+  context: ScheduleContext,
+  role: Role = "voter",
+): MovePlan {
+  const placement = chooseStore(region, [leaving.peerId], context, role);
   if (placement.kind === "none") return placement;
-  const steps = [...addVoterSteps(placement.store.storeId), removePeerStep(leaving)];
+  const steps = [...addPeerSteps(role, placement.store.storeId), removePeerStep(leaving)];
   return { kind: "steps", steps, fact: `its place goes to ${placement.fact}` };
 }

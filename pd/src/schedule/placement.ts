@@ -1,5 +1,13 @@
 /** Where a new peer may stand and where it stands best. Pure. */
-import { isEvictingLeaders, isLiveStore, type RegionView, type StoreView } from "../cluster/index.js";
+import {
+  isEvictingLeaders,
+  isLiveStore,
+  isVoter,
+  peerOnStore,
+  type RegionPeer,
+  type RegionView,
+  type StoreView,
+} from "../cluster/index.js";
 import type { ScheduleContext } from "./context.js";
 
 /** Snapshots that a store may be receiving and applying before it gets no new peer. */
@@ -37,32 +45,54 @@ export function acceptsLeaders(store: StoreView, context: ScheduleContext): bool
   return isLiveStore(store, nowMs, view.settings) && store.stats?.isBusy !== true && !isEvictingLeaders(store, nowMs);
 }
 
+/** Whether a store on which the region is not pinned can take a new peer of it, now or once it has less to do. */
+export function hasFreeStore(region: RegionView, context: ScheduleContext): boolean {
+  const { view, nowMs } = context;
+  return view.stores.all().some((store) => {
+    const { storeId, lifecycle, stats } = store;
+    if (lifecycle !== "up" || peerOnStore(region, storeId) !== undefined || view.pins.has(storeId, region))
+      return false;
+    if (!isLiveStore(store, nowMs, view.settings) || context.misfits(region.regionId, storeId) > 0) return false;
+    return stats === undefined || !isFull(stats.capacity, stats.available);
+  });
+}
+
+export type Role = "voter" | "learner";
+
+export const roleOf = (peer: RegionPeer): Role => (isVoter(peer) ? "voter" : "learner");
+
+/** The stores that a peer keeps its distance from. A voter minds only voters: a learner in its zone takes no quorum down with it. */
+export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: readonly number[]): readonly number[] {
+  return region.peers
+    .filter((peer) => !leavingPeerIds.includes(peer.peerId) && (role === "learner" || isVoter(peer)))
+    .map(({ storeId }) => storeId);
+}
+
 /**
  * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail of late,
- * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then the smallest.
+ * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then the smallest. One on
+ * which the region is pinned is the last resort.
  */
 export function chooseStore(
   region: RegionView,
   leavingPeerIds: readonly number[],
   context: ScheduleContext,
+  role: Role = "voter",
 ): Placement {
-  const staying = region.peers.filter((peer) => !leavingPeerIds.includes(peer.peerId));
+  const staying = neighboursOf(region, role, leavingPeerIds);
   const refusals: string[] = [];
   let best: { store: StoreView; misfits: number; shared: number; score: number } | undefined;
   let candidates = 0;
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
-    const refusal = placementRefusal(store, context);
+    const isKept = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context);
+    const refusal = isKept ? "kept for a pinned learner" : placementRefusal(store, context);
     if (refusal !== undefined) {
       refusals.push(`store ${store.storeId} is ${refusal}`);
       continue;
     }
     candidates++;
-    const shared = sharedDomains(
-      store,
-      staying.map((peer) => peer.storeId),
-      context,
-    );
+    const shared = sharedDomains(store, staying, context);
     const score = storeScore(store.storeId, context);
     const misfits = context.misfits(region.regionId, store.storeId);
     const isBetter = best === undefined || (misfits - best.misfits || shared - best.shared || score - best.score) < 0;
@@ -99,6 +129,17 @@ export function sharedDomains(store: StoreView, otherStoreIds: readonly number[]
     if (other !== undefined && otherId !== store.storeId) shared += sharedBy(store, other, settings.locationLabels);
   }
   return shared;
+}
+
+/** What a peer shares with the neighbours that it has, or would have in another role. */
+export function sharedByPeer(
+  region: RegionView,
+  peer: RegionPeer,
+  context: ScheduleContext,
+  neighbours = neighboursOf(region, roleOf(peer), [peer.peerId]),
+): number {
+  const store = context.view.stores.get(peer.storeId);
+  return store === undefined ? 0 : sharedDomains(store, neighbours, context);
 }
 
 function sharedBy(one: StoreView, other: StoreView, labels: readonly string[]): number {

@@ -1,18 +1,32 @@
 /** Turns a request through the API (CliService through PD) into a proposal, finds it done already, or refuses it with the arithmetic. Pure. */
 import { RheaError } from "@rhea/common";
-import { describeRegion, isVoter, peerById, peerOnStore, votersOf, type RegionView } from "../cluster/index.js";
+import {
+  describeRegion,
+  isVoter,
+  LEARNERS_LEVEL,
+  peerById,
+  peerOnStore,
+  spareLearners,
+  votersOf,
+  type RegionView,
+} from "../cluster/index.js";
 import {
   leaderRefusal,
   PRIORITY,
   proveLiveMajority,
   proveRemoval,
+  REQUESTED_KINDS,
   type OperationKind,
   type Proposal,
   type Step,
 } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
-import { addVoterSteps, planMove, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
+import { addPeerSteps, addVoterSteps, planMove, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
+import { changePin, pinChanges, type PinChange } from "./pin-changes.js";
 import { chooseStore, placementRefusal } from "./placement.js";
+
+/** Separate ranges that are pinned on one store at most: they are one record, and a key may have 4 KiB. */
+const MAX_PINNED_RANGES = 100;
 
 /** A request; 0 and "" mean absent. */
 export interface OperationRequest {
@@ -27,15 +41,30 @@ export interface OperationRequest {
 }
 
 export type RequestOutcome =
-  { readonly kind: "propose"; readonly proposal: Proposal } | { readonly kind: "done"; readonly fact: string };
+  | { readonly kind: "propose"; readonly proposal: Proposal }
+  /** `pins`: all that is left to do. */
+  | { readonly kind: "done"; readonly fact: string; readonly pins?: readonly PinChange[] };
 
 /** Judges a request against the region as it is. Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
 export function planRequest(request: OperationRequest, context: ScheduleContext): RequestOutcome {
   const region = context.view.regions.get(request.regionId);
   if (region === undefined) throw new RheaError("NOT_FOUND", `region ${request.regionId} is unknown to PD`);
+  const outcome = planKind(request, region, context);
+  const changes = outcome.kind === "done" ? (outcome.pins ?? []) : pinChanges(outcome.proposal, context.view);
+  for (const { storeId, ranges } of changes) {
+    if (ranges.length <= Math.max(MAX_PINNED_RANGES, context.view.pins.of(storeId).length)) continue;
+    const counted = `store ${storeId} would have pinned learners in ${ranges.length} separate key ranges, ${MAX_PINNED_RANGES} allowed`;
+    refuse(region, `${counted}: go on next to a range that it has, or use the setting learners`);
+  }
+  return outcome;
+}
+
+function planKind(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
   switch (request.kind) {
     case "add-peer":
       return planAdd(request, region, context);
+    case "add-learner":
+      return planAddLearner(request, region, context);
     case "remove-peer":
       return planRemove(request, region, context);
     case "replace-peer":
@@ -47,7 +76,7 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
     default:
       throw new RheaError(
         "INVALID_ARGUMENT",
-        `operation kind ${request.kind} cannot be requested: use add-peer, remove-peer, replace-peer, transfer-leader or split`,
+        `operation kind ${request.kind} cannot be requested: use one of ${REQUESTED_KINDS.join(", ")}`,
       );
   }
 }
@@ -80,6 +109,51 @@ function planAdd(request: OperationRequest, region: RegionView, context: Schedul
   return proposeOn(request, region, [], `adding a peer on store ${request.storeId}`, context);
 }
 
+/** A learner that is there already is only pinned. */
+function planAddLearner(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
+  const { storeId } = request;
+  const { pins, featureLevel } = context.view;
+  if (storeId === 0)
+    throw new RheaError("INVALID_ARGUMENT", "add-learner needs storeId: the store that gets the learner");
+  if (featureLevel < LEARNERS_LEVEL) {
+    const levels = `learners need feature level ${LEARNERS_LEVEL}, the cluster is at ${featureLevel}`;
+    refuse(region, `${levels}: upgrade all stores and PD members first`);
+  }
+  const steps = learnerSteps(region, storeId, context);
+  if (peerOnStore(region, storeId) !== undefined && pins.has(storeId, region))
+    return { kind: "done", fact: `store ${storeId} has a pinned learner of the region` };
+  requireLiveMajority(region, context);
+  return propose(request, steps, `pinning a learner on store ${storeId}`);
+}
+
+function learnerSteps(region: RegionView, storeId: number, context: ScheduleContext): readonly Step[] {
+  const present = peerOnStore(region, storeId);
+  if (present === undefined) requireRoom(region, storeId, context);
+  else if (isVoter(present))
+    refuse(
+      region,
+      `store ${storeId} has voter ${present.peerId}, and a voter never becomes a learner: choose another store`,
+    );
+  return addPeerSteps("learner", storeId, present?.peerId);
+}
+
+function requireRoom(region: RegionView, storeId: number, context: ScheduleContext): void {
+  const store = context.view.stores.get(storeId);
+  if (store === undefined) throw new RheaError("NOT_FOUND", `store ${storeId} is unknown to PD`);
+  const refusal = placementRefusal(store, context);
+  if (refusal !== undefined) refuse(region, `store ${storeId} can take no peer: ${refusal}`);
+}
+
+/** The peers are as the request wants them; a pin on the store would undo that. */
+function doneWithoutPin(
+  { regionId }: RegionView,
+  storeId: number,
+  fact: string,
+  { view }: ScheduleContext,
+): RequestOutcome {
+  return { kind: "done", fact, pins: changePin(regionId, storeId, false, view) };
+}
+
 /** Adds a voter on the store that was named, then goes on with `after`. Done if it is a voter and nothing follows. */
 function proposeOn(
   request: OperationRequest,
@@ -91,21 +165,24 @@ function proposeOn(
   const present = peerOnStore(region, request.storeId);
   if (present !== undefined && isVoter(present)) {
     if (after.length === 0)
-      return { kind: "done", fact: `store ${request.storeId} has voter ${present.peerId} of the region` };
+      return doneWithoutPin(
+        region,
+        present.storeId,
+        `store ${present.storeId} has voter ${present.peerId} of the region`,
+        context,
+      );
     return propose(request, after, fact);
   }
   if (present !== undefined)
     return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], fact);
-  const store = context.view.stores.get(request.storeId);
-  if (store === undefined) throw new RheaError("NOT_FOUND", `store ${request.storeId} is unknown to PD`);
-  const refusal = placementRefusal(store, context);
-  if (refusal !== undefined) refuse(region, `store ${request.storeId} can take no peer: ${refusal}`);
+  requireRoom(region, request.storeId, context);
   return propose(request, [...addVoterSteps(request.storeId), ...after], fact);
 }
 
 function planRemove(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
   const peer = request.peerId !== 0 ? peerById(region, request.peerId) : peerOnStore(region, request.storeId);
-  if (peer === undefined) return { kind: "done", fact: "the region has no such peer" };
+  if (peer === undefined)
+    return doneWithoutPin(region, request.peerId === 0 ? request.storeId : 0, "the region has no such peer", context);
   if (isVoter(peer) && votersOf(region).length === 1) refuse(region, `peer ${peer.peerId} is its only voter`);
   const proof = proveRemoval(region, peer.peerId, context.view, context.nowMs);
   if (!proof.holds) refuse(region, proof.reason);
@@ -126,6 +203,12 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
   if (leaving === undefined) return { kind: "done", fact: `store ${fromStoreId} has no peer of the region` };
   requireLiveMajority(region, context);
   const fact = `replacing peer ${leaving.peerId} of store ${fromStoreId}`;
+  const isReadReplica =
+    !isVoter(leaving) && (context.view.pins.has(fromStoreId, region) || spareLearners(region, context.view) <= 0);
+  if (isReadReplica && storeId !== 0) {
+    const steps = [...learnerSteps(region, storeId, context), removePeerStep(leaving)];
+    return propose(request, steps, `${fact} with a learner on store ${storeId}`);
+  }
   const hasSurplus =
     votersOf(region).length > context.view.settings.replicas ||
     (!isVoter(leaving) && votersOf(region).length >= context.view.settings.replicas);
@@ -137,7 +220,9 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
     return proposeOn(request, region, [removePeerStep(leaving)], `${fact} with one on store ${storeId}`, context);
   // A learner that goes while voters are missing is not just removed: a voter elsewhere takes its place.
   const plan =
-    isVoter(leaving) || hasSurplus ? planReplacement(region, leaving, context) : planMove(region, leaving, context);
+    isVoter(leaving) || hasSurplus || isReadReplica
+      ? planReplacement(region, leaving, context)
+      : planMove(region, leaving, context);
   if (plan.kind === "none") refuse(region, plan.reason);
   return propose(request, plan.steps, `${fact}: ${plan.fact}`);
 }
@@ -183,6 +268,7 @@ export function isSameRequest(request: OperationRequest, running: Proposal): boo
       : running.steps.some((step) => step.kind === kind && "peerId" in step && step.peerId === request.peerId);
   switch (request.kind) {
     case "add-peer":
+    case "add-learner":
       return request.storeId === 0 || touches("addLearner", request.storeId);
     case "remove-peer":
       return concernsPeer("removePeer");

@@ -1,11 +1,24 @@
 import { strict as assert } from "node:assert";
 import fc from "fast-check";
-import { storeRequest } from "../testing/requests.js";
+import { learnersOf, votersOf } from "../cluster/index.js";
+import { header, operationRequest, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
-import { cancelDrain, drainStore } from "./stores-api.js";
+import { addOperation } from "./operations-api.js";
+import { cancelDrain, drainStore, setStoreLabels } from "./stores-api.js";
 
-type Event = "kill" | "restart" | "drain" | "cancel" | "grow" | "break" | "restartPd" | "wait";
-const EVENTS: readonly Event[] = ["kill", "restart", "drain", "cancel", "grow", "break", "restartPd", "wait", "wait"];
+type Event = "kill" | "restart" | "drain" | "cancel" | "grow" | "break" | "restartPd" | "pin" | "wait";
+const EVENTS: readonly Event[] = [
+  "kill",
+  "restart",
+  "drain",
+  "cancel",
+  "grow",
+  "break",
+  "restartPd",
+  "pin",
+  "wait",
+  "wait",
+];
 const STORES = 6;
 const REPLICAS = 3;
 
@@ -43,6 +56,14 @@ async function disturb(
       world.breakFollower(regions[pick % regions.length]!, pick);
       return;
     }
+    case "pin": {
+      const { regionId } = [...world.regions.values()][pick % world.regions.size]!;
+      const request = operationRequest({ kind: "add-learner", regionId, storeId: store.storeId });
+      await addOperation(world.leading, request).catch((error: unknown) =>
+        assert.match((error as { code: string }).code, /^(OPERATION_REFUSED|CONF_CHANGE_BUSY|NOT_FOUND)$/),
+      );
+      return;
+    }
     case "restartPd":
       return world.restartPd();
     case "wait":
@@ -50,35 +71,57 @@ async function disturb(
   }
 }
 
+/** Every region has its voters, and the learners that are pinned or set, as far as there are stores. All of them work. */
+function assertWhole(world: VirtualCluster, learners: number): void {
+  const { cluster } = world.leading;
+  const up = cluster.stores.all().filter(({ lifecycle }) => lifecycle === "up").length;
+  for (const region of world.regions.values()) {
+    const wanted = Math.min(up - REPLICAS, Math.max(learners, cluster.pins.storesOf(region).length));
+    assert.deepEqual([votersOf(region).length, learnersOf(region).length], [REPLICAS, wanted]);
+    assert.ok(
+      region.peers.every((peer) => world.works(region, peer)),
+      "full health",
+    );
+  }
+}
+
 describe("virtual cluster under disturbance", () => {
   it("never loses a majority, and settles into full health and rest", async function () {
     this.timeout(60_000);
     const event = fc.tuple(fc.constantFrom(...EVENTS), fc.nat(1000), fc.integer({ min: 10, max: 20_000 }));
+    const zones = fc.array(fc.constantFrom("", "a", "b", "c", "d"), { minLength: STORES, maxLength: STORES });
     await fc.assert(
-      fc.asyncProperty(fc.array(event, { minLength: 5, maxLength: 25 }), async (events) => {
-        const { world, stores } = await VirtualCluster.of(STORES, { maxDownTimeMs: 30_000 });
-        await world.time.advance(3000);
-        await world.presplit(8, 20 * MIB);
-        for (const [kind, pick, ms] of events) {
-          await disturb(world, stores, kind, pick);
-          await world.time.advance(ms);
-        }
-        for (const store of stores) {
-          if (!store.isAlive && world.lifecycleOf(store) !== "tombstone") await world.restart(store);
-        }
-        await world.time.advance(400_000);
-        assert.ok(world.isHealthy(REPLICAS), "full health");
-        assert.equal(world.leading.cluster.regions.size, world.regions.size);
-        assert.equal(world.leading.cluster.regions.findHole(), undefined);
-        for (const store of stores) {
-          const lifecycle = world.lifecycleOf(store)!;
-          assert.match(lifecycle, /^(up|tombstone)$/, `store ${store.storeId}`);
-          if (lifecycle === "tombstone") assert.equal(world.peersOn(store.storeId), 0);
-        }
-        const before = world.stepCount;
-        await world.time.advance(120_000);
-        assert.equal(world.stepCount - before, 0, "steps at rest");
-      }),
+      fc.asyncProperty(
+        fc.array(event, { minLength: 5, maxLength: 25 }),
+        fc.nat(2),
+        zones,
+        async (events, learners, zoneOf) => {
+          const { world, stores } = await VirtualCluster.of(STORES, { maxDownTimeMs: 30_000, learners });
+          for (const [i, { storeId }] of stores.entries())
+            await setStoreLabels(world.leading, { header, storeId, labels: { zone: zoneOf[i]! }, origin: "user" });
+          await world.time.advance(3000);
+          await world.presplit(8, 20 * MIB);
+          for (const [kind, pick, ms] of events) {
+            await disturb(world, stores, kind, pick);
+            await world.time.advance(ms);
+          }
+          for (const store of stores) {
+            if (!store.isAlive && world.lifecycleOf(store) !== "tombstone") await world.restart(store);
+          }
+          await world.time.advance(400_000);
+          assertWhole(world, learners);
+          assert.equal(world.leading.cluster.regions.size, world.regions.size);
+          assert.equal(world.leading.cluster.regions.findHole(), undefined);
+          for (const store of stores) {
+            const lifecycle = world.lifecycleOf(store)!;
+            assert.match(lifecycle, /^(up|tombstone)$/, `store ${store.storeId}`);
+            if (lifecycle === "tombstone") assert.equal(world.peersOn(store.storeId), 0);
+          }
+          const before = world.stepCount;
+          await world.time.advance(120_000);
+          assert.equal(world.stepCount - before, 0, "steps at rest");
+        },
+      ),
       { numRuns: 12 },
     );
   });

@@ -1,12 +1,14 @@
 /** The working PD leader: model, operations, sessions and planner tied together. All methods run on the event loop and do not wait, unless they return a promise. */
 import { RheaError, seldomLogger, type Environment, type Logger, type TimerHandle } from "@rhea/common";
-import type { ClusterConfig, ErrorInit, RegionStats, StoreInit, StoreToPd } from "@rhea/proto";
+import { CLUSTER_SETTINGS } from "@rhea/proto";
+import type { ClusterConfig, ErrorInit, RegionStats, StoreInit, StoreLearnersInit, StoreToPd } from "@rhea/proto";
 import {
   createCluster,
   fitWritten,
   mergeSettings,
   mergeUpdates,
   peerById,
+  pinsToProto,
   regionFromProto,
   regionToProto,
   settingsToProto,
@@ -25,7 +27,7 @@ import { MemberKeeper, type MemberGroup, type ProvenMember } from "../members/in
 import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
 import { OperationTable, type OperationView } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
-import { emptinessDoubt, voteDoubt } from "../schedule/index.js";
+import { emptinessDoubt, pinChanges, voteDoubt, type PinChange } from "../schedule/index.js";
 import { FeatureLevel } from "./feature-level.js";
 import { HeldPeerClaims } from "./held-peer-claims.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
@@ -97,9 +99,8 @@ export class Coordinator {
     const heard = seldomLogger(logger, options.clock); // for what a store's reports can cause
     this.#configUpdate = fitWritten(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
-    const nowMs = this.nowMs();
-    this.#leadingSinceMs = nowMs;
-    this.cluster = createCluster(mergeSettings(options.settings, this.#configUpdate));
+    const nowMs = (this.#leadingSinceMs = this.nowMs());
+    this.cluster = createCluster(mergeSettings(options.settings, this.#configUpdate), persisted.featureLevel);
     this.ids = new IdSource(records, persisted.idEnd, logger);
     this.writeBehind = new WriteBehind(records, scheduler, logger);
     this.operations = new OperationTable(
@@ -110,7 +111,7 @@ export class Coordinator {
     this.#level = new FeatureLevel(
       persisted.featureLevel,
       (level) => records.saveFeatureLevel(level),
-      () => this.sessions.broadcastFeatureLevel(),
+      () => this.#onLevelRaised(),
       logger,
     );
     this.members = new MemberKeeper({
@@ -135,11 +136,15 @@ export class Coordinator {
       isBootstrapped: () => this.isBootstrapped,
       wallMs: () => options.clock.wallMs(),
       featureLevel: () => this.featureLevel(),
-      keepReplicas: (count) => this.#keepReplicas(count),
+      keepCopies: (survey) => this.#keepCopies(survey),
       wasRebuilt: persisted.bootstrap?.firstRegion === null,
       onChanged: options.onRecordsReplaced,
     });
-    this.sessions = new SessionTable(scheduler, () => this.featureLevel());
+    this.sessions = new SessionTable(
+      scheduler,
+      () => this.featureLevel(),
+      (storeId) => this.#learnersOf(storeId),
+    );
     this.planner = new Planner({
       cluster: this.cluster,
       operations: this.operations,
@@ -314,6 +319,7 @@ export class Coordinator {
       } finally {
         if (store.lifecycle !== "tombstone") stores.setIntent(storeId, { lifecycle });
       }
+      if (this.cluster.pins.of(storeId).length > 0) this.setPins([{ storeId, ranges: [] }]);
       this.logger.log("info", "store is a tombstone", { storeId, name: store.name });
       this.broadcastStore(storeId);
     });
@@ -355,10 +361,32 @@ export class Coordinator {
     return done;
   }
 
-  async #keepReplicas(replicas: number): Promise<void> {
-    const isAllowed = [3, 5, 7].includes(replicas);
-    if (!isAllowed || replicas <= this.cluster.settings.replicas) return;
-    await this.#changeConfig((earlier) => ({ ...earlier, replicas }));
+  /** Raises the settings to what the stores have; never lowers them. */
+  async #keepCopies({ replicas, learners }: Pick<ClusterSettings, "replicas" | "learners">): Promise<void> {
+    const { settings } = this.cluster;
+    const raised = {
+      ...([3, 5, 7].includes(replicas) && replicas > settings.replicas ? { replicas } : {}),
+      ...(learners > settings.learners && learners <= CLUSTER_SETTINGS.learners.max ? { learners } : {}),
+    };
+    if (Object.keys(raised).length > 0) await this.#changeConfig((earlier) => ({ ...earlier, ...raised }));
+  }
+
+  /** Changes pins: in memory at once, soon in the records and on the stores. */
+  setPins(changes: readonly PinChange[]): void {
+    for (const { storeId, ranges } of changes) {
+      this.cluster.pins.set(storeId, ranges);
+      this.writeBehind.savePins(storeId, ranges);
+      this.sessions.sendConfig(storeId, settingsToProto(this.cluster.settings));
+    }
+  }
+
+  #learnersOf(storeId: number): StoreLearnersInit {
+    return { ...pinsToProto(storeId, this.cluster.pins.of(storeId)), perRegion: this.cluster.settings.learners };
+  }
+
+  #onLevelRaised(): void {
+    this.cluster.featureLevel = this.featureLevel();
+    this.sessions.broadcastFeatureLevel();
   }
 
   /** The stores that are not gone, for the wire. */
@@ -419,10 +447,11 @@ export class Coordinator {
     for (const { handler, before } of this.#options.extraHandlers) this.pipeline.registerHandler(handler, before);
   }
 
-  #restore({ stores, regions, operations, bootstrap }: PersistedState, nowMs: number): void {
+  #restore({ stores, regions, pins, operations, bootstrap }: PersistedState, nowMs: number): void {
     for (const store of stores) this.cluster.stores.restore(store, nowMs);
     const known = regions.length === 0 && bootstrap?.firstRegion ? [regionFromProto(bootstrap.firstRegion)] : regions;
     for (const region of [...known].sort((a, b) => a.version - b.version)) this.cluster.regions.put(region);
+    for (const [storeId, ranges] of pins) this.cluster.pins.set(storeId, ranges);
     for (const operation of operations) this.operations.resume(operation);
   }
 
@@ -440,6 +469,7 @@ export class Coordinator {
       this.logger.log("info", "operation begins", { operationId, regionId, kind, origin, reason: operation.reason });
       return;
     }
+    if (state === "succeeded") this.setPins(pinChanges(operation, this.cluster));
     if (isRequested) this.writeBehind.removeOperation(operationId);
     this.logger.log("info", `operation ${state}`, { operationId, regionId, kind, origin, message: operation.message });
     this.requestPlanning();

@@ -7,7 +7,13 @@ import type {
   ListOperationsRequest,
   ListOperationsResponseInit,
 } from "@rhea/proto";
-import { isRequestedKind, operationToProto, PRIORITY, type OperationView } from "../operations/index.js";
+import {
+  isRequestedKind,
+  operationToProto,
+  PRIORITY,
+  REQUESTED_KINDS,
+  type OperationView,
+} from "../operations/index.js";
 import { isSameRequest, planRequest, type OperationRequest } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
 
@@ -35,14 +41,22 @@ export async function addOperation(
     return { operation: operationToProto(running, nowMs) };
   }
   const outcome = planRequest(request, planner.context(nowMs));
-  if (outcome.kind === "done")
-    return { operation: doneOperation(request, outcome.fact, coordinator, nowMs), alreadyDone: true };
+  if (outcome.kind === "done") {
+    coordinator.setPins(outcome.pins ?? []);
+    const operation = doneOperation(request, outcome.fact, coordinator, nowMs);
+    // A pin that this or an earlier call changed must not come back with PD's next leader.
+    if (coordinator.writeBehind.hasPins) await coordinator.writeBehind.flush();
+    return { operation, alreadyDone: true };
+  }
   const added = operations.add(outcome.proposal, nowMs);
   if (added.kind === "refused") {
     throw new RheaError("CONF_CHANGE_BUSY", `region ${request.regionId}: ${added.reason}: wait for it or cancel it`, {
       details: { regionId: request.regionId },
     });
   }
+  // The learner may be there and have caught up: then its leader has nothing to report.
+  const region = coordinator.cluster.regions.get(request.regionId);
+  if (region !== undefined && outcome.proposal.steps[0]?.kind === "addLearner") operations.advance(region, nowMs);
   coordinator.dispatch(request.regionId);
   await coordinator.writeBehind.flush();
   return { operation: operationToProto(added.operation, nowMs) };
@@ -55,10 +69,7 @@ function parseRequest(message: AddOperationRequest): OperationRequest {
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: origin is ${origin}, allowed: operator or user`);
   }
   if (!isRequestedKind(kind)) {
-    throw new RheaError(
-      "INVALID_ARGUMENT",
-      `AddOperation: kind is ${kind}, allowed: add-peer, remove-peer, replace-peer, transfer-leader or split`,
-    );
+    throw new RheaError("INVALID_ARGUMENT", `AddOperation: kind is ${kind}, allowed: ${REQUESTED_KINDS.join(", ")}`);
   }
   return { kind, regionId, storeId, fromStoreId, peerId, splitKey: toLatin1(message.splitKey), origin, reason };
 }

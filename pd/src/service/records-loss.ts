@@ -17,8 +17,8 @@ export interface RecordsLossOptions {
   readonly ids: IdSource;
   /** In force by PD's own records. */
   readonly featureLevel: () => number;
-  /** Has every region have at least so many voters from now on. */
-  readonly keepReplicas: (count: number) => Promise<void>;
+  /** Has every region have at least so many voters and learners from now on. */
+  readonly keepCopies: (counts: Pick<Survey, "replicas" | "learners">) => Promise<void>;
   readonly isBootstrapped: () => boolean;
   /** The records are those that stores with data gave back. */
   readonly wasRebuilt: boolean;
@@ -177,7 +177,7 @@ export class RecordsLoss {
   }
 
   async #rebuild(survey: Survey): Promise<void> {
-    const { clusterId, records, ids, featureLevel, keepReplicas, logger, wallMs, onChanged } = this.#options;
+    const { clusterId, records, ids, featureLevel, keepCopies, logger, wallMs, onChanged } = this.#options;
     if (this.#state === undefined || !this.isOpen) return;
     const { regions, nextId, hasBegun } = survey;
     const nowMs = Math.floor(wallMs());
@@ -186,7 +186,8 @@ export class RecordsLoss {
     await records.removeOperations();
     const count = await this.#replaceStores(survey);
     // What somebody wanted once is lost, but not a copy of the data by that.
-    await keepReplicas(survey.replicas);
+    await keepCopies(survey);
+    for (const [storeId, ranges] of survey.pins) await records.savePins(storeId, ranges);
     // Also without any leader: stores that wait for PD's word may only begin to serve after it. Whoever began a cluster meanwhile began another one,
     // and that no first region is named tells a cluster that was learned from one that began here.
     if (hasBegun) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs });

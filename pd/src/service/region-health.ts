@@ -1,6 +1,14 @@
 /** How a region is doing, for those who must not make it worse. Pure. */
 import type { RegionHealthInit } from "@rhea/proto";
-import { isVoter, storeHealth, votersOf, type ClusterView, type RegionView } from "../cluster/index.js";
+import {
+  pinnedLearners,
+  spareLearners,
+  storeHealth,
+  votersOf,
+  wantedLearners,
+  type ClusterView,
+  type RegionView,
+} from "../cluster/index.js";
 
 /** A store without a stream still counts as there for this long after its last word, ms: it may just be reconnecting. */
 export const RECONNECT_MS = 3000;
@@ -19,7 +27,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
   const live = voters.filter((peer) => !downPeerIds.includes(peer.peerId)).length;
   const { reportedAtMs, pendingPeerIds, approximateSize, approximateKeys } = region;
   const { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead } = region;
-  const isComplete = voters.length === view.settings.replicas && region.peers.every(isVoter);
+  const isComplete = voters.length === view.settings.replicas && spareLearners(region, view) <= 0;
   return {
     regionId: region.regionId,
     downPeerIds,
@@ -29,6 +37,8 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     reportedMsAgo: reportedAtMs < 0 ? NEVER_MS : Math.max(0, Math.round(nowMs - reportedAtMs)),
     hasQuorum: live > voters.length / 2,
     fullyReplicated: isComplete && reportedAtMs >= 0 && downPeerIds.length === 0 && pendingPeerIds.length === 0,
+    wantedLearners: wantedLearners(region, view),
+    pinnedPeerIds: pinnedLearners(region, view).map(({ peerId }) => peerId),
     traffic: keysWritten + keysRead === 0 ? null : { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead },
   };
 }

@@ -8,6 +8,7 @@ import type {
   PdMemberInit,
   PdToStoreInit,
   StoreInit,
+  StoreLearnersInit,
   StoreToPd,
 } from "@rhea/proto";
 
@@ -50,9 +51,12 @@ export class SessionTable {
   readonly #dirty = new Set<OpenSession>();
   readonly #scheduler: Scheduler;
   readonly #featureLevel: () => number;
+  readonly #learnersOf: (storeId: number) => StoreLearnersInit;
   #isScheduled = false;
 
-  constructor(scheduler: Scheduler, featureLevel: () => number) {
+  /** `learnersOf`: what goes to a store with the settings. */
+  constructor(scheduler: Scheduler, featureLevel: () => number, learnersOf: (storeId: number) => StoreLearnersInit) {
+    this.#learnersOf = learnersOf;
     this.#scheduler = scheduler;
     this.#featureLevel = featureLevel;
   }
@@ -126,7 +130,8 @@ export class SessionTable {
     for (const session of this.#dirty) {
       const { outbox } = session;
       session.outbox = undefined;
-      if (outbox !== undefined) session.stream.send({ ...outbox, featureLevel: this.#featureLevel() });
+      const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
+      if (outbox !== undefined) session.stream.send({ ...outbox, learners, featureLevel: this.#featureLevel() });
     }
     this.#dirty.clear();
   }

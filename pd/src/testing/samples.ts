@@ -1,5 +1,5 @@
 /** Small stores, regions and contexts for tests of pure decisions. */
-import { PeerRole, StoreStats, type StoreStatsInit } from "@rhea/proto";
+import { FEATURE_LEVEL, PeerRole, StoreStats, type StoreStatsInit } from "@rhea/proto";
 import {
   createCluster,
   DEFAULT_SETTINGS,
@@ -18,7 +18,7 @@ export const NOW = 1_000_000;
 
 /** Makes a cluster with live, connected stores 1..count of 1 TB each. */
 export function sampleCluster(count: number, settings: Partial<ClusterSettings> = {}): Cluster {
-  const cluster = createCluster({ ...DEFAULT_SETTINGS, ...settings });
+  const cluster = createCluster({ ...DEFAULT_SETTINGS, ...settings }, FEATURE_LEVEL);
   for (let storeId = 1; storeId <= count; storeId++) addSampleStore(cluster, storeId);
   return cluster;
 }

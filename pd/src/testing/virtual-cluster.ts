@@ -4,6 +4,7 @@
  */
 import { RheaError, silentLogger } from "@rhea/common";
 import {
+  FEATURE_LEVEL,
   PdToStore,
   StoreToPd,
   StepKind,
@@ -44,7 +45,7 @@ const SELF = {
   incarnation: 1,
   uuid: "01",
   version: "0",
-  featureLevel: 1,
+  featureLevel: FEATURE_LEVEL,
 };
 
 /** A simulated store process. */
@@ -54,6 +55,7 @@ export interface VirtualStore {
   /** Also the host of its address. Default: by its id. */
   name?: string;
   incarnation: number;
+  featureLevel: number;
   isAlive: boolean;
   /** Messages from PD. */
   readonly received: PdToStore[];
@@ -73,7 +75,7 @@ export interface VirtualStore {
 }
 
 /** A store as it registers, and as others know it. */
-function wireOf({ storeId, name = `s${storeId}`, incarnation, labels }: VirtualStore): Store {
+function wireOf({ storeId, name = `s${storeId}`, incarnation, labels, featureLevel }: VirtualStore): Store {
   return {
     diskLost: false,
     storeId,
@@ -87,7 +89,7 @@ function wireOf({ storeId, name = `s${storeId}`, incarnation, labels }: VirtualS
     state: 0,
     labels,
     version: "0",
-    featureLevel: 1,
+    featureLevel,
   };
 }
 
@@ -166,13 +168,14 @@ export class VirtualCluster {
   }
 
   /** Starts a new store. */
-  async addStore(labels: Record<string, string> = {}): Promise<VirtualStore> {
+  async addStore(labels: Record<string, string> = {}, featureLevel = FEATURE_LEVEL): Promise<VirtualStore> {
     await this.time.settle();
     const storeId = await this.leading.ids.allocate(1);
     const store: VirtualStore = {
       storeId,
       labels,
       incarnation: 1,
+      featureLevel,
       isAlive: true,
       received: [],
       held: new Map(),
@@ -268,11 +271,13 @@ export class VirtualCluster {
     return [...this.regions.values()].filter((region) => this.#leaderStore(region) === storeId).length;
   }
 
-  /** Whether every region has `replicas` live voters and nothing else. */
-  isHealthy(replicas = 3): boolean {
+  /** Whether every region has `replicas` live voters, `learners` live learners and nothing else. */
+  isHealthy(replicas = 3, learners = 0): boolean {
     return [...this.regions.values()].every(
       (region) =>
-        region.peers.length === replicas && region.peers.every((peer) => isVoter(peer) && this.#works(region, peer)),
+        region.peers.length === replicas + learners &&
+        region.peers.filter(isVoter).length === replicas &&
+        region.peers.every((peer) => this.works(region, peer)),
     );
   }
 
@@ -319,7 +324,8 @@ export class VirtualCluster {
       if (RheaError.from(thrown).code !== "PD_RECORDS_LOST") throw thrown;
       store.listener = this.leading.listenTo(identity, store.stream);
       const knownStores = [...this.stores.values()].map(wireOf);
-      this.#send(store, { knownStores, featureLevel: 1, hasHistory: store.held.size > 0 });
+      const learners = store.received.findLast((message) => message.learners !== null)?.learners ?? null;
+      this.#send(store, { knownStores, learners, featureLevel: 1, hasHistory: store.held.size > 0 });
     }
     this.#beat(store, true);
     await this.time.settle();
@@ -398,12 +404,12 @@ export class VirtualCluster {
   }
 
   #run(store: VirtualStore, region: VirtualRegion, step: OperationStep): void {
-    const voters = region.peers.filter((peer) => isVoter(peer) && this.#works(region, peer)).length;
+    const voters = region.peers.filter((peer) => isVoter(peer) && this.works(region, peer)).length;
     if (voters <= region.peers.filter(isVoter).length / 2) return;
     const heir = region.peers.find(
       (peer) => step.kind === StepKind.TRANSFER_LEADER && peer.peerId === step.peer?.peerId,
     );
-    const isDeaf = heir !== undefined && !this.#works(region, heir);
+    const isDeaf = heir !== undefined && !this.works(region, heir);
     const error = isDeaf ? { code: "TRANSFER_FAILED", message: "no answer" } : this.#execute(region, step);
     const { operationId, regionId, stepIndex } = step;
     this.#send(store, { stepResults: [{ operationId, regionId, stepIndex, error }] });
@@ -447,7 +453,7 @@ export class VirtualCluster {
   #requireLiveQuorum(region: VirtualRegion, step: OperationStep): void {
     if (this.time.nowMs - this.#lastKillMs <= STEP_MS) return;
     const voters = region.peers.filter(isVoter);
-    const live = voters.filter((peer) => this.#works(region, peer)).length;
+    const live = voters.filter((peer) => this.works(region, peer)).length;
     if (live <= voters.length / 2)
       throw new Error(`step ${step.kind} leaves region ${region.regionId} ${live} of ${voters.length} voters`);
   }
@@ -455,7 +461,7 @@ export class VirtualCluster {
   #elect(region: VirtualRegion): void {
     if (this.#isLive(this.#leaderStore(region))) return;
     const voters = region.peers.filter(isVoter);
-    const live = voters.filter((peer) => this.#works(region, peer));
+    const live = voters.filter((peer) => this.works(region, peer));
     const [winner] = live;
     if (winner === undefined || live.length <= voters.length / 2) {
       this.time.plan(ELECTION_MS, () => this.#elect(region));
@@ -477,7 +483,7 @@ export class VirtualCluster {
   }
 
   /** Whether a peer can vote with all data. */
-  #works(region: VirtualRegion, { peerId, storeId }: RegionPeer): boolean {
+  works(region: VirtualRegion, { peerId, storeId }: RegionPeer): boolean {
     const isFaulty = this.stores.get(storeId)?.faults.some((fault) => fault.peerId === peerId) === true;
     return this.#isLive(storeId) && region.caughtUp.has(peerId) && !isFaulty;
   }

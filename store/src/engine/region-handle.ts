@@ -95,6 +95,8 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
     lockOwner: result.lockOwner ? LockOwner.decode(LockOwner.encode(result.lockOwner).finish()) : null,
     more: result.more ?? false,
     lastKey: result.lastKey ?? null,
+    leaderStoreId: 0,
+    membersChanged: false,
     ttlMs: result.ttlMs ?? 0,
     sequence: result.sequence ?? 0,
   };

@@ -52,6 +52,7 @@ describe("PdClient", () => {
       clusterId: 1,
       store: { storeId: 1 },
       addresses: { all: () => [] },
+      learners: {},
       dataDirectory: "data",
       pd: {
         call: lost,
@@ -108,6 +109,7 @@ describe("PdClient", () => {
       store: { storeId: 1 },
       dataDirectory: "data",
       addresses: { all: () => [], hear: () => [] },
+      learners: {},
       pd: {
         call: () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test")),
         heartbeats: () => stream,

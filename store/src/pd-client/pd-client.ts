@@ -23,6 +23,7 @@ import type { StoreEnvironment } from "../engine/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorFromProto } from "../format/descriptor.js";
 import type { AddressBook } from "./address-book.js";
+import type { LearnerBook } from "./learner-book.js";
 import type { PdChannel } from "./pd-channel.js";
 import { RegionReports } from "./region-reports.js";
 import { joinCluster } from "./registration.js";
@@ -33,6 +34,7 @@ export interface PdClientOptions {
   readonly pd: PdChannel;
   readonly engine: StoreEngineCore;
   readonly addresses: AddressBook;
+  readonly learners: LearnerBook;
   readonly clusterId: number;
   /** This store as PD lists it. */
   readonly store: StoreInit;
@@ -164,7 +166,7 @@ export class PdClient {
 
   /** Runs one stream until it ends; rejects with what ended it. A PD without records also hears which stores are known here. */
   #serve(isRecorded: boolean): Promise<void> {
-    const { pd, store, addresses, engine } = this.#options;
+    const { pd, store, addresses, learners, engine } = this.#options;
     const stream = pd.heartbeats();
     this.#stream = stream;
     return new Promise((_resolve, reject) => {
@@ -189,7 +191,12 @@ export class PdClient {
       this.#round = 0;
       const memories = isRecorded
         ? {}
-        : { knownStores: addresses.all(), featureLevel: engine.featureLevel, hasHistory: engine.hasHistory() };
+        : {
+            knownStores: addresses.all(),
+            featureLevel: engine.featureLevel,
+            hasHistory: engine.hasHistory(),
+            learners: learners.told ?? null,
+          };
       this.#send({ store, ...this.#fullRound(), ...memories });
       void this.#sendStats();
       this.#nextRound();
@@ -212,6 +219,7 @@ export class PdClient {
       );
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
     if (message.config !== null) this.#takeConfig(message.config);
+    if (message.learners !== null) this.#options.learners.update(message.learners);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;

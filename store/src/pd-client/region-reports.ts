@@ -87,12 +87,14 @@ export class RegionReports {
       const found = peers.find((member) => member.peerId === peerId);
       return { peerId, storeId: found?.storeId ?? 0, role: found?.role ?? PeerRole.VOTER };
     };
+    // A learner that has caught up may stay for good.
+    const isOnItsWay = ({ peerId, role }: (typeof peers)[number]) =>
+      role === PeerRole.LEARNER ? !state.caughtUp.includes(peerId) : role !== PeerRole.VOTER;
     this.#reported.set(region.regionId, {
       fingerprint,
       sinceWallMs: nowWallMs,
       sinceMs: nowMs,
-      isUnsettled:
-        state.pending.length > 0 || state.down.length > 0 || peers.some(({ role }) => role !== PeerRole.VOTER),
+      isUnsettled: state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay),
     });
     return {
       region: descriptorToProto(region.descriptor),

@@ -23,6 +23,7 @@ import type { StoreEngineCore } from "../engine/store-engine.js";
 import { REGION_RANGE } from "../format/keys.js";
 import type { KvEngine } from "../kv/engine.js";
 import { AddressBook } from "../pd-client/address-book.js";
+import { LearnerBook } from "../pd-client/learner-book.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient } from "../pd-client/pd-client.js";
 import { enlist, whenPdHasRecords } from "../pd-client/registration.js";
@@ -152,10 +153,11 @@ interface Claimed {
   readonly isNew: boolean;
 }
 
-/** What PD has told of stores and users, kept on disk for starts without PD. */
+/** What PD has told of stores, users and learners, kept on disk for starts without PD. */
 interface Books {
   readonly addresses: AddressBook;
   readonly users: UserBook;
+  readonly learners: LearnerBook;
 }
 
 /** Returns the id of the store whose data were set aside here, if any. */
@@ -214,7 +216,9 @@ async function loadBooks({ env: { disk, logger }, fakePd }: StoreDependencies, d
   addresses.update((fakePd?.stores ?? []).map(fullStore));
   const users = new UserBook(disk, dataDirectory, logger);
   await users.load();
-  return { addresses, users };
+  const learners = new LearnerBook(disk, dataDirectory, logger);
+  await learners.load();
+  return { addresses, users, learners };
 }
 
 function engineOptions(
@@ -297,7 +301,7 @@ async function openPorts(
 
 function createPdClient(
   { env, onLogLevel, onFatal }: StoreDependencies,
-  { addresses, users }: Books,
+  { addresses, users, learners }: Books,
   options: { pd: PdChannel; engine: StoreEngineCore; clusterId: number; store: StoreInit; dataDirectory: string },
 ): PdClient {
   const measure = createStoreMeasure({ ...env, engine: options.engine, dataDirectory: options.dataDirectory });
@@ -305,7 +309,7 @@ function createPdClient(
     onLogLevel?.(told.logLevel ?? "");
     if (told.users !== null) users.update(told.users.list);
   };
-  return new PdClient({ ...options, env, addresses, measure, onConfig, onRefused: onFatal });
+  return new PdClient({ ...options, env, addresses, learners, measure, onConfig, onRefused: onFatal });
 }
 
 async function prepareDirectory(disk: Disk, directory: string): Promise<void> {

@@ -1,47 +1,74 @@
 /**
- * Moves a peer to where the region's peers share fewer failure domains (zone, rack, host). Each move makes what they share strictly less and
- * no other checker or scheduler makes it more, so it ends.
+ * Moves a peer to where the region's peers share fewer failure domains (zone, rack, host), and a voter off a store that is kept for a pinned learner.
+ * It ends: each move lessens the voters on such stores, else what voters share, else what all peers share, and leaves the earlier of these alone.
+ * No scheduler raises any of them.
  */
 import { describeRegion, isEvictingLeaders, isVoter, type RegionPeer, type RegionView } from "../../cluster/index.js";
-import { isLivePeer, PRIORITY } from "../../operations/index.js";
+import { PRIORITY, type Step } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
-import { addVoterSteps, removePeerStep } from "../move-steps.js";
-import { chooseStore, sharedDomains } from "../placement.js";
+import { addPeerSteps, addVoterSteps, isWell, removePeerStep, usableLearner } from "../move-steps.js";
+import { chooseStore, neighboursOf, roleOf, sharedByPeer } from "../placement.js";
+
+interface Place {
+  readonly storeId: number;
+  readonly shared: number;
+  readonly steps: readonly Step[];
+  readonly fact: string;
+}
 
 export const betterPlaceChecker: Checker = (region, context) => {
-  if (context.view.settings.regionBalanceLimit === 0 || !isWell(region, context)) return undefined;
+  const { settings, stores, pins } = context.view;
+  if (settings.regionBalanceLimit === 0 || !isWell(region, context)) return undefined;
+  if (region.peers.some(({ storeId }) => stores.get(storeId)?.lifecycle !== "up")) return undefined;
   for (const { peer, shared } of byShared(region, context)) {
-    if (shared === 0) return undefined;
-    const placement = chooseStore(region, [peer.peerId], context);
-    if (placement.kind === "none" || placement.shared >= shared) continue;
-    if (isEvictingLeaders(placement.store, context.nowMs)) continue;
-    const now = `peer ${peer.peerId} on store ${peer.storeId} shares failure domains worth ${shared}`;
+    const isPinned = pins.has(peer.storeId, region);
+    if (isPinned ? !isVoter(peer) : shared === 0) continue;
+    const place = bestPlace(region, peer, context);
+    if (place === undefined || (!isPinned && place.shared >= shared)) continue;
+    const now = isPinned ? "votes in the place of a pinned learner" : `shares failure domains worth ${shared}`;
     return {
       kind: "better-place",
-      steps: [...addVoterSteps(placement.store.storeId), removePeerStep(peer)],
+      steps: [...place.steps, removePeerStep(peer)],
       priority: PRIORITY.balance,
-      reason: `${describeRegion(region)}: ${now}, it would share ${placement.shared} on ${placement.fact}`,
+      reason: `${describeRegion(region)}: peer ${peer.peerId} on store ${peer.storeId} ${now}, it would share ${place.shared} on ${place.fact}`,
     };
   }
   return undefined;
 };
 
-/** Only a region in full health moves: as many voters as wanted, all of them live and on stores that stay. */
-function isWell(region: RegionView, { view, nowMs }: ScheduleContext): boolean {
-  if (region.peers.length !== view.settings.replicas) return false;
-  return region.peers.every(
-    (peer) =>
-      isVoter(peer) && isLivePeer(region, peer, view, nowMs) && view.stores.get(peer.storeId)?.lifecycle === "up",
-  );
+/** A free store or, for a voter, the store of a learner: voters come first. */
+function bestPlace(region: RegionView, peer: RegionPeer, context: ScheduleContext): Place | undefined {
+  const { view, nowMs } = context;
+  const places: Place[] = [];
+  const placement = chooseStore(region, [peer.peerId], context, roleOf(peer));
+  if (placement.kind === "found") {
+    const { storeId } = placement.store;
+    places.push({ ...placement, storeId, steps: addPeerSteps(roleOf(peer), storeId) });
+  }
+  const learner = isVoter(peer) ? usableLearner(region, context, peer) : undefined;
+  if (learner !== undefined) {
+    const { storeId, peerId } = learner;
+    const shared = sharedByPeer(region, learner, context, neighboursOf(region, "voter", [peer.peerId]));
+    places.push({
+      storeId,
+      shared,
+      steps: addVoterSteps(storeId, peerId),
+      fact: `store ${storeId} of learner ${peerId}`,
+    });
+  }
+  const isOpen = ({ storeId }: Place): boolean => {
+    const store = view.stores.get(storeId);
+    return store !== undefined && !isEvictingLeaders(store, nowMs) && !view.pins.has(storeId, region);
+  };
+  return places.filter(isOpen).sort((a, b) => a.shared - b.shared)[0];
 }
 
-/** The peers, those that share most first, a leader's after the others. */
+/** The peers: voters first, of each role those that share most, a leader's after the others. */
 function byShared(region: RegionView, context: ScheduleContext): readonly { peer: RegionPeer; shared: number }[] {
-  const rated = region.peers.map((peer) => {
-    const store = context.view.stores.get(peer.storeId);
-    const others = region.peers.filter((other) => other !== peer).map(({ storeId }) => storeId);
-    return { peer, shared: store === undefined ? 0 : sharedDomains(store, others, context) };
-  });
-  const isLeader = ({ peer }: { peer: RegionPeer }): number => (peer.peerId === region.leaderPeerId ? 1 : 0);
-  return rated.sort((a, b) => b.shared - a.shared || isLeader(a) - isLeader(b) || a.peer.peerId - b.peer.peerId);
+  const rated = region.peers.map((peer) => ({ peer, shared: sharedByPeer(region, peer, context) }));
+  const votes = ({ peer }: { peer: RegionPeer }): number => Number(isVoter(peer));
+  const leads = ({ peer }: { peer: RegionPeer }): number => Number(peer.peerId === region.leaderPeerId);
+  return rated.sort(
+    (a, b) => votes(b) - votes(a) || b.shared - a.shared || leads(a) - leads(b) || a.peer.peerId - b.peer.peerId,
+  );
 }

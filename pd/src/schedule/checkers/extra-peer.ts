@@ -1,9 +1,11 @@
-/** Removes surplus peers: learners that no operation minds, and voters above the wanted number, a lost one first, never the leader's. */
+/** Removes surplus peers: learners and voters above the wanted number, a lost one first, never the leader's. */
 import {
   describeRegion,
-  isVoter,
+  learnersOf,
+  spareLearners,
   storeHealth,
   votersOf,
+  wantedLearners,
   type RegionPeer,
   type RegionView,
 } from "../../cluster/index.js";
@@ -20,13 +22,13 @@ export const extraPeerChecker: Checker = (region, context) => {
   const voters = votersOf(region);
   if (voters.length < wanted) return undefined;
   const isOneShort = voters.some((peer) => usefulness(region, peer, voters, context) <= LEAVING);
-  const learner = region.peers.find((peer) => !isVoter(peer) && !(isOneShort && mayComeToVote(region, peer, context)));
+  const learner = chooseLearner(region, isOneShort, context);
   const isChoice = voters.length > wanted && !voters.some((peer) => isUnheard(peer, context));
   const surplus = learner ?? (isChoice ? chooseSurplus(region, voters, context) : undefined);
   if (surplus === undefined) return undefined;
   const proof = proveRemoval(region, surplus.peerId, context.view, context.nowMs);
   if (!proof.holds) return undefined;
-  const counted = `${describeRegion(region)} has ${voters.length} voters and ${region.peers.length - voters.length} learners, ${wanted} voters wanted`;
+  const counted = `${describeRegion(region)} has ${voters.length} voters and ${region.peers.length - voters.length} learners, ${wanted} and ${wantedLearners(region, context.view)} wanted`;
   return {
     kind: "remove-extra-peer",
     steps: [removePeerStep(surplus)],
@@ -34,6 +36,19 @@ export const extraPeerChecker: Checker = (region, context) => {
     reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} is removed, ${proof.fact}`,
   };
 };
+
+/** A learner that gets nowhere, else the least useful of too many. A pinned one is never too many. */
+function chooseLearner(region: RegionView, isOneShort: boolean, context: ScheduleContext): RegionPeer | undefined {
+  const learners = learnersOf(region);
+  const hopeless = learners.find((peer) => isHopeless(region, peer, context));
+  if (hopeless !== undefined || spareLearners(region, context.view) <= 0) return hopeless;
+  const rank = (peer: RegionPeer) => usefulness(region, peer, region.peers, context);
+  return learners
+    .filter(
+      (peer) => !context.view.pins.has(peer.storeId, region) && !(isOneShort && mayComeToVote(region, peer, context)),
+    )
+    .sort((a, b) => rank(a) - rank(b) || b.peerId - a.peerId)[0];
+}
 
 /** Whether the peer's store may come (back) any moment, as after a change of PD's leader: until then nobody knows which peer is the least useful. */
 function isUnheard({ storeId }: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
@@ -64,7 +79,7 @@ function chooseSurplus(
 function usefulness(
   region: RegionView,
   peer: RegionPeer,
-  voters: readonly RegionPeer[],
+  among: readonly RegionPeer[],
   context: ScheduleContext,
 ): number {
   const { view, nowMs } = context;
@@ -72,6 +87,6 @@ function usefulness(
   if (store === undefined || storeHealth(store, nowMs, view.settings) === "down") return -1e9;
   if (!isLivePeer(region, peer, view, nowMs)) return -1e8;
   if (store.lifecycle === "draining") return LEAVING;
-  const others = voters.filter((other) => other !== peer).map((other) => other.storeId);
+  const others = among.filter((other) => other !== peer).map((other) => other.storeId);
   return -sharedDomains(store, others, context) * 1e4 - storeScore(peer.storeId, context) / 1024 ** 3;
 }

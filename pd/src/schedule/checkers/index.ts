@@ -7,6 +7,7 @@ import { drainingStoreChecker } from "./draining-store.js";
 import { extraPeerChecker } from "./extra-peer.js";
 import { leaveJointChecker } from "./leave-joint.js";
 import { makeUpChecker } from "./make-up.js";
+import { makeUpLearnerChecker } from "./make-up-learner.js";
 import { splitSizeChecker } from "./split-size.js";
 
 export const CHECKERS: readonly Checker[] = [
@@ -18,4 +19,5 @@ export const CHECKERS: readonly Checker[] = [
   extraPeerChecker,
   splitSizeChecker,
   betterPlaceChecker,
+  makeUpLearnerChecker,
 ];

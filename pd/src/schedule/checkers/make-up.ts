@@ -1,5 +1,5 @@
 /** Adds missing peers. It counts configured ones, down ones included: replacing those is the down-store checker's or the operator's part. */
-import { describeRegion, votersOf } from "../../cluster/index.js";
+import { describeRegion, spareLearners, votersOf } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { Checker } from "../context.js";
 import { addVoterSteps, isHopeless, removePeerStep, usableLearner } from "../move-steps.js";
@@ -21,7 +21,8 @@ export const makeUpChecker: Checker = (region, context) => {
     const reason = `${missing}: learner ${hopeless.peerId} on store ${hopeless.storeId} is removed after repeated failed promotions`;
     return { ...head, steps: [removePeerStep(hopeless)], reason };
   }
-  if (region.peers.length >= wanted) return undefined;
+  // A learner that was on its way to a vote may be back in a moment; a read replica is not waited for.
+  if (voters + Math.max(0, spareLearners(region, context.view)) >= wanted) return undefined;
   const placement = chooseStore(region, [], context);
   if (placement.kind === "none") return undefined;
   return {

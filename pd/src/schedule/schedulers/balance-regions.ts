@@ -1,17 +1,16 @@
-/** Evens out the size of stores: a peer moves from the largest to the smallest while that does not turn them around. */
+/** Evens out the size of stores: a voter or learner moves from the largest to the smallest while that does not turn them around. */
 import {
   describeRegion,
   isEvictingLeaders,
-  isVoter,
   regionScore,
   type RegionPeer,
   type RegionView,
   type StoreView,
 } from "../../cluster/index.js";
-import { isLivePeer, PRIORITY } from "../../operations/index.js";
+import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { addVoterSteps, removePeerStep } from "../move-steps.js";
-import { mebibytes, placementRefusal, sharedDomains, storeScore } from "../placement.js";
+import { addPeerSteps, isWell, removePeerStep } from "../move-steps.js";
+import { mebibytes, neighboursOf, placementRefusal, roleOf, sharedDomains, storeScore } from "../placement.js";
 
 /** Differences below this share of the larger store are left alone. */
 const TOLERANCE_RATIO = 0.05;
@@ -49,7 +48,7 @@ function proposeOne(scores: Map<number, number>, context: ScheduleContext): Move
       scores.set(target.storeId, targetScore + regionScore(region));
       return {
         regionId: region.regionId,
-        steps: [...addVoterSteps(target.storeId), removePeerStep(peer)],
+        steps: [...addPeerSteps(roleOf(peer), target.storeId), removePeerStep(peer)],
         priority: PRIORITY.balance,
         reason: `store ${sourceId} has ${mebibytes(sourceScore)}, store ${target.storeId} ${mebibytes(targetScore)}: ${describeRegion(region)} of ${mebibytes(regionScore(region))} moves`,
       };
@@ -81,15 +80,18 @@ function findMove(
   return best;
 }
 
-/** Only a region in full health moves, and never into a worse spread over failure domains. */
+/** Only a region in full health moves, and never into a worse spread over failure domains, of its voters or of all its peers. Pins stay as they are. */
 function canMove(region: RegionView, peer: RegionPeer, target: StoreView, context: ScheduleContext): boolean {
-  const { view, nowMs } = context;
-  if (region.leaderPeerId === 0 || region.peers.length !== view.settings.replicas) return false;
+  const { view } = context;
+  if (region.leaderPeerId === 0) return false;
   if (region.peers.some((other) => other.storeId === target.storeId)) return false;
-  if (!region.peers.every((other) => isVoter(other) && isLivePeer(region, other, view, nowMs))) return false;
+  if (view.pins.has(peer.storeId, region) || view.pins.has(target.storeId, region)) return false;
+  if (!isWell(region, context)) return false;
   if (context.isHeldBack(region.regionId, "balance-region")) return false;
   if (context.misfits(region.regionId, target.storeId) > 0) return false;
   const source = view.stores.get(peer.storeId);
-  const others = region.peers.filter((other) => other !== peer).map((other) => other.storeId);
-  return source !== undefined && sharedDomains(target, others, context) <= sharedDomains(source, others, context);
+  return [roleOf(peer), "learner" as const].every((role) => {
+    const others = neighboursOf(region, role, [peer.peerId]);
+    return source !== undefined && sharedDomains(target, others, context) <= sharedDomains(source, others, context);
+  });
 }

@@ -1,0 +1,26 @@
+/** Which learners of a region are there to stay (docs/design/0019-learners.md). Pure. */
+import type { ClusterView } from "./cluster.js";
+import { isVoter, type RegionDescriptor, type RegionPeer } from "./region.js";
+
+/** Below this feature level a member of PD may take over that removes every learner. */
+export const LEARNERS_LEVEL = 5;
+
+export function learnersOf(region: RegionDescriptor): readonly RegionPeer[] {
+  return region.peers.filter((peer) => !isVoter(peer));
+}
+
+/** The learners that were added by hand. */
+export function pinnedLearners(region: RegionDescriptor, { pins }: ClusterView): readonly RegionPeer[] {
+  return region.peers.filter((peer) => !isVoter(peer) && pins.has(peer.storeId, region));
+}
+
+/** How many learners the region keeps. Pinned ones count toward the setting. */
+export function wantedLearners(region: RegionDescriptor, view: ClusterView): number {
+  const setting = view.featureLevel >= LEARNERS_LEVEL ? view.settings.learners : 0;
+  return Math.max(setting, pinnedLearners(region, view).length);
+}
+
+/** Learners beyond the wanted ones: on their way to a vote, or left over. Negative: so many are missing. */
+export function spareLearners(region: RegionDescriptor, view: ClusterView): number {
+  return learnersOf(region).length - wantedLearners(region, view);
+}

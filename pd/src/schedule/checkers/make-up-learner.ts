@@ -1,0 +1,52 @@
+/** Adds the learners that are missing: pinned ones on their stores, others up to the setting. Voters come first: nothing is added while one is missing. */
+import {
+  describeRegion,
+  learnersOf,
+  peerOnStore,
+  spareLearners,
+  votersOf,
+  wantedLearners,
+  type RegionView,
+} from "../../cluster/index.js";
+import { hasCaughtUp, PRIORITY, proveLiveMajority } from "../../operations/index.js";
+import type { Checker, ScheduleContext } from "../context.js";
+import { addPeerSteps } from "../move-steps.js";
+import { chooseStore, placementRefusal } from "../placement.js";
+
+export const makeUpLearnerChecker: Checker = (region, context) => {
+  const { view, nowMs } = context;
+  if (view.settings.learners === 0 && view.pins.storesOf(region).length === 0) return undefined;
+  if (votersOf(region).length < view.settings.replicas) return undefined;
+  const next = nextLearner(region, context);
+  if (next === undefined || !proveLiveMajority(region, view, nowMs).holds) return undefined;
+  return {
+    kind: "make-up-learner",
+    steps: addPeerSteps("learner", next.storeId, next.peerId),
+    priority: PRIORITY.balance,
+    reason: `${describeRegion(region)} ${next.why}`,
+  };
+};
+
+function nextLearner(
+  region: RegionView,
+  context: ScheduleContext,
+): { readonly storeId: number; readonly peerId: number; readonly why: string } | undefined {
+  const { view } = context;
+  for (const storeId of view.pins.storesOf(region)) {
+    const store = view.stores.get(storeId);
+    if (store === undefined || peerOnStore(region, storeId) !== undefined) continue;
+    if (placementRefusal(store, context) === undefined)
+      return { storeId, peerId: 0, why: `lacks its pinned learner on store ${storeId}` };
+  }
+  const learners = learnersOf(region);
+  // Only a second failure gives it up, and none is counted unless an operation waits for it.
+  const stuck = learners.find(
+    ({ peerId, storeId }) => context.misfits(region.regionId, storeId) > 0 && !hasCaughtUp(region, peerId),
+  );
+  if (stuck !== undefined) return { ...stuck, why: `waits once more for learner ${stuck.peerId} to catch up` };
+  if (spareLearners(region, view) >= 0) return undefined;
+  const placement = chooseStore(region, [], context, "learner");
+  if (placement.kind === "none") return undefined;
+  const why = `has ${learners.length} of ${wantedLearners(region, view)} learners: adding one on ${placement.fact}`;
+  return { storeId: placement.store.storeId, peerId: 0, why };
+}

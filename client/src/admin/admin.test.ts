@@ -56,6 +56,17 @@ describe("administration", () => {
       });
   });
 
+  it("waits a moment for the half of a split that PD has not heard of, and not for ever", async () => {
+    const { admin, net, time } = await makeMembers();
+    const half = (regionId: number, start: string) => ({ region: { regionId, startKey: Buffer.from(start) } });
+    const answers = [[], [half(3, "x")], [half(2, "m")]];
+    const server = await listen(net, "pd-0:1");
+    server.unary(PdMethods.ScanRegions, () => Promise.resolve({ routes: answers.shift() ?? [] }));
+    const first = async () =>
+      (await time.finish(admin.regions({ startKey: "p", limit: 1 }))).routes[0]?.region?.regionId;
+    assert.deepEqual([await first(), await first()], [2, undefined]);
+  });
+
   it("names cluster and origin and returns what PD says", async () => {
     const { admin, asked, time } = await makeMembers();
     const store = await time.finish(admin.drainStore(3, { origin: "operator" }));

@@ -1,5 +1,5 @@
 /** Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the leading member. */
-import { RheaError, type Net, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Net, type Scheduler } from "@rhea/common";
 import {
   numbersOutOfRange,
   PdMethods,
@@ -26,8 +26,8 @@ import { createStoreKept, type StoreKept } from "./store-kept.js";
 /** Who asks for a change: recorded with every operation. */
 export type Origin = "operator" | "user";
 
-/** Kinds of operations that can be asked for. */
-export type OperationKind = "add-peer" | "remove-peer" | "replace-peer" | "transfer-leader" | "split";
+/** Kinds of operations that can be asked for. `add-learner` adds a read replica that stays on its store until `remove-peer`. */
+export type OperationKind = "add-peer" | "add-learner" | "remove-peer" | "replace-peer" | "transfer-leader" | "split";
 
 export interface ChangeOptions extends CallOptions {
   /** Default "user". */
@@ -38,7 +38,7 @@ export interface ChangeOptions extends CallOptions {
 export interface OperationRequest {
   readonly kind: OperationKind;
   readonly regionId: number;
-  /** add-peer, transfer-leader: the target; remove-peer: whose peer; replace-peer: the new store, absent = PD chooses. */
+  /** add-peer, add-learner, transfer-leader: the target; remove-peer: whose peer; replace-peer: the new store, absent = PD chooses. */
   readonly storeId?: number | undefined;
   /** replace-peer: the store whose peer goes. */
   readonly fromStoreId?: number | undefined;
@@ -119,7 +119,10 @@ export interface Admin {
   removeMember(name: string, options?: ChangeOptions): Promise<void>;
   /** Moves PD's leadership to a member. Rejects with NOT_FOUND, OPERATION_REFUSED (no voter, or silent), TRANSFER_FAILED. */
   transferPdLeader(name: string, options?: ChangeOptions): Promise<void>;
-  /** Regions in key order. An absent bound is the end of the keyspace; `limit` default 10,000. */
+  /**
+   * Regions in key order. An absent bound is the end of the keyspace; `limit` default 10,000. For a moment after a split one half is missing. If
+   * that is the region of `startKey` it is waited for, up to 2 s, except with `withHealth`, which shows what PD knows now.
+   */
   regions(
     options?: CallOptions & {
       readonly startKey?: Key | undefined;
@@ -168,6 +171,8 @@ export interface Admin {
 const COMPARE_TIMEOUT_MS = 900_000;
 /** Regions per answer where the caller gives no limit. */
 const REGION_LIMIT = 10_000;
+/** After a split PD knows one half before the other, whose leader has yet to be elected. */
+const GAP = { pauseMs: 50, limitMs: 2_000 } as const;
 
 /** A field that every answer of this kind has. */
 function present<T>(value: T | null, path: string): T {
@@ -208,7 +213,7 @@ export function createAdminCalls(
   const within: Within = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
   return {
     ...storeCalls(pd, within),
-    ...regionCalls(pd, within),
+    ...regionCalls(pd, within, scheduler),
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));
       pd.learn(info.members.map(({ address }) => address));
@@ -277,13 +282,21 @@ function storeCalls(pd: PdClient, within: Within) {
   } satisfies Partial<Admin>;
 }
 
-function regionCalls(pd: PdClient, within: Within) {
+function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
   const { header } = pd;
   return {
     async regions(options) {
       const { startKey, endKey, limit = REGION_LIMIT, withHealth = false } = options ?? {};
       const request = { header, startKey: encodeBound(startKey), endKey: encodeBound(endKey), limit, withHealth };
-      return pd.call(PdMethods.ScanRegions, request, within(options));
+      const call = within(options);
+      for (let waitedMs = 0; ; waitedMs += GAP.pauseMs) {
+        const answer = await pd.call(PdMethods.ScanRegions, request, { ...call, timeoutMs: call.timeoutMs - waitedMs });
+        const first = answer.routes[0]?.region?.startKey;
+        const isCovered = first !== undefined && Buffer.compare(first, request.startKey) <= 0;
+        if (isCovered || withHealth || waitedMs + GAP.pauseMs > Math.min(GAP.limitMs, call.timeoutMs / 2))
+          return answer;
+        await sleep(scheduler, GAP.pauseMs);
+      }
     },
     async operations(options) {
       const { includeFinished = false, regionId = 0, operationId = 0, limit = 0 } = options ?? {};

@@ -2,6 +2,7 @@
  * Reads that prefer a replica to the leader: which one they ask, and how long they wait for it. Nothing here bears on what a read may answer:
  * every replica sees to that itself.
  */
+import type { ReadResult } from "@rhea/proto";
 import type { Route } from "../routing/route.js";
 import type { Router } from "../routing/router.js";
 import { isHanging, untried, type KnownStores } from "./choose-store.js";
@@ -46,6 +47,15 @@ export class ReplicaReads {
   passOver(route: Route, storeId: number, now: number): void {
     const stores = this.#passedOver.get(route) ?? new Map<number, number>();
     this.#passedOver.set(route, stores.set(storeId, now + PASSED_OVER_MS));
+  }
+
+  /** Learns from an answer who leads, and that there may be replicas, such as a new learner, that the route does not have. */
+  takeNews({ route, routeKey, prefers, isStale }: Operation, { leaderStoreId, membersChanged }: ReadResult): void {
+    if (route === undefined || (leaderStoreId === 0 && !membersChanged)) return;
+    const isKnown = route.replicas.some(({ storeId }) => storeId === leaderStoreId);
+    if (isKnown) this.#router.setLeader(route.regionId, leaderStoreId);
+    const wantsOthers = prefers !== undefined || isStale || (leaderStoreId !== 0 && !isKnown);
+    if (membersChanged && wantsOthers && this.#router.get(routeKey) === route) this.#router.refresh(routeKey, route);
   }
 
   #nearest(sound: readonly StoreConnection[], route: Route, now: number): StoreConnection | undefined {

@@ -427,6 +427,7 @@ export class Sender {
       const { regionId } = operation.route;
       if (this.#router.leaderOf(regionId) !== connection.storeId) this.#router.setLeader(regionId, connection.storeId);
     }
+    if (result.read !== null) this.#replicas.takeNews(operation, result.read);
     let value: unknown;
     try {
       value = operation.decode(result, operation);
@@ -465,7 +466,9 @@ export class Sender {
     }
     if (operation.isAside && verdict !== "moved") {
       if (verdict === "absent") this.#router.refresh(operation.routeKey, route);
-      this.#fallBack(operation, route, from);
+      // It is well, and has left only this read to its leader: a key was due to expire.
+      const isHandedOn = error.code === "NOT_LEADER" && error.details.leader !== undefined;
+      this.#fallBack(operation, route, from, isHandedOn);
       return;
     }
     switch (verdict) {
@@ -518,8 +521,8 @@ export class Sender {
   }
 
   /** A preferred replica has failed: on to the leader. Whom that replica names as the leader may be as out of date as it is itself. */
-  #fallBack(operation: Operation, route: Route, from: Carrier): void {
-    this.#replicas.passOver(route, from.storeId, this.#env.clock.monotonicMs());
+  #fallBack(operation: Operation, route: Route, from: Carrier, isWell = false): void {
+    if (!isWell) this.#replicas.passOver(route, from.storeId, this.#env.clock.monotonicMs());
     operation.prefers = undefined;
     this.#elsewhere(operation, from);
   }

@@ -62,6 +62,40 @@ describe("readFrom", () => {
     );
   });
 
+  it("nearest: finds a learner that came later, which has the last write also after the region was quiet", async () => {
+    const { stores, time, get } = await makeZones({ readFrom: "nearest", labels: { zone: "z4" } }, [], 4);
+    await stores.addLearner(10, 4);
+    assert.deepEqual((await get()).asked, [1]);
+    for (const value of ["1", "2"]) {
+      await stores.write(["a"], value);
+      await time.advance(30_000);
+      assert.deepEqual(await get(), { result: value, asked: [4], tookMs: 0 });
+    }
+    await time.advance(30_000);
+    assert.deepEqual((await get({ maxStalenessMs: 100 })).asked, [4]);
+    await time.advance(30_000);
+    stores.cutOff(4);
+    await stores.write(["a"], "3");
+    const { result, asked } = await get();
+    assert.deepEqual([result, asked], ["3", [4, 1]]);
+  });
+
+  it("leader: follows the leadership though the client only reads", async () => {
+    const { stores, get } = await makeZones({});
+    await stores.elect(10, 2);
+    assert.deepEqual([(await get()).asked, (await get()).asked], [[1], [2]]);
+  });
+
+  it("stays with a replica that left a read to its leader because the key was due to expire", async () => {
+    const { client, time, get } = await makeZones(IN_ZONE_3);
+    await time.finish(client.put("t", "1", { ttlMs: 100 }));
+    assert.equal((await get({}, "t")).result, "1");
+    await time.advance(100);
+    const { result, asked } = await get({}, "t");
+    assert.deepEqual([result, asked], [undefined, [3, 1]]);
+    assert.deepEqual((await get()).asked, [3]);
+  });
+
   it("nearest: goes by the round trip where labels do not decide, and follows it", async () => {
     const { front, time, get } = await makeZones({ readFrom: "nearest" });
     const askedLater = async (): Promise<number[]> => {

@@ -125,12 +125,21 @@ function answerLater(region: RegionView, pending: PendingRead, sight: Sight, res
 /** A result that shows a key past its time is dropped: the read is served again when the log says that the key has expired. */
 function answerOrWait(region: RegionView, pending: PendingRead, sight: Sight, result: ReadResultInit): void {
   if (sight.expiredBytes > 0) pending.sink.onValuesRead?.(sight.expiredBytes);
-  if (!sight.isBehind) pending.sink.read(pending.id, result);
+  if (!sight.isBehind) pending.sink.read(pending.id, withNews(region, pending, result));
   else
     region.timePush.run().then(
       () => serve(region, { ...pending, askedAt: sight.askedAt }),
       (error: unknown) => pending.sink.error(pending.id, peerError(region, RheaError.from(error))),
     );
+}
+
+/** A client that only reads is served all the same, so no error tells it of another leader or other members. */
+function withNews(region: RegionView, { read, epoch }: PendingRead, result: ReadResultInit): ReadResultInit {
+  const membersChanged = epoch !== undefined && epoch.confVer < region.descriptor.epoch.confVer;
+  // A replica that has not asked its leader may name one that is long gone.
+  const hasAsked = !region.isLeader && !read.stale && read.maxStalenessMs === 0;
+  if (!hasAsked && !membersChanged) return result;
+  return { ...result, membersChanged, leaderStoreId: hasAsked ? (region.leader?.storeId ?? 0) : 0 };
 }
 
 function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {

@@ -418,6 +418,22 @@ describe("rheactl", () => {
     assert.equal(err, "error OPERATION_REFUSED: operation 9 ended timed-out: no progress\n");
   });
 
+  it("asks for a learner with --learner, and shows which are pinned and that one is missing", async () => {
+    const kinds: string[] = [];
+    admin.addOperation = async ({ kind }) => ({ operation: null, alreadyDone: kinds.push(kind) > 0 });
+    for (const flags of [[], ["--learner"]]) await rheactl(["add-peer", "2", "7", ...flags]);
+    assert.deepEqual(kinds, ["add-peer", "add-learner"]);
+    const peers = [
+      { peerId: 3, storeId: 1, role: 0 },
+      { peerId: 4, storeId: 7, role: 1 },
+    ];
+    const region = { regionId: 2, startKey: Buffer.alloc(0), endKey: Buffer.alloc(0), peers };
+    const well = { hasQuorum: true, fullyReplicated: true, downPeerIds: [], pendingPeerIds: [] };
+    const health = [{ ...well, regionId: 2, wantedLearners: 2, pinnedPeerIds: [4] }];
+    admin.regions = async () => ({ routes: [{ region, leader: null }], health }) as never;
+    assert.match((await rheactl(["regions"])).out, /1 7\(learner,pinned\) .* under-replicated/);
+  });
+
   it("changes the configuration with the right types and refuses unknown keys", async () => {
     let set: unknown;
     admin.setClusterConfig = async (config) => (set = config) as never;

@@ -209,7 +209,8 @@ function addChangeCommands(program: Command, run: Runner): void {
     .action(run(onStore("transfer-leader")));
   program
     .command("add-peer <region> <store>")
-    .description("add a replica of a region on a store; PD removes a surplus one again unless scheduling is paused")
+    .description("add a voter of a region on a store; PD removes a surplus one again unless scheduling is paused")
+    .option("--learner", "add a read replica instead: it does not vote, and stays until remove-peer")
     .option("--no-wait", "return once PD has accepted it")
     .action(run(onStore("add-peer")));
   program

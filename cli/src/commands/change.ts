@@ -62,11 +62,16 @@ export async function split(
   await change(context, { kind: "split", regionId, splitKey: options.key }, options);
 }
 
-/** `transfer-leader REGION STORE` and `add-peer REGION STORE`. */
+/** `transfer-leader REGION STORE` and `add-peer REGION STORE [--learner]`. */
 export function onStore(kind: "transfer-leader" | "add-peer") {
-  return async (context: CommandContext, region: string, store: string, options: WaitOptions): Promise<void> => {
-    const request = { kind, regionId: wholeNumber(region, "region"), storeId: await storeIdOf(context, store) };
-    await change(context, request, options);
+  return async (
+    context: CommandContext,
+    region: string,
+    store: string,
+    options: WaitOptions & { readonly learner?: boolean },
+  ): Promise<void> => {
+    const where = { regionId: wholeNumber(region, "region"), storeId: await storeIdOf(context, store) };
+    await change(context, { kind: options.learner === true ? "add-learner" : kind, ...where }, options);
   };
 }
 

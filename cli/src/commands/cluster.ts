@@ -148,7 +148,7 @@ export async function regions(context: CommandContext, options: RegionsOptions):
       peersText(region, state),
       bytesText(state?.approximateSize ?? 0),
       state?.approximateKeys ?? 0,
-      healthText(state),
+      healthText(state, region),
     ];
   });
   const json = found.map(({ region, leader }) => regionJson({ region, leader }, health.get(region.regionId)));
@@ -160,6 +160,7 @@ function peersText(region: NonNullable<RegionRoute["region"]>, health: RegionHea
     .map(({ peerId, storeId, role }) => {
       const marks = [
         ...(peerRoleName(role) === "voter" ? [] : [peerRoleName(role)]),
+        ...(health?.pinnedPeerIds.includes(peerId) === true ? ["pinned"] : []),
         ...(health?.downPeerIds.includes(peerId) === true ? ["down"] : []),
         ...(health?.pendingPeerIds.includes(peerId) === true ? ["pending"] : []),
       ];
@@ -169,10 +170,11 @@ function peersText(region: NonNullable<RegionRoute["region"]>, health: RegionHea
 }
 
 /** A region's health in a word or two. */
-export function healthText(health: RegionHealth | undefined): string {
+export function healthText(health: RegionHealth | undefined, region: RegionRoute["region"]): string {
   if (health === undefined) return "unknown";
   if (!health.hasQuorum) return "no quorum";
-  return health.fullyReplicated ? "healthy" : "under-replicated";
+  const learners = region?.peers.filter(({ role }) => peerRoleName(role) === "learner").length ?? 0;
+  return health.fullyReplicated && learners >= health.wantedLearners ? "healthy" : "under-replicated";
 }
 
 function regionJson(route: RegionRoute, health: RegionHealth | undefined): unknown {
@@ -184,7 +186,7 @@ function regionJson(route: RegionRoute, health: RegionHealth | undefined): unkno
     epoch: region?.epoch,
     leader: leader === null ? null : { peerId: leader.peerId, storeId: leader.storeId },
     peers: region?.peers.map((peer) => ({ ...peer, role: peerRoleName(peer.role) })),
-    health: health === undefined ? null : { ...health, state: healthText(health) },
+    health: health === undefined ? null : { ...health, state: healthText(health, region) },
   };
 }
 

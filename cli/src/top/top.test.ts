@@ -21,7 +21,8 @@ function lookAt(regionCount: number, name = "store-0"): Look {
       { ...store, connected: false },
     ] as StoreInfo[],
     routes: ids.map(
-      (regionId) => ({ region: { regionId, ...range(regionId) }, leader: { storeId: 7 } }) as unknown as RegionRoute,
+      (regionId) =>
+        ({ region: { peers: [], regionId, ...range(regionId) }, leader: { storeId: 7 } }) as unknown as RegionRoute,
     ),
     // Region 1 was busy a minute ago, 2 is busy now, and 3 lacks a replica.
     health: ids.map(
@@ -30,6 +31,7 @@ function lookAt(regionCount: number, name = "store-0"): Look {
           regionId,
           hasQuorum: true,
           fullyReplicated: regionId !== 3,
+          wantedLearners: 0,
           approximateSize: 100,
           reportedMsAgo: regionId === 1 ? 60_000 : 1_000,
           traffic: regionId <= 2 ? { ...COUNTS, intervalMs: 5_000 } : null,

@@ -52,7 +52,7 @@ export function viewOf({ stores, routes, health, operations }: Look, limit: numb
       regionId: region.regionId,
       startKey: region.startKey,
       leaderStoreId: leader?.storeId ?? null,
-      health: healthText(state),
+      health: healthText(state, region),
       bytes: state?.approximateSize ?? 0,
       keys: state?.approximateKeys ?? 0,
       perSecond: ratesOf(state?.traffic, state?.traffic?.intervalMs ?? 0, state?.reportedMsAgo ?? 0),

@@ -461,6 +461,14 @@ spec:
                 description: RegionsSpec configures how the key space is split and
                   replicated.
                 properties:
+                  learners:
+                    description: Number of read replicas per region, in addition to
+                      the voters. They serve reads, and never vote or lead. Defaults
+                      to 0.
+                    format: int32
+                    maximum: 7
+                    minimum: 0
+                    type: integer
                   maxBytes:
                     description: Size in bytes above which a region is split roughly
                       in half. Defaults to 100663296 (96 MiB).
@@ -476,7 +484,7 @@ spec:
                     minimum: 100
                     type: integer
                   replicas:
-                    description: Number of peers per region. A region survives the
+                    description: Number of voters per region. A region survives the
                       loss of (replicas - 1) / 2 stores. Defaults to 3.
                     enum:
                     - 1
@@ -515,7 +523,8 @@ spec:
                         minimum: 1
                         type: integer
                       minReplicas:
-                        description: Minimum number of stores. Defaults to regions.replicas.
+                        description: Minimum number of stores. Defaults to regions.replicas
+                          plus regions.learners.
                         format: int32
                         maximum: 99
                         minimum: 1
@@ -886,22 +895,26 @@ spec:
             x-kubernetes-validations:
             - fieldPath: .stores.replicas
               message: 'stores.replicas must be at least regions.replicas (default
-                3): each peer of a region needs its own store'
+                3) plus regions.learners: each peer of a region needs its own store'
               rule: 'self.stores.replicas >= (has(self.regions) && has(self.regions.replicas)
-                ? self.regions.replicas : 3)'
+                ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners)
+                ? self.regions.learners : 0)'
             - fieldPath: .stores.autoscale.minReplicas
               message: 'stores.autoscale.minReplicas must be at least regions.replicas
-                (default 3): each peer of a region needs its own store'
+                (default 3) plus regions.learners: each peer of a region needs its
+                own store'
               rule: '!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas)
                 || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas)
-                ? self.regions.replicas : 3)'
+                ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners)
+                ? self.regions.learners : 0)'
             - fieldPath: .stores.autoscale.maxReplicas
               message: stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas
-                (default regions.replicas)
+                (default regions.replicas plus regions.learners)
               rule: '!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas
                 >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas
                 : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas
-                : 3))'
+                : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners
+                : 0))'
             - fieldPath: .image
               message: 'version and image are mutually exclusive: image already includes
                 a tag or digest'
@@ -1722,4 +1735,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: a05b9b31c1f097d88cb9eb0c5cc9ad7608096f43de1c53b6f81e82e20dbb3c1e
+# checksum: 492731b000d9e9ce6bd1ad07fa2afeb471896bb837b9a7b69c8d733261097b68

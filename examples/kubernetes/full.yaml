@@ -59,6 +59,7 @@ spec:
       mode: Auto
   regions:
     replicas: 3
+    learners: 0
     maxBytes: 100663296
     maxKeys: 960000
   failover:

@@ -12,6 +12,7 @@ export type ProcessSettings = Readonly<Record<string, string | number | readonly
 export function clusterSettings(desired: DesiredCluster) {
   return {
     replicas: desired.regionReplicas,
+    learners: desired.regionLearners,
     repair: "operator", // only the plan replaces dead peers
     regionMaxBytes: desired.regionMaxBytes,
     regionMaxKeys: desired.regionMaxKeys,
@@ -20,7 +21,9 @@ export function clusterSettings(desired: DesiredCluster) {
 }
 
 export function pdSettings(desired: DesiredCluster): ProcessSettings {
-  const keyed = Object.entries(clusterSettings(desired)).map(
+  // An older image refuses a key that it does not know.
+  const known = { ...clusterSettings(desired), learners: desired.regionLearners || undefined };
+  const keyed = Object.entries(known).map(
     ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
   );
   return { logLevel: desired.logLevel, ...Object.fromEntries(keyed) };

@@ -71,6 +71,7 @@ export interface DesiredCluster {
   readonly maxParallelScaleOut: number;
   readonly autoscale?: AutoscaleDemand;
   readonly regionReplicas: number;
+  readonly regionLearners: number;
   readonly regionMaxBytes: number;
   readonly regionMaxKeys: number;
   readonly deadAfterMs: number;
@@ -112,7 +113,7 @@ export function resolveCluster(
   const { stores, pd = {}, regions = {}, failover = {}, config = {}, tls = {}, networkPolicy = {} } = cluster.spec;
   const { image = imageOf(cluster.spec.version, defaultImage), pause } = cluster.spec;
   const { autoscale } = stores;
-  const regionReplicas = regions.replicas ?? 3;
+  const { replicas: regionReplicas = 3, learners: regionLearners = 0 } = regions;
   const clientNamespaceLabels = networkPolicy.clientNamespaceSelector?.matchLabels;
   return {
     name: cluster.metadata?.name ?? "",
@@ -130,8 +131,9 @@ export function resolveCluster(
     ...(stores.logStorage === undefined ? {} : { logStorage: storageOf(stores.logStorage, STORAGE_SIZE) }),
     storePod: podOf(stores, STORE_REQUESTS),
     maxParallelScaleOut: stores.maxParallelScaleOut ?? 1,
-    ...(autoscale === undefined ? {} : { autoscale: autoscaleOf(autoscale, regionReplicas) }),
+    ...(autoscale === undefined ? {} : { autoscale: autoscaleOf(autoscale, regionReplicas + regionLearners) }),
     regionReplicas,
+    regionLearners,
     regionMaxBytes: regions.maxBytes ?? 96 * 2 ** 20,
     regionMaxKeys: regions.maxKeys ?? 960_000,
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
@@ -187,9 +189,9 @@ function texts(quantities: ResourceLimits = {}): Readonly<Record<string, string>
   return Object.fromEntries(Object.entries(quantities).map(([key, value]) => [key, String(value)]));
 }
 
-function autoscaleOf(spec: AutoscaleSpec, regionReplicas: number): AutoscaleDemand {
+function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): AutoscaleDemand {
   return {
-    minReplicas: spec.minReplicas ?? regionReplicas,
+    minReplicas: spec.minReplicas ?? regionPeers,
     maxReplicas: spec.maxReplicas,
     targetRegionsPerStore: spec.targetRegionsPerStore ?? 200,
     scaleInDelayMs: (spec.scaleInDelaySeconds ?? 1800) * 1000,

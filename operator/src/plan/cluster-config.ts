@@ -16,8 +16,14 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
       .map((key) => `${key} is ${String(known[key])}, wanted ${wanted[key]}`),
     ...(known.users === undefined ? [] : userChanges(known.users.list, desired.users)),
   ];
-  const reason = "this version does not support users: set a newer spec.image or spec.version, or remove spec.users";
-  const blocked = known.users === undefined && desired.users.length > 0 ? [{ object: desired.name, reason }] : [];
+  const unsupported = (what: string, field: string) => ({
+    object: desired.name,
+    reason: `this version does not support ${what}: set a newer spec.image or spec.version, or remove ${field}`,
+  });
+  const blocked = [
+    ...(known.users === undefined && desired.users.length > 0 ? [unsupported("users", "spec.users")] : []),
+    ...(known.learners === undefined && wanted.learners > 0 ? [unsupported("learners", "spec.regions.learners")] : []),
+  ];
   if (changes.length === 0) return blocked.length === 0 ? NOTHING : { actions: [], blocked };
   return {
     actions: [

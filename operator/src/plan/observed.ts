@@ -133,7 +133,11 @@ export interface PdRegion {
   readonly downPeerIds: readonly number[];
   readonly reportedMsAgo: number;
   readonly hasQuorum: boolean;
-  /** The wanted number of voters, none down or pending, no learner left over. */
+  /** How many learners PD keeps. */
+  readonly wantedLearners: number;
+  /** Learners that were added by hand. */
+  readonly pinnedPeerIds: readonly number[];
+  /** The wanted number of voters, no peer down or pending, no learner left over. Learners may be missing: nothing has to wait for them. */
   readonly isFullyReplicated: boolean;
 }
 

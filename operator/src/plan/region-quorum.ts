@@ -10,6 +10,11 @@ export function isFresh({ reportedMsAgo }: PdRegion, { ageMs }: PdView): boolean
   return reportedMsAgo + ageMs <= REPORT_FRESH_MS;
 }
 
+/** Learners beyond those that PD keeps; negative: so many are missing. */
+export function spareLearners({ peers, wantedLearners }: PdRegion): number {
+  return peers.filter(({ isVoter }) => !isVoter).length - wantedLearners;
+}
+
 /** The arithmetic of a region's quorum, without the peers of `without` if it is given up. */
 export function quorumOf(
   { stores }: Context,

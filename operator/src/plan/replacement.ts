@@ -89,7 +89,8 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
   let budget = context.desired.operationLimit - running.filter(isReplacement).length;
   const planned = new Map<number, number>();
   for (const region of view.regions) {
-    const lost = region.peers.find(({ storeId }) => fromIds.has(storeId));
+    const allLost = region.peers.filter(({ storeId }) => fromIds.has(storeId));
+    const lost = allLost.find(({ isVoter }) => isVoter) ?? allLost[0];
     if (lost === undefined) continue;
     if (running.some(({ regionId }) => regionId === region.regionId)) continue;
     if (recentlyFailed(view, region)) continue;
@@ -100,8 +101,9 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
       held.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
       continue;
     }
-    const target = targetFor(context, region, planned);
-    if (target === undefined) {
+    // A learner waits for no store: PD removes it, and adds another where and when it can.
+    const target = lost.isVoter ? targetFor(context, region, planned) : undefined;
+    if (target === undefined && lost.isVoter) {
       const live = context.stores.filter(({ verdict }) => verdict.kind === "live").length;
       held.push({
         object,
@@ -111,14 +113,14 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
     }
     if (budget <= 0) continue; // others run; the next look takes this one
     budget--;
-    planned.set(target.pd.storeId, (planned.get(target.pd.storeId) ?? 0) + 1);
+    if (target !== undefined) planned.set(target.pd.storeId, (planned.get(target.pd.storeId) ?? 0) + 1);
     actions.push({
       kind: "replacePeer",
       regionId: region.regionId,
       fromStoreId: lost.storeId,
-      toStoreId: target.pd.storeId,
+      toStoreId: target?.pd.storeId ?? 0,
       fromName,
-      toName: target.record.name,
+      toName: target?.record.name ?? "a store that PD chooses",
       reason: `${fromName} is dead`,
       proof: quorumOf(context, region).text,
       undo: "cancel the operation; a peer that was added is removed as surplus",
@@ -149,7 +151,7 @@ function refuse(context: Context, view: PdView, region: PdRegion): { readonly re
 }
 
 /**
- * The live store without a voter of the region: one with a learner of it, which PD keeps for this; not on a cordoned host if there is another,
+ * The live store without a voter of the region: one with a learner of it, which has the data already, but last of all one with a pinned learner; not on a cordoned host if there is another,
  * in the domains with the fewest voters of it, with the fewest regions, those planned just now included.
  */
 function targetFor(
@@ -163,8 +165,10 @@ function targetFor(
   const candidates = stores
     .filter(isRegistered)
     .filter((store) => isServing(store) && isMember(store) && !taken.has(store.pd.storeId));
+  const rankOf = (learner: PdRegion["peers"][number] | undefined) =>
+    learner === undefined ? 1 : region.pinnedPeerIds.includes(learner.peerId) ? 2 : 0;
   const orderOf = (store: RegisteredStore) => [
-    region.peers.some(({ storeId }) => storeId === store.pd.storeId) ? 0 : 1,
+    rankOf(region.peers.find(({ storeId }) => storeId === store.pd.storeId)),
     store.record.host?.isCordoned === true ? 1 : 0,
     ...desired.storePod.topologyKeys.map(
       (key) => staying.filter(({ record }) => isSameDomain(record, store.record, key)).length,

@@ -2,6 +2,7 @@ import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { answers, isMember, isServing, type Context } from "./judge.js";
 import { outdatedOf } from "./member-facts.js";
 import type { PdView } from "./observed.js";
+import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
 import { isRegistered, type RegisteredStore } from "./victim.js";
 
@@ -170,7 +171,7 @@ function obstacleOf({ stores }: Context, view: PdView, current: RegisteredStore)
     if (region.isFullyReplicated) return false;
     const isOwn = region.peers.some(({ storeId }) => storeId === current.pd.storeId);
     const voters = region.peers.filter(({ isVoter }) => isVoter).length;
-    const isWhole = voters === region.peers.length && voters >= view.config.replicas;
+    const isWhole = spareLearners(region) <= 0 && voters >= view.config.replicas;
     const downElsewhere = region.downPeerIds.some(
       (peerId) => region.peers.find((peer) => peer.peerId === peerId)?.storeId !== current.pd.storeId,
     );

@@ -84,8 +84,9 @@ function scaleIn(context: Context, members: readonly JudgedStore[], surplus: num
   }
   const live = members.filter(isServing).length;
   const known = members.filter(isRegistered);
-  // Where no store that serves may go, one that does not still may.
-  const idle = live - 1 < desired.regionReplicas ? known.filter((store) => !isServing(store)) : [];
+  // Where no store that serves may go, one that does not still may. It also goes before one that learners need.
+  const idle =
+    live - 1 < desired.regionReplicas + desired.regionLearners ? known.filter((store) => !isServing(store)) : [];
   const victim = chooseVictim(idle.length > 0 ? idle : known, context);
   if (victim === undefined) return NOTHING;
   const victimLive = isServing(victim) ? 1 : 0;

@@ -6,6 +6,7 @@ import { makeConditions, type Facts, type TimelessCondition } from "./conditions
 import { isMember, type Context, type JudgedStore } from "./judge.js";
 import { pdQuorum, type JudgedPd } from "./judge-pd.js";
 import { outdatedOf } from "./member-facts.js";
+import { spareLearners } from "./region-quorum.js";
 
 /**
  * The status that a plan computes. The platform adds what only it knows: times of conditions and of what is blocked, ids, endpoints,
@@ -33,7 +34,7 @@ export function makeStatus(context: Context, scaling: Scaling, part: PlanPart): 
   const { desired, view, stores, pds } = context;
   const regions = view && {
     total: view.regions.length,
-    underReplicated: view.regions.filter(({ isFullyReplicated }) => !isFullyReplicated).length,
+    underReplicated: view.regions.filter((region) => !region.isFullyReplicated || spareLearners(region) < 0).length,
     noQuorum: view.regions.filter(({ hasQuorum }) => !hasQuorum).length,
   };
   const leader = view?.members.find(({ isLeader }) => isLeader)?.name;

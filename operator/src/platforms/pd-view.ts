@@ -123,6 +123,8 @@ function toRegion({ region }: RegionRoute, healthOf: ReadonlyMap<number, RegionH
     downPeerIds: health?.downPeerIds ?? [],
     reportedMsAgo: health?.reportedMsAgo ?? Number.MAX_SAFE_INTEGER,
     hasQuorum: health?.hasQuorum ?? false,
+    wantedLearners: health?.wantedLearners ?? 0,
+    pinnedPeerIds: health?.pinnedPeerIds ?? [],
     isFullyReplicated: health?.fullyReplicated ?? false,
   };
 }

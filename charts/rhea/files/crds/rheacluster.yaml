@@ -82,14 +82,14 @@ spec:
               type: object
               required: [stores]
               x-kubernetes-validations:
-                - rule: "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)"
-                  message: "stores.replicas must be at least regions.replicas (default 3): each peer of a region needs its own store"
+                - rule: "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)"
+                  message: "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store"
                   fieldPath: .stores.replicas
-                - rule: "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)"
-                  message: "stores.autoscale.minReplicas must be at least regions.replicas (default 3): each peer of a region needs its own store"
+                - rule: "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)"
+                  message: "stores.autoscale.minReplicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store"
                   fieldPath: .stores.autoscale.minReplicas
-                - rule: "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3))"
-                  message: "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas)"
+                - rule: "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0))"
+                  message: "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas plus regions.learners)"
                   fieldPath: .stores.autoscale.maxReplicas
                 - rule: "!(has(self.version) && has(self.image))"
                   message: "version and image are mutually exclusive: image already includes a tag or digest"
@@ -446,7 +446,7 @@ spec:
                       required: [maxReplicas]
                       properties:
                         minReplicas:
-                          description: Minimum number of stores. Defaults to regions.replicas.
+                          description: Minimum number of stores. Defaults to regions.replicas plus regions.learners.
                           type: integer
                           format: int32
                           minimum: 1
@@ -490,10 +490,16 @@ spec:
                   type: object
                   properties:
                     replicas:
-                      description: Number of peers per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.
+                      description: Number of voters per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.
                       type: integer
                       format: int32
                       enum: [1, 3, 5, 7]
+                    learners:
+                      description: Number of read replicas per region, in addition to the voters. They serve reads, and never vote or lead. Defaults to 0.
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 7
                     maxBytes:
                       description: Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB).
                       type: integer

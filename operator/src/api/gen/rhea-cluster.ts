@@ -111,7 +111,7 @@ export interface LogStorageSpec {
 
 /** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
 export interface AutoscaleSpec {
-  /** Minimum number of stores. Defaults to regions.replicas. */
+  /** Minimum number of stores. Defaults to regions.replicas plus regions.learners. */
   readonly minReplicas?: number;
   /** Maximum number of stores. */
   readonly maxReplicas: number;
@@ -153,8 +153,10 @@ export interface StoresSpec {
 
 /** RegionsSpec configures how the key space is split and replicated. */
 export interface RegionsSpec {
-  /** Number of peers per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3. */
+  /** Number of voters per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3. */
   readonly replicas?: 1 | 3 | 5 | 7;
+  /** Number of read replicas per region, in addition to the voters. They serve reads, and never vote or lead. Defaults to 0. */
+  readonly learners?: number;
   /** Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB). */
   readonly maxBytes?: number;
   /** Number of keys above which a region is split roughly in half. Defaults to 960000. */
@@ -483,20 +485,20 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "spec",
-    "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)",
-    "message": "stores.replicas must be at least regions.replicas (default 3): each peer of a region needs its own store",
+    "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
+    "message": "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
     "fieldPath": ".stores.replicas"
   },
   {
     "path": "spec",
-    "rule": "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)",
-    "message": "stores.autoscale.minReplicas must be at least regions.replicas (default 3): each peer of a region needs its own store",
+    "rule": "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
+    "message": "stores.autoscale.minReplicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
     "fieldPath": ".stores.autoscale.minReplicas"
   },
   {
     "path": "spec",
-    "rule": "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3))",
-    "message": "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas)",
+    "rule": "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0))",
+    "message": "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas plus regions.learners)",
     "fieldPath": ".stores.autoscale.maxReplicas"
   },
   {
@@ -652,18 +654,18 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       ],
       "x-kubernetes-validations": [
         {
-          "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)",
-          "message": "stores.replicas must be at least regions.replicas (default 3): each peer of a region needs its own store",
+          "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
+          "message": "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
           "fieldPath": ".stores.replicas"
         },
         {
-          "rule": "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3)",
-          "message": "stores.autoscale.minReplicas must be at least regions.replicas (default 3): each peer of a region needs its own store",
+          "rule": "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
+          "message": "stores.autoscale.minReplicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
           "fieldPath": ".stores.autoscale.minReplicas"
         },
         {
-          "rule": "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3))",
-          "message": "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas)",
+          "rule": "!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0))",
+          "message": "stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas (default regions.replicas plus regions.learners)",
           "fieldPath": ".stores.autoscale.maxReplicas"
         },
         {
@@ -1249,7 +1251,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ],
               "properties": {
                 "minReplicas": {
-                  "description": "Minimum number of stores. Defaults to regions.replicas.",
+                  "description": "Minimum number of stores. Defaults to regions.replicas plus regions.learners.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
@@ -1307,7 +1309,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "object",
           "properties": {
             "replicas": {
-              "description": "Number of peers per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.",
+              "description": "Number of voters per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.",
               "type": "integer",
               "format": "int32",
               "enum": [
@@ -1316,6 +1318,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 5,
                 7
               ]
+            },
+            "learners": {
+              "description": "Number of read replicas per region, in addition to the voters. They serve reads, and never vote or lead. Defaults to 0.",
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0,
+              "maximum": 7
             },
             "maxBytes": {
               "description": "Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB).",

@@ -126,6 +126,8 @@ export function region(regionId: number, ordinals: readonly number[], change: Pa
     downPeerIds: [],
     reportedMsAgo: 2_000,
     hasQuorum: true,
+    wantedLearners: 0,
+    pinnedPeerIds: [],
     isFullyReplicated: true,
     ...change,
   };

@@ -8,6 +8,7 @@ import type { WorldReport } from "./world/sim-world.js";
 
 const SEEDS = 40;
 const CLUSTER_SEEDS = 6;
+const LEARNER_SEEDS = 3;
 const PROCESSES = 2;
 
 /** Every world has at least one of each. */
@@ -136,6 +137,25 @@ if (given !== undefined) {
         return undefined;
       });
       assert(findings.length === 0, findings.join("\n"));
+    });
+
+    it(`${LEARNER_SEEDS} worlds with learners get them back after every fault, and reads from them are linearizable`, async function () {
+      this.timeout(CAMPAIGN_TIMEOUT_MS);
+      const reports: WorldReport[] = [];
+      await run(
+        [{ from: 1, count: LEARNER_SEEDS, step: 1, flavour: "learners" }],
+        (report) => void reports.push(report),
+      );
+      for (const { seed, failure } of reports) {
+        const replay = `WORLD=${seed} FOCUS=learners npx mocha sim/src/campaign.test.ts`;
+        assert.equal(failure, undefined, `${failure ?? ""}\n  ${replay}`);
+      }
+      const reads = reports.reduce((sum, { faults }) => sum + (faults["learnerRead"] ?? 0), 0);
+      assert(reads >= 100, `learners answered only ${reads} reads`);
+      assert(
+        reports.some(({ faults }) => "add-learner" in faults),
+        "no learner was pinned",
+      );
     });
 
     it("the same seed gives the same world", async function () {

@@ -13,7 +13,7 @@ import { Invariants } from "./invariants.js";
 import { IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { differences, picture } from "./settled.js";
-import { drawSpec, endWaits, split, userActs } from "./user.js";
+import { drawSpec, endWaits, leastStores, split, userActs } from "./user.js";
 import { PD, World } from "./world.js";
 
 /** Virtual time in which a new cluster must be ready, and a hurt one whole again. */
@@ -24,14 +24,15 @@ const PERSON_COMES_MS = 5 * 60_000;
 
 /**
  * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
- * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too.
+ * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too. `learners`: each region has one.
  */
-export const PLOTS = ["chaos", "rollouts", "losses", "idleHour", "claimsMarked", "claimsRemoved"] as const;
+export const PLOTS = ["chaos", "rollouts", "losses", "idleHour", "claimsMarked", "claimsRemoved", "learners"] as const;
 export type Plot = (typeof PLOTS)[number];
 
 /** What is drawn more often than the rest. */
 const COMMON: Partial<Record<Plot, readonly string[]>> = {
   chaos: ["scale", "upgrade", "revert", "kill", "nodeDark", "nodeCutOff", "volumeLost", "operatorDoomed"],
+  learners: ["scale", "upgrade", "revert", "volumeLost", "nodeRemoved", "storeMarked"],
   rollouts: ["upgrade", "revert", "scale"],
   losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
 };
@@ -98,7 +99,7 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   const { world, clients, until } = stage;
   const { machines, random, census } = world;
   for (let i = random.between(3, 5); i > 0; i--) machines.add(`node-${i}`, `zone-${i % 3}`);
-  const first = drawSpec(world, plot === "losses" ? 0.5 : 0.15);
+  const first = drawSpec(world, plot === "losses" ? 0.5 : 0.15, plot === "learners" ? 1 : 0);
   world.spec = plot === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
   // Some clusters are disturbed from their first second on.
   const isBornInChaos = plot === "chaos" && random.chance(0.2);
@@ -118,7 +119,7 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   clients.stop();
   await until(SETTLE_MS, "the last reads did not end", () => (clients.running > 0 ? "clients run" : clients.readAll()));
   await rest(stage, 45_000);
-  await until(SETTLE_MS, "replicas lag", () => isConverged(census.engines, "still", first.regions?.replicas));
+  await until(SETTLE_MS, "replicas lag", () => isConverged(census.engines, "still", first.regions));
   await until(SETTLE_MS, "replicas differ", () => compareReplicas(census.engines).then(() => ""));
   const wrong = clients.judge();
   if (wrong !== undefined) throw new Error(wrong);
@@ -152,7 +153,7 @@ async function disturb(stage: Stage, common: readonly string[]): Promise<void> {
   }
   world.heal();
   queue.plan(PERSON_COMES_MS, () => endWaits(world));
-  const replicas = (first.regions?.replicas ?? 3) + random.int(3);
+  const replicas = leastStores(first) + random.int(3);
   const other: RheaClusterSpec = {
     ...first,
     image: random.pick([IMAGES.first, IMAGES.next]),

@@ -28,7 +28,7 @@ export function differences(world: World): string[] {
     if (evictLeadersUntilMs > (leader?.nowMs() ?? 0)) found.push(`leaders are kept off ${name}`);
   }
   for (const name of names) if (!world.isAlive(name)) found.push(`${name} does not serve`);
-  const regions = isConverged(engines, "members", spec.regions?.replicas);
+  const regions = isConverged(engines, "members", spec.regions);
   if (regions !== "") found.push(regions);
   expect("PD members", members.length, spec.pd?.replicas ?? 3);
   expect("PD voters", members.filter(({ isVoter }) => isVoter).length, members.length);

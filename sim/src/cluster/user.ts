@@ -11,18 +11,18 @@ import type { World } from "./world.js";
 const MAX_REGIONS = 8;
 
 /** Draws the spec that the world begins with. `fiveRatio`: chance that its regions survive the loss of two stores at once. */
-export function drawSpec({ random }: World, fiveRatio: number): RheaClusterSpec {
+export function drawSpec({ random }: World, fiveRatio: number, learners: number): RheaClusterSpec {
   const className = random.chance(0.5) ? LOCAL_CLASS : FLOATING_CLASS;
   const regionReplicas = random.chance(fiveRatio) ? 5 : 3;
   return {
     image: IMAGES.first,
     pd: { replicas: random.chance(0.75) ? 3 : 1, storage: { size: "1Gi", className } },
     stores: {
-      replicas: regionReplicas + (random.chance(0.6) ? 0 : 1),
+      replicas: regionReplicas + learners + (random.chance(0.6) ? 0 : 1),
       storage: { size: "10Gi", className },
       ...(random.chance(0.2) ? { logStorage: { size: "2Gi", className } } : {}),
     },
-    regions: { replicas: regionReplicas },
+    regions: { replicas: regionReplicas, ...(learners === 0 ? {} : { learners }) },
     failover: {
       deadAfterSeconds: random.between(20, 60),
       maxReplacements: 1 + random.int(regionReplicas === 5 ? 1 : 3),
@@ -58,7 +58,8 @@ export function split({ census, random, admin }: World): string | undefined {
   return splitKey;
 }
 
-const leastStores = (spec: RheaClusterSpec): number => spec.regions?.replicas ?? 3;
+export const leastStores = ({ regions }: RheaClusterSpec): number =>
+  (regions?.replicas ?? 3) + (regions?.learners ?? 0);
 
 /** By name; a report counts them. `first`: the spec that the world began with. */
 export function userActs(first: RheaClusterSpec): Readonly<Record<string, Fault>> {

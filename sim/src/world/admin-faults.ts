@@ -1,6 +1,7 @@
 /** What people ask of PD while all else goes wrong: splits, moves, leaders elsewhere, drains. */
 import { RheaError } from "@rhea/common";
 import { drawKey } from "./clients.js";
+import { pinStoreOf } from "./learners.js";
 import type { SimStore } from "./sim-store.js";
 import { drawLeader, type Fault, type Site } from "./site.js";
 
@@ -34,6 +35,7 @@ export const ADMIN_FAULTS = {
     if (at === undefined || peers.length === 0 || targets.length === 0) return;
     const { regionId } = at;
     const [fromStoreId, { storeId }] = [random.pick(peers), random.pick(targets)];
+    if (fromStoreId === pinStoreOf(site)) return; // the pin would move too
     attempt(site, "move", admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL));
   },
   /** Ended before the store is empty, most of the time; else it is let go and replaced. */

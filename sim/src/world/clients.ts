@@ -30,6 +30,8 @@ export interface ClientsOptions {
   readonly backoffMs?: number;
   /** Of a call; default 4,000. */
   readonly timeoutMs?: number;
+  /** They read more, and from all replicas in turn. Default: from leaders. */
+  readonly readsAnywhere?: boolean;
   /** Default 12. */
   readonly clientCount?: number;
   /** Addresses of PD's members. */
@@ -86,6 +88,7 @@ export class Clients {
     const { queue, random, net, pd, prefix = "", clientCount = CLIENTS, timeoutMs = TIMEOUT_MS } = options;
     const { clock } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     const attemptTimeoutMs = random.pick([70, 300, 800]);
+    const readFrom = options.readsAnywhere === true ? "any" : "leader";
     this.#options = options;
     this.history = createHistory(clock);
     this.#sequences = createHistory(clock);
@@ -93,7 +96,7 @@ export class Clients {
       const name = `${prefix}c${i}`;
       const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: random.between(-1000, 1000) });
       const env = { ...time, net: net.processNet(name, time).net, rng: random };
-      const client = createClient({ pd, timeoutMs, attemptTimeoutMs }, env);
+      const client = createClient({ pd, timeoutMs, attemptTimeoutMs, readFrom }, env);
       return { name, client, scheduler: time.scheduler, calls: 0 };
     });
   }
@@ -180,7 +183,8 @@ export class Clients {
     const value = `${name}-${caller.calls++}`;
     if (random.chance(0.1)) return this.#takeNumber(caller);
     const key = this.#isRushing ? random.pick(this.#rushKeys) : drawKey(random);
-    const op = drawOperation(random, key, value, this.#held);
+    const isRead = this.#options.readsAnywhere === true && random.chance(0.4);
+    const op: RegisterOp = isRead ? { kind: "get", key } : drawOperation(random, key, value, this.#held);
     const id = this.history.invoke(name, op);
     try {
       const result = await runRegisterOp(client, op);

@@ -1,6 +1,7 @@
 /** Does the harm in store worlds: one fault at a time or several, each undone after a while, so that the world always can heal. */
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import { FigureEight } from "./figure-eight.js";
+import { pinOrRemove } from "./learners.js";
 import type { SimStore } from "./sim-store.js";
 import { SITE_FAULTS } from "./site-faults.js";
 import { drawLeader, mayTakeDown, type Site } from "./site.js";
@@ -57,6 +58,7 @@ export class Nemesis {
       });
     if (this.#isSplitting) this.#repeat(50, 500, () => this.#do("busySplit"));
     if (focus === "emptyPd") this.#repeat(2_000, 5_000, () => this.#do("emptyPd"));
+    if (focus === "learners") this.#repeat(500, 3_000, () => pinOrRemove(this.#site));
     if (focus === "oldDisks") this.#repeat(300, 3_000, () => this.#do("oldDisk"));
     if (focus === "copiedDisks") this.#repeat(300, 3_000, () => this.#do("copiedDisk"));
   }

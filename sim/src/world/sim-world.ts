@@ -8,6 +8,7 @@ import type { SimRandom } from "@rhea/testkit";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";
 import type { Focus } from "./focus.js";
+import { createLearnerReads } from "./learners.js";
 import { Nemesis } from "./nemesis.js";
 import { createUntil, type Until } from "./progress.js";
 import { SimPd } from "./sim-pd.js";
@@ -62,7 +63,8 @@ class StoreWorld {
     net.faults.unreliable = [RaftMethods.Messages.path];
     // A third of the worlds are stormy: leaders last for milliseconds.
     const isStormy = random.chance(0.33);
-    const pdSetting = { ...stage, settings: drawSettings(random), clusterId: 1 };
+    const learners = focus === "learners" ? 1 : 0;
+    const pdSetting = { ...stage, settings: { ...drawSettings(random), learners }, clusterId: 1 };
     const members = Array.from({ length: random.pick([1, 1, 3]) }, (_, i) => new SimPd(pdSetting, i + 1));
     const pd = members.map(({ address }) => address);
     this.#setting = {
@@ -74,21 +76,31 @@ class StoreWorld {
       onLeader: (store, groupId, term) => this.#nemesis.onLeader(store, groupId, term),
       onCommitted: (store, groupId, term) => this.#nemesis.onCommitted(store, groupId, term),
     };
-    this.#stores = Array.from({ length: STORES }, () => this.#addStore());
+    this.#stores = Array.from({ length: STORES + learners }, () => this.#addStore());
     const admin = createSimAdmin(stage, pd);
-    const clients = new Clients({ ...stage, pd, wanted: OPERATIONS, pauseMs: isStormy ? 15 : 50 });
-    this.#site = { ...stage, focus, members, stores: () => this.#stores, admin, clients };
+    const clients = new Clients({
+      ...stage,
+      pd,
+      wanted: OPERATIONS,
+      pauseMs: isStormy ? 15 : 50,
+      readsAnywhere: learners > 0,
+    });
+    this.#site = { ...stage, focus, copies: { learners }, members, stores: () => this.#stores, admin, clients };
     this.#nemesis = new Nemesis(this.#site, isStormy);
     this.#until = createUntil(queue, violations, () => this.#afterEach());
-    net.tap = (from, _to, path, message, isAnswer) => {
+    const countReads = learners > 0 ? createLearnerReads(this.#site) : undefined;
+    net.tap = (from, to, path, message, isAnswer) => {
+      countReads?.(from, to, path, message, isAnswer);
       if (!isAnswer && path === RaftMethods.Messages.path) this.#tap(from, message);
     };
   }
 
   async chaos(): Promise<void> {
-    const { queue, members, stores, clients, counts } = this.#site;
+    const { queue, members, stores, clients, counts, copies } = this.#site;
     for (const one of [...members, ...stores()]) one.start();
-    await this.#until(BIRTH_LIMIT_MS, "no first region with all its replicas", () => isConverged(stores(), "members"));
+    await this.#until(BIRTH_LIMIT_MS, "no first region with all its replicas", () =>
+      isConverged(stores(), "members", copies),
+    );
     clients.start();
     this.#nemesis.start();
     const endMs = queue.nowMs + CHAOS_MS;
@@ -101,17 +113,20 @@ class StoreWorld {
 
   /** Ends all harm and waits for the world to converge. */
   async heal(): Promise<void> {
-    const { stores, admin, clients, onViolation } = this.#site;
+    const { stores, admin, clients, onViolation, copies } = this.#site;
     this.#nemesis.stop();
     clients.stop();
     await this.#until(HEAL_LIMIT_MS, "did not converge after healing", () =>
-      clients.running > 0 ? `${clients.running} clients have not finished` : isConverged(stores()),
+      clients.running > 0 ? `${clients.running} clients have not finished` : isConverged(stores(), "still", copies),
     );
     // Nothing moves any more: what PD knows, what stores hold and what clients read must be one.
     await this.#until(HEAL_LIMIT_MS, "PD's map is not that of the stores", async () => {
       // An older disk may be found out only now: then PD has to repair once more.
-      await admin.setClusterConfig({ schedulingPaused: isConverged(stores(), "members") === "" });
-      return isConverged(stores()) || compareWithPd(stores(), await admin.regions(), await admin.operations());
+      await admin.setClusterConfig({ schedulingPaused: isConverged(stores(), "members", copies) === "" });
+      return (
+        isConverged(stores(), "still", copies) ||
+        compareWithPd(stores(), await admin.regions(), await admin.operations())
+      );
     });
     await this.#until(HEAL_LIMIT_MS, "the last reads did not end", () => clients.readAll());
     await this.#until(HEAL_LIMIT_MS, "replicas are not compared", async () => {

@@ -110,8 +110,8 @@ export const SITE_FAULTS = {
 } satisfies Record<string, Fault>;
 
 /** Nothing is lost or harmed, and nobody is being replaced. */
-function isWhole({ stores }: Site): boolean {
-  return stores().every((store) => store.isUp && !store.mayEnd) && isConverged(stores(), "members") === "";
+function isWhole({ stores, copies }: Site): boolean {
+  return stores().every((store) => store.isUp && !store.mayEnd) && isConverged(stores(), "members", copies) === "";
 }
 
 /** Each with power or without. */

@@ -5,9 +5,12 @@ import type { Focus } from "./focus.js";
 import type { SimPd } from "./sim-pd.js";
 import type { SimStore } from "./sim-store.js";
 import type { Stage } from "./stage.js";
+import type { Copies } from "./world-checks.js";
 
 export interface Site extends Stage {
   readonly focus: Focus | undefined;
+  /** What PD is to keep; default three voters. */
+  readonly copies?: Copies;
   readonly members: readonly SimPd[];
   /** Those of now: a store that has ended for good gives its place to a new one. */
   readonly stores: () => readonly SimStore[];

@@ -8,6 +8,12 @@ import type { SimStore } from "./sim-store.js";
 /** What is looked at of a store. */
 export type SeenStore = Pick<SimStore, "node" | "storeId" | "engine">;
 
+/** Voters and learners of each region. */
+export interface Copies {
+  readonly replicas?: number;
+  readonly learners?: number;
+}
+
 /**
  * Checks every live store: its regions do not overlap; regions with equal epochs are equal on all stores; no comparison found replicas that
  * differ. Throws InvariantError.
@@ -48,7 +54,11 @@ export function checkWorld(stores: readonly SeenStore[]): void {
  * Whether every region is led, has all its replicas, and together they tile the keyspace: empty if so, else what is missing. "still": also whether
  * all stores are up and have applied what their leaders have.
  */
-export function isConverged(stores: readonly SeenStore[], how: "members" | "still" = "still", replicas = 3): string {
+export function isConverged(
+  stores: readonly SeenStore[],
+  how: "members" | "still" = "still",
+  { replicas = 3, learners = 0 }: Copies = {},
+): string {
   const down = stores.find((store) => store.engine === undefined);
   if (down !== undefined) return `${down.node} is not up`;
   const led = leaders(stores);
@@ -62,7 +72,7 @@ export function isConverged(stores: readonly SeenStore[], how: "members" | "stil
   if (reach !== "") return `no leader for keys from ${JSON.stringify(reach)} on`;
   for (const { regionId, descriptor, appliedIndex } of led) {
     const voters = descriptor.peers.filter(({ role }) => role === PeerRole.VOTER);
-    if (voters.length !== replicas || descriptor.peers.length !== replicas)
+    if (voters.length !== replicas || descriptor.peers.length !== replicas + learners)
       return `region ${regionId} has ${descriptor.peers.length} peers, ${voters.length} of them voters`;
     for (const { storeId } of descriptor.peers) {
       const store = stores.find((one) => one.storeId === storeId);

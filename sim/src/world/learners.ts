@@ -1,0 +1,40 @@
+/** What worlds about learners add: a person who pins and removes them, and a count of the reads that they answer. */
+import { KvMethods, PeerRole, type KvRequestsInit, type KvResponsesInit } from "@rhea/proto";
+import type { SimNet } from "@rhea/testkit";
+import { drawLeader, type Site } from "./site.js";
+
+/** The only store with pinned learners, so that no region is to have more learners than the setting says. */
+export function pinStoreOf({ focus, stores }: Site): number {
+  return focus === "learners" ? (stores().find(({ node }) => node === "s5")?.storeId ?? 0) : 0;
+}
+
+export function pinOrRemove(site: Site): void {
+  const { random, admin, count } = site;
+  const regionId = drawLeader(site)?.regionId;
+  const storeId = pinStoreOf(site);
+  if (regionId === undefined || storeId === 0) return;
+  const kind = random.chance(0.7) ? "add-learner" : "remove-peer";
+  admin.addOperation({ kind, regionId, storeId }, { timeoutMs: 1_000 }).then(
+    () => count(kind),
+    () => count(`${kind}Refused`),
+  );
+}
+
+/** Counts as `learnerRead` each read that was sent to a learner and answered with a result. */
+export function createLearnerReads({ stores, count }: Site): NonNullable<SimNet["tap"]> {
+  const asked = new Set<string>();
+  return (from, to, path, message, isAnswer) => {
+    if (path !== KvMethods.Operations.path) return;
+    if (isAnswer) {
+      for (const { id, read } of (message as KvResponsesInit).results ?? [])
+        if (asked.delete(`${to}/${from}/${id ?? 0}`) && read) count("learnerRead");
+      return;
+    }
+    const store = stores().find(({ node }) => node === to);
+    for (const { regionId, operations } of (message as KvRequestsInit).regions ?? []) {
+      const peers = store?.engine?.region(regionId ?? 0)?.descriptor.peers ?? [];
+      if (!peers.some(({ storeId, role }) => storeId === store?.storeId && role === PeerRole.LEARNER)) continue;
+      for (const { id, read } of operations ?? []) if (read) asked.add(`${from}/${to}/${id ?? 0}`);
+    }
+  };
+}

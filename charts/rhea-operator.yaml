@@ -505,6 +505,14 @@ spec:
                 description: RegionsSpec configures how the key space is split and
                   replicated.
                 properties:
+                  learners:
+                    description: Number of read replicas per region, in addition to
+                      the voters. They serve reads, and never vote or lead. Defaults
+                      to 0.
+                    format: int32
+                    maximum: 7
+                    minimum: 0
+                    type: integer
                   maxBytes:
                     description: Size in bytes above which a region is split roughly
                       in half. Defaults to 100663296 (96 MiB).
@@ -520,7 +528,7 @@ spec:
                     minimum: 100
                     type: integer
                   replicas:
-                    description: Number of peers per region. A region survives the
+                    description: Number of voters per region. A region survives the
                       loss of (replicas - 1) / 2 stores. Defaults to 3.
                     enum:
                     - 1
@@ -559,7 +567,8 @@ spec:
                         minimum: 1
                         type: integer
                       minReplicas:
-                        description: Minimum number of stores. Defaults to regions.replicas.
+                        description: Minimum number of stores. Defaults to regions.replicas
+                          plus regions.learners.
                         format: int32
                         maximum: 99
                         minimum: 1
@@ -930,22 +939,26 @@ spec:
             x-kubernetes-validations:
             - fieldPath: .stores.replicas
               message: 'stores.replicas must be at least regions.replicas (default
-                3): each peer of a region needs its own store'
+                3) plus regions.learners: each peer of a region needs its own store'
               rule: 'self.stores.replicas >= (has(self.regions) && has(self.regions.replicas)
-                ? self.regions.replicas : 3)'
+                ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners)
+                ? self.regions.learners : 0)'
             - fieldPath: .stores.autoscale.minReplicas
               message: 'stores.autoscale.minReplicas must be at least regions.replicas
-                (default 3): each peer of a region needs its own store'
+                (default 3) plus regions.learners: each peer of a region needs its
+                own store'
               rule: '!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas)
                 || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas)
-                ? self.regions.replicas : 3)'
+                ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners)
+                ? self.regions.learners : 0)'
             - fieldPath: .stores.autoscale.maxReplicas
               message: stores.autoscale.maxReplicas must be at least stores.autoscale.minReplicas
-                (default regions.replicas)
+                (default regions.replicas plus regions.learners)
               rule: '!has(self.stores.autoscale) || self.stores.autoscale.maxReplicas
                 >= (has(self.stores.autoscale.minReplicas) ? self.stores.autoscale.minReplicas
                 : (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas
-                : 3))'
+                : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners
+                : 0))'
             - fieldPath: .image
               message: 'version and image are mutually exclusive: image already includes
                 a tag or digest'
@@ -1766,4 +1779,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 01ed08954d30675c08f6018b76a68bf8691f898a30139a65d29cf86ffdcdb65e
+# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428

@@ -2,7 +2,8 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { encodeBound, encodeKey, encodeRange, keyAfter, prefixEnd, type Key } from "../keys.js";
-import { whole, type CallOptions } from "../options.js";
+import { whole } from "../option-range.js";
+import type { CallOptions } from "../options.js";
 import { cutTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
 
 /** What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal` also ends it later. */

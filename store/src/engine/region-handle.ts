@@ -97,6 +97,8 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
     changes: result.changes ? ChangesPage.decode(ChangesPage.encode(result.changes).finish()) : null,
     more: result.more ?? false,
     lastKey: result.lastKey ?? null,
+    leaderStoreId: 0,
+    membersChanged: false,
     ttlMs: result.ttlMs ?? 0,
     sequence: result.sequence ?? 0,
   };

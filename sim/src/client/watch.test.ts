@@ -202,7 +202,7 @@ describe("a watch", () => {
     assert.equal(marks, 0);
     for (const regionId of [10, 11]) await stores.elect(regionId, 1);
     await time.advance(5_000);
-    assert.ok(marks > 0);
+    assert.notEqual(marks, 0);
   });
 
   it("ends quietly when it is closed, and with an error by its signal or its client; nothing is left running", async () => {

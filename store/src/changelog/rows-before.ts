@@ -5,7 +5,7 @@ import type { StoreEnvironment } from "../engine/api.js";
 import { eachInSlices } from "../engine/pacer.js";
 import { DATA } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
-import type { KvEngine } from "../kv/engine.js";
+import type { KvEngine, KvEntry } from "../kv/engine.js";
 import { ruleOf } from "../region/commands/table.js";
 
 /** An entry reads no further row for its watchers after so many bytes: a thousand small deletes could each replace 6 MiB. */
@@ -48,6 +48,12 @@ export class RowsBefore {
       if (row !== undefined) bytes += decodeEnvelope(key, row).length;
     };
     return keys.length === 0 ? undefined : eachInSlices(env, keys.sort(), read, onPause);
+  }
+
+  /** Takes a row that a walk has found. Throws CORRUPTION. */
+  add({ key, value }: KvEntry): void {
+    decodeEnvelope(key, value);
+    this.#rows.set(key, value);
   }
 
   /** Notes a write, and gives the row that it replaces. */

@@ -26,6 +26,8 @@ export interface StoreLimits {
   readonly changelogMs: number;
   /** Bytes of them on this store, over all regions; the largest changelogs are cut first. Default 256 MiB. */
   readonly changelogBytes: number;
+  /** A range deletion of up to so many small rows does not wait for the disk; default 512. 0: each one does. */
+  readonly rangeRows: number;
   /** Rows of a scan page at most; default 10,000. */
   readonly scanRows: number;
   /** Bytes of a scan page at most (one row is always given); default 1 MiB. */

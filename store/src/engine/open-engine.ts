@@ -19,6 +19,7 @@ const DEFAULT_LIMITS: StoreLimits = {
   sessionMs: 600_000,
   changelogMs: 3_600_000,
   changelogBytes: 256 << 20,
+  rangeRows: 512,
   scanRows: 10_000,
   scanBytes: 1 << 20,
   entryBytes: 1 << 20,

@@ -15,12 +15,11 @@ import { findExpired } from "../expiry/sweep-step.js";
 import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
-import { DATA, namespaceRange } from "../format/keys.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import type { KvEntry } from "../kv/engine.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
 import { APPLIED, type Change, type Decision } from "./commands/decision.js";
 import { ROWS_EXPIRE, decide, requireDecidable, ruleOf, standsAlone, type AloneKind } from "./commands/table.js";
+import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, keyError } from "./epoch-errors.js";
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
@@ -28,7 +27,7 @@ import type { Region } from "./region.js";
 import { answerToRepeat } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import { applySplit } from "./split.js";
-import { recordDeleted, writeRevision, type Row } from "./write-revision.js";
+import { writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "../verify/apply-verify.js";
 
 /** From this feature level on a region refuses a command with a key that it does not own. Entries below it are judged by their version alone. */
@@ -344,9 +343,6 @@ async function applyAlone(
   return withView(region, entry, [application], (view) => applyInSteps(region, entry, application, view));
 }
 
-/** A range deletion that takes so long is heavy work of its user. */
-const SLOW_DELETION_MS = 50;
-
 type ApplyAlone = (region: Region, entry: CommittedEntry, application: Application) => void | Promise<void>;
 
 /** Each sets the applied index itself. */
@@ -382,18 +378,13 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
     region.advance(entry.index, entry.term);
   },
   [CommandKind.CMD_DELETE_RANGE]: async (region, entry, application) => {
-    const range = namespaceRange(DATA, toLatin1(application.command.key), toLatin1(application.command.endKey));
-    const { env, overlay, rangeDeletions } = region.context;
-    const onSlice = region.changes.beginEntry() && ((rows: readonly KvEntry[]) => recordDeleted(region, rows));
-    const clear = async (): Promise<void> => {
-      const beganMs = env.clock.monotonicMs();
-      await overlay.clearRange(region.regionId, range, onSlice);
-      const tookMs = env.clock.monotonicMs() - beganMs;
-      if (tookMs >= SLOW_DELETION_MS) application.pending?.sink.onSlowWork?.(tookMs);
-    };
-    await region.runExclusive(() => rangeDeletions.inLine(application.user, clear));
-    region.revision++;
-    region.load.invalidate();
+    const { command, user, pending } = application;
+    const takeEffect = await deleteRange(region, command, user, (ms) => pending?.sink.onSlowWork?.(ms));
+    if (region.state === "destroyed") {
+      abandon([entry], 0, gone(region));
+      return;
+    }
+    takeEffect();
     finish(region, application, APPLIED);
     region.advance(entry.index, entry.term);
   },

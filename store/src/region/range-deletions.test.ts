@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CommandKind } from "@rhea/proto";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
-import { bytes, open, settled } from "../testing/test-engine.js";
+import { bytes, open, put, settled } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { RangeDeletions } from "./range-deletions.js";
 
@@ -37,6 +37,30 @@ describe("range deletions", () => {
     ]);
     await env.time.finish(both);
     assert.equal(walks.most, 1);
+  });
+
+  it("of a few small rows do not wait for the disk, and leave the same as the others", async () => {
+    const outcomes = [];
+    for (const [rangeRows, valueBytes] of [
+      [3, 1],
+      [2, 1],
+      [3, 100_000],
+    ] as const) {
+      const subject = await open({ limits: { rangeRows } });
+      const { env, kv, region, internal } = subject;
+      for (const key of ["a", "b1", "b2", "b3", "c"]) await put(subject, key, "v".repeat(valueBytes));
+      kv.hold();
+      let isAnswered = false;
+      const deletion = { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("b"), endKey: bytes("c") };
+      void region.execute(deletion).then(() => (isAnswered = true));
+      await env.time.settle();
+      outcomes.push(isAnswered);
+      kv.release();
+      await env.time.settle();
+      const left = await region.scanLocal(bytes(""), bytes(""), 10);
+      assert.deepEqual([left.map(({ key }) => String(key)), internal.revision], [["a", "c"], 6]);
+    }
+    assert.deepEqual(outcomes, [true, false, false]);
   });
 
   it("wait for no other user's, and go on after one that failed", async () => {

@@ -6,12 +6,12 @@ export class RangeDeletions {
   /** By user: resolves when the last one in line has ended. */
   readonly #lines = new Map<number, Promise<unknown>>();
 
-  async inLine(user: number, deletion: () => Promise<void>): Promise<void> {
+  async inLine<T>(user: number, deletion: () => Promise<T>): Promise<T> {
     const done = this.#lines.get(user)?.then(deletion) ?? deletion();
     const line = Promise.allSettled([done]);
     this.#lines.set(user, line);
     try {
-      await done;
+      return await done;
     } finally {
       if (this.#lines.get(user) === line) this.#lines.delete(user);
     }

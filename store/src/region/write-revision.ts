@@ -1,6 +1,5 @@
 /** Where the rows of a revision take effect, and all who follow them hear of it. */
-import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
-import type { KvEntry } from "../kv/engine.js";
+import { expiryOf } from "../format/value-envelope.js";
 import type { Region } from "./region.js";
 
 /** An engine key and its new envelope; undefined deletes it. */
@@ -23,13 +22,4 @@ export function writeRevision(region: Region, rows: readonly Row[]): void {
     region.load.put(key.length + envelope.length);
     region.expiries.note(expiryOf(envelope));
   }
-}
-
-/** Records rows that a range deletion takes, which is the region's next revision once all are gone. Throws CORRUPTION. */
-export function recordDeleted(region: Region, rows: readonly KvEntry[]): void {
-  for (const { key, value } of rows) decodeEnvelope(key, value);
-  region.changes.record(
-    region.revision + 1,
-    rows.map(({ key, value }) => ({ key, before: value, after: undefined })),
-  );
 }

@@ -34,7 +34,9 @@ export interface Subject {
   readonly internal: Region;
 }
 
-type Parts = Partial<Pick<Subject, "env" | "kv" | "raft" | "stores">> & Pick<StoreEngineOptions, "procedures">;
+type Parts = Partial<Pick<Subject, "env" | "kv" | "raft" | "stores">> &
+  Pick<StoreEngineOptions, "procedures"> &
+  Pick<StoreEngineOptions, "limits">;
 
 /** Runs what can run at this moment, then waits for `promise`. */
 export async function settled<T>(env: VirtualEnv, promise: Promise<T>): Promise<T> {
@@ -57,8 +59,8 @@ export async function openStore(parts: Parts = {}, initialRegions: readonly Init
     snapshotDirectory: "snapshots",
     initialRegions,
     procedures: parts.procedures,
-    // What has settled is in the key-value engine, where tests look at it and damage it.
-    limits: { batchMs: 0 },
+    // What has settled is in the key-value engine, where tests look at it and damage it. Range deletions take the way on which more can go wrong.
+    limits: { batchMs: 0, rangeRows: 0, ...parts.limits },
     resolveStore: (storeId) => `store-${storeId}:1`,
     ...(stores && { storeBook: () => stores.map((storeId) => ({ storeId })) }),
     onFatal: assert.ifError,

@@ -1,0 +1,63 @@
+/** Applies a range deletion: a few rows go at once like any other write, more in slices that the region waits for. */
+import { toLatin1 } from "@rhea/common";
+import type { Command } from "@rhea/proto";
+import { DATA, namespaceRange } from "../format/keys.js";
+import { decodeEnvelope } from "../format/value-envelope.js";
+import { inSlices, type KvEntry, type KvRange } from "../kv/engine.js";
+import type { Region } from "./region.js";
+import { writeRevision } from "./write-revision.js";
+
+/** Rows with more bytes do not go at once, however few they are. */
+const FEW_BYTES = 256 << 10;
+/** A walk that takes so long is heavy work of its user. */
+const SLOW_MS = 50;
+
+/** Resolves with what makes it the region's next revision; call that in the turn in which the entry counts as applied. Throws CORRUPTION. */
+export async function deleteRange(
+  region: Region,
+  { key, endKey }: Command,
+  user: number,
+  onSlowWork: (ms: number) => void,
+): Promise<() => void> {
+  const { env, overlay, rangeDeletions } = region.context;
+  const range = namespaceRange(DATA, toLatin1(key), toLatin1(endKey));
+  const walk = <T>(work: () => Promise<T>): Promise<T> =>
+    rangeDeletions.inLine(user, async () => {
+      const beganMs = env.clock.monotonicMs();
+      const result = await work();
+      const tookMs = env.clock.monotonicMs() - beganMs;
+      if (tookMs >= SLOW_MS) onSlowWork(tookMs);
+      return result;
+    });
+  const few = region.context.limits.rangeRows === 0 ? undefined : await walk(() => fewRows(region, range));
+  if (region.state === "destroyed") return () => undefined;
+  const before = region.changes.beginEntry();
+  if (few !== undefined) {
+    for (const row of few) before?.add(row);
+    const rows = few.map((row) => ({ key: row.key, envelope: undefined }));
+    return () => writeRevision(region, rows);
+  }
+  const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
+  await region.runExclusive(() => walk(() => overlay.clearRange(region.regionId, range, onSlice)));
+  return () => {
+    region.revision++;
+    region.load.invalidate();
+  };
+}
+
+/** All rows of the range; undefined if they are many. */
+async function fewRows({ context: { overlay, limits } }: Region, range: KvRange): Promise<KvEntry[] | undefined> {
+  const rows: KvEntry[] = [];
+  let bytes = 0;
+  for await (const slice of inSlices(overlay.iterate(range), limits.rangeRows + 1)) {
+    for (const row of slice) bytes += row.value.length;
+    if (rows.push(...slice) > limits.rangeRows || bytes > FEW_BYTES) return undefined;
+  }
+  return rows;
+}
+
+function record(region: Region, rows: readonly KvEntry[]): void {
+  for (const { key, value } of rows) decodeEnvelope(key, value);
+  const replaced = rows.map(({ key, value }) => ({ key, before: value, after: undefined }));
+  region.changes.record(region.revision + 1, replaced);
+}

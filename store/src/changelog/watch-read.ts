@@ -25,6 +25,11 @@ export function readChanges(
   if (!region.isLeader) throw notLeaderError(region);
   if (!isRecorded(region, pending, query.withPrevious)) return undefined;
   const { changes, watchWaits } = region;
+  if (changes.isAheadOfHead) {
+    // Its revision is about to come, and a read that waited now would not hear of that.
+    region.context.env.scheduler.nextTurn(() => region.reads.serveAgain(pending));
+    return undefined;
+  }
   const { head } = changes;
   const from = within(query, asked ?? head);
   if (from.step > head.step) throw aheadError(region, read, from);
@@ -39,7 +44,7 @@ export function readChanges(
   log.inMemory(from).every((list) => page.add(list));
   sink.onValuesRead?.(page.seenBytes);
   const answer = page.finish(head);
-  const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true && !changes.isAheadOfHead;
+  const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true;
   return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: answer };
 }
 

@@ -2,12 +2,13 @@
 import { CORE_MUTANTS } from "./core-mutants.js";
 import { LOG_MUTANTS } from "./log-mutants.js";
 import { NODE_MUTANTS } from "./node-mutants.js";
-import type { Mutant } from "./mutant.js";
+import type { Mutant, TestedMutant } from "./mutant.js";
 import { OPERATOR_MUTANTS } from "./operator-mutants.js";
 import { STORE_MUTANTS } from "./store-mutants.js";
+import { TESTED_MUTANTS as RARE_MUTANTS } from "./tested-mutants.js";
+import { WATCH_MUTANTS } from "./watch-mutants.js";
 
 export type { Mutant, TestedMutant } from "./mutant.js";
-export { TESTED_MUTANTS } from "./tested-mutants.js";
 export { OPERATOR_MUTANTS } from "./operator-mutants.js";
 export { STORE_MUTANTS } from "./store-mutants.js";
 
@@ -19,3 +20,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE_MUTANTS,
   ...OPERATOR_MUTANTS,
 ];
+
+/** Every mutant that names its test. */
+export const TESTED_MUTANTS: readonly TestedMutant[] = [...RARE_MUTANTS, ...WATCH_MUTANTS];

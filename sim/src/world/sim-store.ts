@@ -18,6 +18,8 @@ export interface StoreSetting extends Stage {
   readonly compareMs: number;
   /** What a store loads at this start; default: nothing. */
   procedures?(): readonly Procedure[];
+  /** Further flags of the stores, without their dashes. */
+  readonly flags?: Readonly<Record<string, number>> | undefined;
   /** A peer of this store begins to lead. */
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
@@ -93,7 +95,7 @@ export class SimStore extends SimProcess<RunningStore> {
   }
 }
 
-function configOf({ pd, raft, compareMs }: StoreSetting, node: string) {
+function configOf({ pd, raft, compareMs, flags: further }: StoreSetting, node: string) {
   const flags = {
     name: node,
     address: `${node}:7410`,
@@ -107,6 +109,7 @@ function configOf({ pd, raft, compareMs }: StoreSetting, node: string) {
     // Shorter than many a fault, so that retries and late messages meet sessions that are gone.
     "sessions.idle-ms": 2_000,
     "verify.interval-ms": compareMs,
+    ...further,
   };
   const argv = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)]);
   return loadConfig(STORE_CONFIG, { argv, env: {} });

@@ -1,0 +1,144 @@
+/**
+ * One seed, one run: clients write and others watch, while stores crash, leaders change, and regions split and move. Then all heals, the watchers
+ * catch up, and what they saw is judged.
+ */
+import { InvariantError } from "@rhea/common";
+import { ADMIN_FAULTS } from "../world/admin-faults.js";
+import { drawKey } from "../world/clients.js";
+import type { WorldReport } from "../world/sim-world.js";
+import { mayTakeDown, restartAll, type Site } from "../world/site.js";
+import { startSmallSite, type SmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
+import { STORE_FAULTS } from "../world/store-faults.js";
+import { isConverged } from "../world/world-checks.js";
+import { judgeWatches } from "./judge.js";
+import { Watcher } from "./watchers.js";
+import { Writers, crowdKey } from "./writers.js";
+
+/** `ample` holds all that happens; the others are cut by age and by size. */
+export const CHANGELOGS = ["ample", "brief", "small"] as const;
+type Changelog = (typeof CHANGELOGS)[number];
+
+const FLAGS = { ample: {}, brief: { "changelog.keep-ms": 1_500 }, small: { "changelog.max-bytes": 1 << 20 } };
+const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
+const CHAOS_MS = 8_000;
+const WATCHERS = 6;
+/** Fewer may have been on their way since before the last write. */
+const FRESH_MARKS = 4;
+
+interface Cast {
+  readonly writers: Writers;
+  readonly watchers: readonly Watcher[];
+}
+
+const regionsOf = ({ stores }: Site) => stores().flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
+
+function powerFailure(site: Site): void {
+  if (!mayTakeDown(site)) return;
+  for (const store of site.stores()) {
+    store.crash();
+    store.startLater(10, 300);
+  }
+  site.count("powerFailure");
+}
+
+function cutWatcher({ random, stores, walls, later, count }: Site, { watchers }: Cast): void {
+  const { node } = random.pick(watchers);
+  later(100, 2_500, walls.raise(stores().map((store) => [store.node, node])));
+  count("watcherCut");
+}
+
+/** Thousands of keys go in one delete, which a store works off in steps: harm comes between them. */
+function deleteCrowd(site: SmallSite, { writers }: Cast): void {
+  const { random, later, admin, stores, count } = site;
+  const [base, size] = [drawKey(random), random.between(2_100, 4_500)];
+  const splitKey = crowdKey(base, random.int(size));
+  const splitCrowd = (): void => {
+    const region = stores()
+      .flatMap(({ engine }) => engine?.regions() ?? [])
+      .find(
+        ({ isLeader, descriptor: { start, end } }) => isLeader && start < splitKey && (end === "" || splitKey < end),
+      );
+    admin.addOperation({ kind: "split", regionId: region?.regionId ?? 1, splitKey }).then(
+      () => count("crowdSplit"),
+      () => count("splitRefused"),
+    );
+  };
+  const harm = random.pick([powerFailure, powerFailure, restartAll, () => STORE_FAULTS.kill(site), splitCrowd]);
+  const isHalfway = (): boolean => regionsOf(site).some(({ changes }) => changes.isAheadOfHead);
+  const lurk = (leftMs: number): void => {
+    if (leftMs > 0 && !isHalfway()) later(1, 1, () => lurk(leftMs - 1));
+    else
+      later(0, random.pick([2, 10, 60]), () => {
+        if (isHalfway()) count("harmHalfway");
+        harm(site);
+      });
+  };
+  writers.crowd(base, size, () => {
+    if (random.chance(0.5)) for (let i = 0; i < 3; i++) ADMIN_FAULTS.move(site);
+    if (random.chance(0.5)) STORE_FAULTS.slowDisk(site);
+    lurk(500);
+  });
+}
+
+const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, powerFailure, cutWatcher };
+const OFTEN = [
+  ...["crash", "crash", "kill", "powerFailure", "partition", "pause", "clockJump", "stormyLeader", "loss", "reset"],
+  ...["slowDisk", "cutWatcher", "split", "split", "split", "split", "transfer", "transfer", "move", "move", "move"],
+] as const;
+
+/** Runs one world to its end. Never throws for a finding: the report has it. Default for `changelog`: by the seed. */
+export async function runWatchWorld(seed: number, given?: Changelog): Promise<WorldReport> {
+  const changelog = given ?? (seed % 2 === 1 ? "ample" : seed % 4 === 0 ? "small" : "brief");
+  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT, flags: FLAGS[changelog] });
+  const { queue, random, violations, later, until, pd } = site;
+  const writers = new Writers(site, pd, changelog === "small" ? 6_000 : 0);
+  // One watcher that asks for previous values makes its regions record them for all.
+  const previousRatio = random.pick([0, 0.2, 0.6]);
+  const watchers = Array.from({ length: WATCHERS }, (_, i) => {
+    const [withPrevious, mayBeCompacted] = [random.chance(previousRatio), changelog !== "ample"];
+    const isOfAllKeys = random.chance(i < 2 ? 0.8 : 0);
+    return new Watcher(site, { name: `w${i}`, pd, isOfAllKeys, withPrevious, mayBeCompacted });
+  });
+  // In the other worlds regions begin to record in the midst of writes and faults.
+  const early = watchers.slice(0, random.pick([0, 3]));
+  for (const watcher of early) watcher.start();
+  await until("watches did not begin", () => namesOf(early.filter(({ stretches }) => stretches.length === 0)));
+  for (const watcher of watchers.slice(early.length)) later(0, CHAOS_MS * 0.7, () => watcher.start());
+  writers.start();
+  if (random.chance(0.6)) later(500, CHAOS_MS - 1_500, () => deleteCrowd(site, { writers, watchers }));
+  for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
+    await queue.runUntil(queue.nowMs + random.between(50, 800));
+    FAULTS[random.pick(OFTEN)](site, { writers, watchers });
+  }
+  await judgeAtRest(site, { writers, watchers });
+  const close = async (): Promise<void> => {
+    for (const one of [writers, ...watchers]) await one.close();
+  };
+  return site.end({ operations: writers.operations, completed: writers.completed, close });
+}
+
+const namesOf = (watchers: readonly Watcher[]): string => watchers.map(({ name }) => name).join(", ");
+
+async function judgeAtRest(site: SmallSite, { writers, watchers }: Cast): Promise<void> {
+  const { heal, until, stores, violations, count } = site;
+  heal();
+  writers.stop();
+  for (const watcher of watchers) watcher.isCalm = true;
+  await until("writes did not end", () => (writers.running > 0 ? `${writers.running} writers go on` : ""));
+  await until("no rest", () => {
+    const isSwept = regionsOf(site).every(({ isLeader, expiries }) => !isLeader || expiries.earliest === undefined);
+    return isConverged(stores()) || (isSwept ? "" : "keys are still to expire");
+  });
+  let final = new Map<string, string>();
+  await until("no scan", async () => {
+    final = await writers.scan();
+    return "";
+  });
+  for (const watcher of watchers) watcher.marks = 0;
+  await until("watchers did not catch up", () => namesOf(watchers.filter(({ marks }) => marks < FRESH_MARKS)));
+  const wrong = violations.length === 0 ? judgeWatches(writers.writesByKey, watchers, final) : undefined;
+  if (wrong !== undefined) violations.push(new InvariantError(wrong));
+  const seen = watchers.flatMap(({ stretches }) => stretches.flatMap(({ events }) => [...events.values()].flat()));
+  for (const { kind } of seen) count(`${kind}Event`);
+}

@@ -1,0 +1,159 @@
+/** The watchers of a watch world: slow and fast ones, and some that leave at any event and come back as another client. */
+import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
+import { CompactedError, createClient, type RheaClient, type Watch, type WatchOptions } from "@rhea/client";
+import { createProcessTime } from "@rhea/testkit";
+import { drawKey } from "../world/clients.js";
+import type { Stage } from "../world/stage.js";
+import type { SeenEvent, Sight, Stretch } from "./judge.js";
+
+/** A watch may fail to begin with these while the cluster is harmed. */
+const PASSING: ReadonlySet<string> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
+
+export interface WatcherOptions {
+  readonly name: string;
+  readonly pd: readonly string[];
+  readonly isOfAllKeys: boolean;
+  readonly withPrevious: boolean;
+  /** False: the changelog holds all that happens in the world. */
+  readonly mayBeCompacted: boolean;
+}
+
+function drawTarget({ random }: Stage, isOfAllKeys: boolean): [WatchOptions, Sight["covers"]] {
+  const [start = "", end = ""] = [drawKey(random), `${drawKey(random)}/c3`].sort();
+  const prefix = isOfAllKeys ? "" : drawKey(random).slice(0, random.between(2, 3));
+  const one = drawKey(random);
+  const byPrefix: [WatchOptions, Sight["covers"]] = [{ prefix }, (key) => key.startsWith(prefix)];
+  if (isOfAllKeys) return byPrefix;
+  return random.pick<typeof byPrefix>([
+    byPrefix,
+    [{ key: one }, (key) => key === one],
+    [{ range: { start, end } }, (key) => start <= key && key < end],
+    [{ range: { start } }, (key) => start <= key],
+  ]);
+}
+
+export class Watcher implements Sight {
+  readonly name: string;
+  readonly covers: Sight["covers"];
+  readonly withPrevious: boolean;
+  readonly stretches: Stretch[] = [];
+  /** Calls of `onProgress`. */
+  marks = 0;
+  /** From now on it neither dawdles nor leaves. */
+  isCalm = false;
+  readonly #stage: Stage;
+  readonly #options: WatcherOptions;
+  readonly #target: WatchOptions;
+  readonly #scheduler: Scheduler;
+  /** Chances at each event. */
+  readonly #habits: { readonly dawdles: number; readonly leaves: number };
+  #client: RheaClient | undefined;
+  #lives = 0;
+  #isClosed = false;
+
+  constructor(stage: Stage, options: WatcherOptions) {
+    const { queue, random } = stage;
+    this.#stage = stage;
+    this.#options = options;
+    this.name = options.name;
+    this.withPrevious = options.withPrevious;
+    [this.#target, this.covers] = drawTarget(stage, options.isOfAllKeys);
+    this.#scheduler = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).scheduler;
+    this.#habits = { dawdles: random.pick([0, 0, 0.02, 0.2]), leaves: random.pick([0, 0.02, 0.1]) };
+  }
+
+  /** Of its present client. */
+  get node(): string {
+    return `${this.name}-${this.#lives}`;
+  }
+
+  start(): void {
+    this.#keepWatching().catch((thrown: unknown) => {
+      const { code, message } = RheaError.from(thrown);
+      if (!this.#isClosed) this.#stage.onViolation(new InvariantError(`${this.name} ends with ${code}: ${message}`));
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#client?.close();
+  }
+
+  async #keepWatching(): Promise<void> {
+    const { queue, random, count } = this.#stage;
+    let from: string | undefined;
+    let stretch: Stretch | undefined;
+    while (!this.#isClosed) {
+      const askedMs = queue.nowMs;
+      try {
+        const watch = await this.#open(from);
+        if (watch === undefined) continue;
+        if (stretch === undefined) {
+          // The oldest position may lie before the first watch in a region that others have watched.
+          stretch = { notBeforeMs: from === undefined ? askedMs : 0, sinceMs: queue.nowMs, events: new Map() };
+          this.stretches.push(stretch);
+        }
+        await this.#follow(watch, stretch);
+        from = watch.position;
+        count("resumed");
+        await this.#client?.close();
+        this.#client = undefined;
+        await sleep(this.#scheduler, random.int(random.pick([10, 300, 3_000])));
+      } catch (thrown) {
+        if (!(thrown instanceof CompactedError && this.#options.mayBeCompacted)) throw thrown;
+        if (thrown.oldest === from) throw new InvariantError("the oldest position is too old itself");
+        [from, stretch] = [thrown.oldest, undefined];
+        count("compacted");
+      }
+    }
+  }
+
+  /** Undefined: try again. */
+  async #open(from: string | undefined): Promise<Watch | undefined> {
+    const { queue, random, net } = this.#stage;
+    if (this.#client === undefined) {
+      this.#lives++;
+      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+      const env = { ...time, net: net.processNet(this.node, time).net, rng: random };
+      this.#client = createClient({ pd: this.#options.pd, timeoutMs: 2_000, attemptTimeoutMs: 300 }, env);
+    }
+    try {
+      return await this.#client.watch({
+        ...(from === undefined || random.chance(0.5) ? this.#target : {}),
+        from,
+        previous: this.withPrevious,
+        progressMs: random.pick([200, 1_000, 2_000]),
+        onProgress: () => this.marks++,
+      });
+    } catch (thrown) {
+      if (thrown instanceof RheaError && PASSING.has(thrown.code)) return undefined;
+      throw thrown;
+    }
+  }
+
+  /** Returns when it has left. */
+  async #follow(watch: Watch, { events }: Stretch): Promise<void> {
+    const { queue, random, later } = this.#stage;
+    const { dawdles, leaves } = this.#habits;
+    // Also between two events.
+    if (leaves > 0)
+      later(0, 6_000, () => {
+        if (!this.isCalm) watch.close();
+      });
+    for await (const { kind, key, value, previous, revision } of watch) {
+      const seen: SeenEvent = {
+        kind,
+        value: value?.toString(),
+        previous: previous?.toString(),
+        revision,
+        atMs: queue.nowMs,
+      };
+      const name = String(key);
+      events.set(name, [...(events.get(name) ?? []), seen]);
+      // A crowd has a hundred times the events.
+      const weight = this.isCalm ? 0 : name.includes("/c") ? 0.01 : 1;
+      if (random.chance(leaves * weight)) return;
+      if (random.chance(dawdles * weight)) await sleep(this.#scheduler, random.int(random.pick([50, 1_500])));
+    }
+  }
+}

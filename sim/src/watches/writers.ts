@@ -1,0 +1,209 @@
+/** The writers of a watch world: they use every call that changes values, and note for each key what they were told. */
+import { RheaError, sleep, type Scheduler } from "@rhea/common";
+import { createClient, type RheaClient } from "@rhea/client";
+import { createProcessTime } from "@rhea/testkit";
+import { drawKey } from "../world/clients.js";
+import type { Stage } from "../world/stage.js";
+import type { Write } from "./judge.js";
+
+const WRITERS = 4;
+
+interface Change extends Pick<Write, "kind" | "value" | "found" | "together"> {
+  readonly key: string;
+}
+
+/** Resolves to false if it has declined; `writes` are those of its changes. */
+type Call = (writes: readonly Write[]) => Promise<unknown>;
+
+const removal = (key: string): Change => ({ key, kind: "delete", value: "" });
+
+/** The name of one of many keys that lie together. */
+export const crowdKey = (base: string, n: number): string => `${base}/c${String(n).padStart(4, "0")}`;
+
+export class Writers {
+  readonly writesByKey = new Map<string, Write[]>();
+  operations = 0;
+  completed = 0;
+  /** Loops and crowds that have not ended. */
+  running = 0;
+  readonly #stage: Stage;
+  readonly #scheduler: Scheduler;
+  readonly #clients: readonly RheaClient[];
+  readonly #padding: string;
+  /** Ranges that were deleted, or may yet be, for keys that nobody has written so far. */
+  readonly #ranges: { start: string; end: string; write: Write }[] = [];
+  #values = 0;
+  #isStopping = false;
+
+  /** `padBytes`: added to each value but those of a crowd. */
+  constructor(stage: Stage, pd: readonly string[], padBytes: number) {
+    const { queue, random, net } = stage;
+    this.#stage = stage;
+    this.#padding = ".".repeat(padBytes);
+    this.#scheduler = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).scheduler;
+    this.#clients = Array.from({ length: WRITERS }, (_, i) => {
+      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+      const env = { ...time, net: net.processNet(`c${i}`, time).net, rng: random };
+      return createClient({ pd, timeoutMs: random.pick([600, 3_000]), attemptTimeoutMs: random.pick([70, 300]) }, env);
+    });
+  }
+
+  start(): void {
+    for (const client of this.#clients) this.#run(this.#keepWriting(client));
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  /** Writes `count` keys and deletes them as one range; `onDelete` is told when that call begins. */
+  crowd(base: string, count: number, onDelete: () => void): void {
+    const client = this.#stage.random.pick(this.#clients);
+    const value = `v${this.#values++}`;
+    const entries = Array.from({ length: count }, (_, n) => ({ key: crowdKey(base, n), kind: "put" as const, value }));
+    const story = async (): Promise<void> => {
+      await this.#call(entries, undefined, () => client.putAll(entries));
+      await sleep(this.#scheduler, this.#stage.random.int(600));
+      onDelete();
+      await this.#deleteRange(client, base, `${base}0`);
+      this.#stage.count("crowd");
+    };
+    this.#run(story());
+  }
+
+  /** All keys with their values. */
+  async scan(): Promise<Map<string, string>> {
+    const entries = await this.#stage.random.pick(this.#clients).scan();
+    return new Map(entries.map(({ key, value }) => [String(key), String(value)]));
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.#clients) await client.close();
+  }
+
+  #run(story: Promise<void>): void {
+    this.running++;
+    story.then(() => this.running--, this.#stage.onViolation);
+  }
+
+  async #keepWriting(client: RheaClient): Promise<void> {
+    const { random } = this.#stage;
+    while (!this.#isStopping) {
+      // Calls at the same time share a raft entry.
+      const calls = Array.from({ length: random.pick([1, 1, 4]) }, () => drawKey(random));
+      await Promise.all(
+        calls.map((key) => (random.chance(0.7) ? this.#writeOne(client, key) : this.#writeMany(client, key))),
+      );
+      await sleep(this.#scheduler, random.int(120));
+    }
+  }
+
+  #put(key: string): Change {
+    return { key, kind: "put", value: `v${this.#values++}${this.#padding}` };
+  }
+
+  #drawTtl(): number | undefined {
+    const { random } = this.#stage;
+    return random.chance(0.25) ? random.between(1, 1_000) : undefined;
+  }
+
+  async #writeOne(client: RheaClient, key: string): Promise<void> {
+    const [put, ttlMs] = [this.#put(key), this.#drawTtl()];
+    const { value } = put;
+    const call = (change: Change, run: Call) => this.#call([change], ttlMs, run);
+    const compare = async (isDelete: boolean): Promise<void> => {
+      const found = await this.#read(client, key);
+      if (isDelete) await call(removal(key), () => client.compareAndPut(key, found, undefined));
+      else await call({ ...put, found: found ?? null }, () => client.compareAndPut(key, found, value, { ttlMs }));
+    };
+    const getAndPut: Call = async (writes) => {
+      const found = await client.getAndPut(key, value, { ttlMs });
+      for (const write of writes) write.found = found?.toString() ?? null;
+    };
+    await this.#stage.random.pick([
+      () => call(put, () => client.put(key, value, { ttlMs })),
+      () => call(put, getAndPut),
+      () => call({ ...put, found: null }, async () => (await client.putIfAbsent(key, value, { ttlMs })) === undefined),
+      () => call({ ...put, kind: "merge" }, () => client.merge(key, value, { ttlMs })),
+      () => call(removal(key), () => client.delete(key)),
+      () => compare(false),
+      () => compare(true),
+    ])();
+  }
+
+  async #writeMany(client: RheaClient, key: string): Promise<void> {
+    const { random } = this.#stage;
+    const keys = [...new Set([key, `${key}/a`, drawKey(random), `${drawKey(random)}/a`])];
+    const [puts, ttlMs] = [keys.map((one) => this.#put(one)), this.#drawTtl()];
+    const compareAll = async (): Promise<void> => {
+      const [changes, together]: [Change[], object] = [[], {}];
+      for (const one of [key, `${key}/a`]) {
+        const found = (await this.#read(client, one)) ?? null;
+        changes.push({ ...(random.chance(0.3) ? removal(one) : this.#put(one)), found, together });
+      }
+      const entries = changes.map((one) => ({
+        key: one.key,
+        expect: one.found ?? undefined,
+        update: one.value || undefined,
+      }));
+      await this.#call(changes, ttlMs, () => client.compareAndPutAll(entries, { ttlMs }));
+    };
+    const [start = "", end = ""] = [key, `${random.chance(0.3) ? drawKey(random) : key}/b`].sort();
+    await random.pick([
+      () => this.#call(puts, ttlMs, () => client.putAll(puts, { ttlMs })),
+      () => this.#call(keys.map(removal), undefined, () => client.deleteAll(keys)),
+      () => this.#deleteRange(client, start, end),
+      compareAll,
+    ])();
+  }
+
+  /** A guess will do where there is no answer. */
+  async #read(client: RheaClient, key: string): Promise<string | undefined> {
+    try {
+      return (await client.get(key))?.toString();
+    } catch (thrown) {
+      if (thrown instanceof RheaError) return undefined;
+      throw thrown;
+    }
+  }
+
+  #deleteRange(client: RheaClient, start: string, end: string): Promise<void> {
+    const write = this.#begin(removal(start), undefined);
+    this.#ranges.push({ start, end, write });
+    for (const [key, writes] of this.writesByKey) if (start <= key && key < end) writes.push(write);
+    return this.#settle([write], () => client.deleteRange(start, end));
+  }
+
+  #call(changes: readonly Change[], ttlMs: number | undefined, call: Call): Promise<void> {
+    const writes = changes.map((change) => {
+      const { key } = change;
+      const write = this.#begin(change, ttlMs);
+      const ofKey =
+        this.writesByKey.get(key) ??
+        this.#ranges.filter(({ start, end }) => start <= key && key < end).map((range) => range.write);
+      this.writesByKey.set(key, [...ofKey, write]);
+      return write;
+    });
+    return this.#settle(writes, call);
+  }
+
+  #begin({ kind, value, found, together }: Change, ttlMs: number | undefined): Write {
+    const [beganMs, hasTtl] = [this.#stage.queue.nowMs, ttlMs !== undefined];
+    return { kind, value, found, together, hasTtl, beganMs, endedMs: Infinity, outcome: "unknown" };
+  }
+
+  async #settle(writes: readonly Write[], call: Call): Promise<void> {
+    const { queue, count } = this.#stage;
+    this.operations++;
+    try {
+      const isApplied = (await call(writes)) !== false;
+      this.completed++;
+      for (const write of writes)
+        Object.assign(write, isApplied ? { outcome: "applied", endedMs: queue.nowMs } : { outcome: "refused" });
+    } catch (thrown) {
+      if (!(thrown instanceof RheaError)) throw thrown;
+      if (thrown.details.maybeApplied === false) for (const write of writes) write.outcome = "refused";
+      else count("unknownOutcome");
+    }
+  }
+}

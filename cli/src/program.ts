@@ -15,6 +15,7 @@ import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
 import { lock } from "./commands/lock.js";
 import { rebuild } from "./commands/rebuild.js";
 import { verify } from "./commands/verify.js";
+import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
 import type { OutputFormat } from "./output.js";
@@ -93,6 +94,7 @@ function buildProgram(cli: CliEnvironment): Command {
     (...args) =>
       runCommand(cli, program.opts(), (context) => command(context, ...args));
   addDataCommands(program, run);
+  addWatchCommand(program, run);
   addClusterCommands(program, run);
   addChangeCommands(program, run);
   addRepairCommands(program, run);
@@ -169,6 +171,20 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--wait <time>", "how long to wait for the lock, such as 30s, 0: not at all; default: no limit")
     .option("--context <text>", "shown to those who find the lock taken; default: host and pid")
     .action(run(lock));
+}
+
+function addWatchCommand(program: Command, run: Runner): void {
+  program
+    .command("watch [key]")
+    .description("print the changes of a key, a range or all keys as they happen, until Ctrl-C")
+    .option("--prefix <prefix>", "keys with this prefix")
+    .option("--start <key>", "from here (inclusive)")
+    .option("--end <key>", "up to here (exclusive)")
+    .option("--from <position>", "go on where an earlier watch ended; alone, with the keys of that watch")
+    .option("--previous", "also print the value that a change replaces")
+    .option("--limit <n>", "end after this many changes")
+    .option("--base64", "print keys and values in base64")
+    .action(run(watch));
 }
 
 function addClusterCommands(program: Command, run: Runner): void {

@@ -133,7 +133,7 @@ function endOfPrefix(prefix: Buffer): Buffer | undefined {
 }
 
 /** Turns options into [start, end). Throws INVALID_ARGUMENT where prefix and bounds are mixed. */
-function rangeOf(options: RangeOptions): {
+export function rangeOf(options: RangeOptions): {
   start: Buffer | string | undefined;
   end: Buffer | string | undefined;
 } {

@@ -236,6 +236,12 @@ describe("kubectl rhea", () => {
     assert.equal((await plugin(["get", "demo", "absent"])).code, 1);
   });
 
+  it("passes watch on, which refuses a key together with a range", async () => {
+    const { code, err } = await plugin(["watch", "demo", "a", "--prefix", "a"]);
+    assert.match(err, /watch: specify a key or a range/);
+    assert.equal(code, 2);
+  });
+
   it("runs many commands of a shell over one connection", async () => {
     const { code, out } = await plugin(["shell", "demo"], "put a 'b c'\nget a\n\nget 'oops\nget a\nexit\nget never\n");
     assert.equal(code, 0);

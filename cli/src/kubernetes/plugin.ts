@@ -17,6 +17,7 @@ const PASSED_ON: Readonly<Record<string, string>> = {
   get: "print a value: get NAME KEY",
   del: "delete keys: del NAME KEY...",
   scan: "print keys and values in key order: scan NAME [--prefix P]",
+  watch: "print changes as they happen: watch NAME [KEY] [--prefix P]",
   seq: "take numbers from a sequence: seq NAME KEY",
   import: "write JSON lines: import NAME [FILE]",
   stores: "list the stores known to the placement driver",

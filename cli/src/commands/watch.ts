@@ -1,0 +1,90 @@
+/** `rheactl watch`: prints changes as they happen, and says where to go on when it ends. */
+import { ERROR_CODES, RheaError } from "@rhea/common";
+import type { Watch, WatchEvent, WatchOptions } from "@rhea/client";
+import { ExitStatus } from "../command-line.js";
+import { startProgress, warn } from "../notes.js";
+import { jsonBytes, keyText, renderRecord, write } from "../output.js";
+import { interruptible, optionalNumber, type CommandContext } from "./context.js";
+import { rangeOf, type BytesOptions, type RangeOptions } from "./data.js";
+
+interface WatchFlags extends RangeOptions, BytesOptions {
+  readonly from?: string;
+  readonly previous?: boolean;
+  readonly limit?: string;
+}
+
+/** No value is shown so, as text or in base64. */
+const NOT_KNOWN = "\\?";
+
+/** Nothing given means the keys of the position, or else all keys. Throws INVALID_ARGUMENT. */
+function targetOf(key: string | undefined, flags: WatchFlags): WatchOptions {
+  const range = rangeOf(flags);
+  const isRange = range.start !== undefined || range.end !== undefined;
+  if (key === undefined) return isRange || flags.from === undefined ? { range } : {};
+  if (!isRange) return { key };
+  throw new RheaError("INVALID_ARGUMENT", "watch: specify a key or a range (--prefix, or --start and --end), not both");
+}
+
+function lineOf({ kind, key, value, previous, isPreviousOmitted }: WatchEvent, isBase64: boolean): string {
+  const show = (bytes: Buffer): string => (isBase64 ? bytes.toString("base64") : keyText(bytes));
+  const [now, was] = [value && show(value), isPreviousOmitted === true ? NOT_KNOWN : previous && show(previous)];
+  return [kind, show(key), ...(was === undefined ? (now === undefined ? [] : [now]) : [now ?? "", was])].join("\t");
+}
+
+function recordOf(event: WatchEvent, position: string, isBase64: boolean): object {
+  const { kind, key, value, previous, isPreviousOmitted, revision } = event;
+  return {
+    kind,
+    ...jsonBytes("key", key, isBase64),
+    ...(value && jsonBytes("value", value, isBase64)),
+    ...(previous && jsonBytes("previous", previous, isBase64)),
+    isPreviousOmitted,
+    revision,
+    position,
+  };
+}
+
+/** Ends with exit code 130 on Ctrl-C. Throws COMPACTED. */
+export async function watch(context: CommandContext, key: string | undefined, flags: WatchFlags): Promise<void> {
+  const options = { ...targetOf(key, flags), from: flags.from, previous: flags.previous };
+  const limit = optionalNumber(flags.limit, "--limit") ?? Infinity;
+  const client = await context.client();
+  await interruptible(context.cli, async ({ signal }) => {
+    let events: Watch | undefined;
+    try {
+      events = await client.watch({ ...options, signal });
+      await printEvents(context, events, limit, flags.base64 === true);
+    } catch (thrown) {
+      const error = RheaError.from(thrown);
+      // Not by its class: loading the client for that would slow the start of every command.
+      if ("oldest" in error && typeof error.oldest === "string") {
+        const { oldest } = error;
+        warn(context, `to go on with the oldest changes that are kept: --from ${oldest}`, { oldest });
+        events = undefined;
+      }
+      throw error.code === "CANCELLED" ? new ExitStatus(ERROR_CODES.CANCELLED.exit) : error;
+    } finally {
+      const position = events?.position;
+      if (position !== undefined) warn(context, `to go on from here: --from ${position}`, { position });
+    }
+  });
+}
+
+/** Takes the next event only when the last one is written, so a slow reader slows the watch and fills no memory. */
+async function printEvents(context: CommandContext, events: Watch, limit: number, isBase64: boolean): Promise<void> {
+  const { cli, output } = context;
+  const progress = startProgress(context);
+  progress.show("the watch has begun");
+  let count = 0;
+  try {
+    for await (const event of events) {
+      progress.clear();
+      const text =
+        output === "table" ? lineOf(event, isBase64) : renderRecord(output, recordOf(event, events.position, isBase64));
+      await write(cli.stdout, `${text}\n`);
+      if (++count >= limit) return;
+    }
+  } finally {
+    progress.clear();
+  }
+}

@@ -1,6 +1,6 @@
 /** What the client's calls mean, whatever serves them. */
 import assert from "node:assert/strict";
-import { RheaError, type Entry, type RheaClient } from "@rhea/client";
+import { RheaError, type Entry, type RheaClient, type Watch, type WatchEvent } from "@rhea/client";
 import type { Clock, Scheduler } from "@rhea/common";
 import { polling } from "@rhea/testkit";
 
@@ -33,6 +33,15 @@ const MIB = 1 << 20;
 const text = (value: Buffer | undefined): string | undefined => value?.toString();
 const keysOf = (entries: readonly Entry[]): string => entries.map(({ key }) => key).join("");
 const fill = (kv: RheaClient) => kv.putAll(ALPHABET.map((key) => ({ key, value: key.toUpperCase() })));
+
+/** The next events, as `kind key value previous`, by key: only those of one key have an order. */
+async function take(watch: Watch, count: number): Promise<string[]> {
+  const [events, all] = [watch[Symbol.asyncIterator](), [] as WatchEvent[]];
+  while (all.length < count) all.push((await events.next()).value as WatchEvent);
+  return all
+    .sort((a, b) => a.key.compare(b.key))
+    .map(({ kind, key, value, previous }) => [kind, key, value ?? "-", previous ?? "-"].join(" "));
+}
 
 /** `open` starts a cluster whose regions meet at `borders`; all cases share it. */
 export function describeClient(name: string, open: (borders: readonly string[]) => Promise<Backend>): void {
@@ -92,6 +101,56 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       await Promise.all([theirs.lock({ timeoutMs: 30_000 }), mine.unlock()]);
       assert.ok(theirs.fencingToken > mine.fencingToken);
       await theirs.unlock();
+    });
+
+    test("shows a watch each change of its keys, with what it replaced, and no other", async ({ kv, other }) => {
+      await kv.put("h", "old");
+      const watch = await other.watch({ range: { start: "f", end: "q" }, previous: true });
+      await kv.putAll(["e", "f", "h", "p", "q"].map((key) => ({ key, value: "1" })));
+      await kv.merge("f", "2");
+      await kv.putIfAbsent("f", "no");
+      await kv.deleteRange("g", "z");
+      await kv.put("f", "3", { ttlMs: 50 });
+      assert.deepEqual(await take(watch, 8), [
+        ...["put f 1 -", "put f 1,2 1", "put f 3 1,2", "expire f - 3"],
+        ...["put h 1 old", "delete h - 1", "put p 1 -", "delete p - 1"],
+      ]);
+      watch.close();
+    });
+
+    test("resumes a watch in another client, in the midst of one write", async ({ kv, other }) => {
+      const first = await kv.watch({ prefix: "" });
+      await fill(kv);
+      const before = await take(first, 3);
+      first.close();
+      await kv.delete("z");
+      const second = await other.watch({ from: first.position });
+      const expected = [...ALPHABET.map((key) => `put ${key} ${key.toUpperCase()} -`), "delete z - -"];
+      assert.deepEqual([...before, ...(await take(second, 24))].sort(), expected.sort());
+      second.close();
+    });
+
+    test("gives each watcher the largest value, in a buffer of its own", async ({ kv }) => {
+      const watches = [await kv.watch({ key: "w" }), await kv.watch({ key: "w" })];
+      for (const value of [Buffer.from("1"), Buffer.alloc(6 * MIB, "value")]) {
+        await kv.put("w", value);
+        for (const watch of watches) {
+          const event = (await watch[Symbol.asyncIterator]().next()).value as WatchEvent;
+          assert.ok(event.value?.equals(value));
+          event.value?.fill(0);
+        }
+      }
+      for (const watch of watches) watch.close();
+    });
+
+    test("ends a waiting watch quietly when it is closed, and with an error by its signal", async ({ kv }) => {
+      const stop = new AbortController();
+      const [closed, aborted] = [await kv.watch({ key: "a" }), await kv.watch({ key: "a", signal: stop.signal })];
+      const [ended, failed] = [closed[Symbol.asyncIterator]().next(), take(aborted, 1)];
+      closed.close();
+      stop.abort();
+      await assert.rejects(failed, { code: "CANCELLED" });
+      assert.equal((await ended).done, true);
     });
 
     test("tells an empty value from none", async ({ kv }) => {

@@ -41,7 +41,7 @@ export class ChangePage {
   }
 
   /** Takes the next changes of the log, in order. False: it takes no more. */
-  add(changes: readonly KeyChange[]): boolean {
+  add(changes: readonly KeyChange[], source: "memory" | "disk"): boolean {
     const { start, end, maxBytes } = this.#query;
     for (let at = firstFrom(changes, this.#from); at < changes.length; at++) {
       const change = changes[at];
@@ -52,6 +52,12 @@ export class ChangePage {
       }
       this.seenBytes += sizeOf(change);
       if (isInRange(change.key, start, end)) this.#take(change);
+      else if (changes[at + 1]?.step === change.step) {
+        // One write may have thousands of keys, each with a watcher. What was read from the disk must count, so it is not passed over.
+        const next = within(this.#query, change);
+        if (!isBefore(next, this.#until)) return false;
+        if (source === "memory") at = firstFrom(changes, next) - 1;
+      }
     }
     return true;
   }

@@ -41,7 +41,7 @@ export function readChanges(
   if (isBefore(from, log.memoryStart) && isBefore(from, until))
     return readFromDisk(region, pending, query, from, source);
   const page = new ChangePage(query, from, until);
-  log.inMemory(from).every((list) => page.add(list));
+  log.inMemory(from).every((list) => page.add(list, "memory"));
   sink.onValuesRead?.(page.seenBytes);
   const answer = page.finish(head);
   const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true;
@@ -110,7 +110,7 @@ async function readFromDisk(
   const { head } = region.changes;
   const page = new ChangePage(query, from, isBefore(log.memoryStart, until) ? log.memoryStart : until);
   for await (const { changes } of log.onDisk(from)) {
-    if (!page.add(changes)) break;
+    if (!page.add(changes, "disk")) break;
     await pace();
   }
   sink.onValuesRead?.(page.seenBytes);

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { isInRange, toLatin1 } from "@rhea/common";
+import { ChangeKind } from "@rhea/proto";
+import { isBefore, markAt, sizeOf, type KeyChange } from "../format/changes.js";
+import { ChangePage } from "./change-page.js";
+
+const deletion = (step: number, key: string): KeyChange => ({
+  step,
+  key,
+  kind: ChangeKind.CHANGE_DELETE,
+  value: undefined,
+  previous: undefined,
+});
+const queryOf = (start: string, end: string) => ({ start, end, withPrevious: false, maxBytes: 1 << 20 });
+
+describe("a page of changes", () => {
+  const write = (step: number) => Array.from({ length: 10_000 }, (_, i) => deletion(step, String(10_000 + i)));
+
+  it("does not look at all keys of large writes to find one of them", () => {
+    const page = new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(5));
+    page.add([...write(2), ...write(4)], "memory");
+    assert.equal(page.finish(markAt(5)).changes?.length, 2);
+    assert.ok(page.seenBytes <= 6 * sizeOf(deletion(2, "15000")), `${page.seenBytes} bytes`);
+  });
+
+  it("counts all that was read from the disk, and wants no more when its range can have no more", () => {
+    const page = new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(3));
+    assert.equal(page.add(write(2), "disk"), false);
+    assert.equal(page.seenBytes, 5_002 * sizeOf(deletion(2, "15000")));
+  });
+
+  it("holds exactly the changes of its range between its marks", () => {
+    const key = fc.constantFrom("a", "b", "c", "d", "e");
+    const mark = fc.record({ step: fc.integer({ min: 1, max: 4 }), key });
+    const log = fc.uniqueArray(mark, { selector: (one) => `${one.step}${one.key}`, size: "medium", maxLength: 20 });
+    const source = fc.constantFrom("memory" as const, "disk" as const);
+    fc.assert(
+      fc.property(
+        log,
+        mark,
+        mark,
+        key,
+        fc.option(key, { nil: "" }),
+        fc.nat(20),
+        source,
+        (marks, from, until, start, end, cut, where) => {
+          const all = marks.map((one) => deletion(one.step, one.key)).sort((a, b) => (isBefore(a, b) ? -1 : 1));
+          const page = new ChangePage(queryOf(start, end), from, until);
+          [all.slice(0, cut), all.slice(cut)].every((list) => page.add(list, where));
+          const wanted = all.filter(
+            (one) => isInRange(one.key, start, end) && !isBefore(one, from) && isBefore(one, until),
+          );
+          assert.deepEqual(
+            page.finish(markAt(5)).changes?.map((one) => `${one.step ?? 0}${toLatin1(one.key ?? Buffer.alloc(0))}`),
+            wanted.map((one) => `${one.step}${one.key}`),
+          );
+        },
+      ),
+      { numRuns: 1_000 },
+    );
+  });
+});

@@ -5,7 +5,17 @@ import { runWatchWorld } from "./watch-world.js";
 
 const SEEDS = 4;
 /** A campaign in which one of these never happens tests less than it says. */
-const SOMETIMES = ["putEvent", "deleteEvent", "expireEvent", "resumed", "compacted", "crash", "split", "move"];
+const SOMETIMES = [
+  "putEvent",
+  "deleteEvent",
+  "expireEvent",
+  "executed",
+  "resumed",
+  "compacted",
+  "crash",
+  "split",
+  "move",
+];
 const given = process.env["WORLD"];
 
 describe("watch worlds", function () {

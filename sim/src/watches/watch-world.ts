@@ -3,6 +3,7 @@
  * catch up, and what they saw is judged.
  */
 import { InvariantError } from "@rhea/common";
+import { compileProcedures } from "@rhea/store";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { drawKey } from "../world/clients.js";
 import type { WorldReport } from "../world/sim-world.js";
@@ -13,7 +14,7 @@ import { STORE_FAULTS } from "../world/store-faults.js";
 import { isConverged } from "../world/world-checks.js";
 import { judgeWatches } from "./judge.js";
 import { Watcher } from "./watchers.js";
-import { Writers, crowdKey } from "./writers.js";
+import { REPLACE, Writers, crowdKey } from "./writers.js";
 
 /** `ample` holds all that happens; the others are cut by age and by size. */
 export const CHANGELOGS = ["ample", "brief", "small"] as const;
@@ -90,7 +91,13 @@ const OFTEN = [
 /** Runs one world to its end. Never throws for a finding: the report has it. Default for `changelog`: by the seed. */
 export async function runWatchWorld(seed: number, given?: Changelog): Promise<WorldReport> {
   const changelog = given ?? (seed % 2 === 1 ? "ample" : seed % 4 === 0 ? "small" : "brief");
-  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT, flags: FLAGS[changelog] });
+  const procedures = () => compileProcedures([{ file: "replace.mjs", text: REPLACE }]);
+  const site = await startSmallSite(createStage(seed), {
+    storeCount: 4,
+    raft: RAFT,
+    flags: FLAGS[changelog],
+    procedures,
+  });
   const { queue, random, violations, later, until, pd } = site;
   const writers = new Writers(site, pd, changelog === "small" ? 6_000 : 0);
   // One watcher that asks for previous values makes its regions record them for all.

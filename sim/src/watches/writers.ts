@@ -8,6 +8,19 @@ import type { Write } from "./judge.js";
 
 const WRITERS = 4;
 
+/** A procedure. Only what it leaves counts as a change, and nothing does if it throws. */
+export const REPLACE = `
+  export const name = "replace";
+  export const version = 1;
+  export function run([kept, removed], value) {
+    const found = kept.get() ?? "";
+    for (const key of [kept, removed]) key.put("passing");
+    if (found.includes(",")) throw new Error("it is a list");
+    kept.put(value);
+    removed.delete();
+    return found;
+  }`;
+
 interface Change extends Pick<Write, "kind" | "value" | "found" | "together"> {
   readonly key: string;
 }
@@ -154,7 +167,23 @@ export class Writers {
       () => this.#call(keys.map(removal), undefined, () => client.deleteAll(keys)),
       () => this.#deleteRange(client, start, end),
       compareAll,
+      () => this.#execute(client, key),
     ])();
+  }
+
+  #execute(client: RheaClient, key: string): Promise<void> {
+    const [put, gone] = [this.#put(key), removal(`${key}/a`)];
+    return this.#call([put, gone], undefined, async ([write]) => {
+      try {
+        const found = await client.execute({ name: "replace", version: 1, keys: [key, gone.key], args: put.value });
+        if (write !== undefined) write.found = found === "" ? null : found;
+        this.#stage.count("executed");
+        return true;
+      } catch (thrown) {
+        if (RheaError.from(thrown).code === "PROCEDURE_FAILED") return false;
+        throw thrown;
+      }
+    });
   }
 
   /** A guess will do where there is no answer. */

@@ -15,6 +15,7 @@ interface SmallSiteOptions {
   readonly storeCount: number;
   readonly raft: StoreSetting["raft"];
   readonly flags?: StoreSetting["flags"];
+  readonly procedures?: StoreSetting["procedures"];
   readonly settings?: { readonly disconnectedAfterMs: number };
   /** For each wait; default 90,000. */
   readonly limitMs?: number;
@@ -35,12 +36,12 @@ export interface SmallSite extends Site {
 
 /** Resolves when the first region has its replicas, and every command may be used. */
 export async function startSmallSite(stage: Stage, options: SmallSiteOptions): Promise<SmallSite> {
-  const { storeCount, raft, flags, settings = {}, limitMs = 90_000 } = options;
+  const { storeCount, raft, flags, procedures = () => [], settings = {}, limitMs = 90_000 } = options;
   const { net, walls } = stage;
   net.faults.unreliable = [RaftMethods.Messages.path];
   const member = new SimPd({ ...stage, settings, clusterId: 1 }, 1);
   const pd = [member.address];
-  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft, flags, compareMs: 0 };
+  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft, flags, procedures, compareMs: 0 };
   const stores = Array.from({ length: storeCount }, (_, i) => new SimStore(setting, `s${i + 1}`));
   const nobody = new Clients({ ...stage, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
   const admin = createSimAdmin(stage, pd);

@@ -1,6 +1,5 @@
 /** Runs `rheactl`'s commands against a cluster in Kubernetes, through a tunnel and with the cluster's client certificate. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
@@ -10,6 +9,7 @@ import { warn } from "../notes.js";
 import { runCli } from "../program.js";
 import { findRheaCluster, listPods, type FoundCluster, type KubeAccess } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
+import { makePrivateFolder } from "./private-folder.js";
 import { openTunnel } from "./tunnel.js";
 
 const PD_PORT = 7400;
@@ -119,7 +119,7 @@ async function clientCertificate(kube: KubeAccess, { name, namespace, object }: 
       `Secret ${namespace}/${secretName} has no client certificate yet: the operator creates it with the cluster`,
     );
   }
-  const directory = mkdtempSync(join(tmpdir(), "rhea-tls-")); // mode 0700
+  const { directory, remove } = makePrivateFolder("rhea-tls-");
   const write = (file: string, data: string) => {
     const path = join(directory, file);
     writeFileSync(path, Buffer.from(data, "base64"), { mode: 0o600 });
@@ -127,6 +127,6 @@ async function clientCertificate(kube: KubeAccess, { name, namespace, object }: 
   };
   return {
     files: { caFile: write("ca.crt", ca), certFile: write("tls.crt", cert), keyFile: write("tls.key", key) },
-    remove: () => rmSync(directory, { recursive: true, force: true }),
+    remove,
   };
 }

@@ -3,11 +3,10 @@
  * a port-forward to the pod. So the addresses that PD gives out (names that resolve in the cluster alone) work as they are, and TLS still
  * checks the pod's own name.
  */
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
+import { makePrivateFolder } from "./private-folder.js";
 
 export interface Tunnel {
   /** The address to really connect to. Listens there from now on. */
@@ -23,7 +22,7 @@ export function openTunnel(
   forward: (pod: string, port: number, socket: Duplex) => Promise<unknown>,
   onError: (address: string, error: unknown) => void,
 ): Tunnel {
-  const directory = mkdtempSync(join(tmpdir(), "rhea-")); // short: a socket's path has at most 104 characters
+  const { directory, remove } = makePrivateFolder("rhea-"); // short: a socket's path has at most 104 characters
   const servers = new Map<string, { readonly path: string; readonly server: Server }>();
   const sockets = new Set<Socket>();
   return {
@@ -48,7 +47,7 @@ export function openTunnel(
     close() {
       for (const { server } of servers.values()) server.close();
       for (const socket of sockets) socket.destroy();
-      rmSync(directory, { recursive: true, force: true });
+      remove();
     },
   };
 }

@@ -18,7 +18,7 @@ export interface WatchEventBase {
   readonly isPreviousOmitted?: true;
 }
 
-/** A change of one key. `expire`: its time to live was over. A delete of an absent key is no change. */
+/** A change of one key. `expire`: its time to live was over. A delete of an absent key is no change, but for the limit at `isPreviousOmitted`. */
 export type WatchEvent =
   | (WatchEventBase & { readonly kind: "put"; readonly value: Buffer })
   | (WatchEventBase & { readonly kind: "delete" | "expire"; readonly value?: undefined });

@@ -22,6 +22,7 @@ export function flawOfName({ name, version }: Named): string | undefined {
 export function flawOfCall(procedure: Named, keys: number, args: Uint8Array): string | undefined {
   const { argumentBytes } = PROCEDURE_LIMITS;
   if (keys === 0) return "no keys are given: name at least one, which chooses the region";
+  if (keys > PROCEDURE_LIMITS.keys) return `${keys} keys are given; at most ${PROCEDURE_LIMITS.keys} are allowed`;
   if (args.length > argumentBytes)
     return `the arguments have ${args.length} bytes; at most ${argumentBytes} are allowed`;
   return isUtf8(args) ? flawOfName(procedure) : "the arguments are not UTF-8";

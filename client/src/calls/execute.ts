@@ -28,10 +28,11 @@ export interface ExecuteCalls {
 
 export function createExecuteCalls(kit: Kit): ExecuteCalls {
   return {
-    async execute({ name, version, keys, args = "" }, options) {
+    async execute(given, options) {
+      const { name, version, keys, args = "" } = { ...given };
       // A string would be taken for a list of its letters.
       if (!Array.isArray(keys)) throw new RheaError("INVALID_ARGUMENT", "execute: keys is no list");
-      const entries = keys.map((key: Key) => ({ key: encodeKey(key) }));
+      const entries = Array.from(keys, (key: Key) => ({ key: encodeKey(key) }));
       const [procedure, value] = [{ name, version }, encodeValue(args, "args")];
       const flaw = flawOfCall(procedure, entries.length, value);
       if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${flaw}`);

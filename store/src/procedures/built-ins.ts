@@ -2,7 +2,7 @@
  * The built-in functions that a procedure has, and what they cost. Listed is only what the language defines to the last bit, and what Node 20 has: no clock,
  * randomness, locale, Unicode table or approximated function. Changing the list or a price takes a feature level.
  */
-import { CHAR, ITEM, isObject, lengthOf, type Meter } from "./meter.js";
+import { CHAR, ITEM, PLAIN_CHAR, isObject, lengthOf, type Meter } from "./meter.js";
 
 /** Calls a built-in function, and pays for it: before, where that could take long. */
 export type Price = (meter: Meter, call: () => unknown, self: unknown, args: readonly unknown[]) => unknown;
@@ -22,6 +22,21 @@ function sized(steps: (self: unknown, first: unknown) => number): Price {
     return linear(meter, call, self, args);
   };
 }
+
+/** At its worst, a search compares all of what it looks for at each place. */
+const search = sized((self, wanted) => lengthOf(self) * String(wanted).length * 2 * PLAIN_CHAR);
+/** So does one in a list, with each item. */
+const lookUp = sized((self, wanted) => (typeof wanted === "string" ? lengthOf(self) * wanted.length * PLAIN_CHAR : 0));
+/** It takes constant time, but for hashing its arguments or reading them as numbers. */
+const quick: Price = (meter, call, _, args) => {
+  for (const one of args) meter.seen(one);
+  return call();
+};
+/** It makes an item of each character of a string. */
+const listing: Price = (meter, call, self, args) => {
+  for (const one of args) if (typeof one === "string") meter.spend(one.length * ITEM);
+  return linear(meter, call, self, args);
+};
 
 const join: Price = (meter, call, self, [separator]) => {
   meter.passDeep(self);
@@ -51,7 +66,8 @@ const sort: Price = (meter, _, self, [given]) => {
     if (items.length < 2) return items;
     const [left, right] = [sorted(items.slice(0, items.length >> 1)), sorted(items.slice(items.length >> 1))];
     let [l, r] = [0, 0];
-    const isLeftNext = () => r === right.length || (l < left.length && !(Number(compare(left[l], right[r])) > 0));
+    const isLeftNext = () =>
+      r === right.length || (l < left.length && !(Number(compare(meter.seen(left[l]), right[r])) > 0));
     return items.map(() => (isLeftNext() ? left[l++] : right[r++]));
   };
   meter.pass(self);
@@ -68,28 +84,38 @@ function byText(a: unknown, b: unknown): number {
 const priced = (price: Price | undefined, names: string): Record<string, Price | undefined> =>
   Object.fromEntries(names.split(" ").map((name) => [name, price]));
 const free = (names: string) => priced(undefined, names);
-const COLLECTION = { ...free("has delete clear size"), ...priced(linear, "keys values entries forEach") };
+const COLLECTION = {
+  ...free("clear size"),
+  ...priced(quick, "has delete"),
+  ...priced(linear, "keys values entries forEach"),
+};
 
 /** By the expression that gives an object: the properties that it keeps. Those without a price take constant time. */
 export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price | undefined>>>> = {
-  Object: { ...free("hasOwn is"), ...priced(linear, "keys values entries fromEntries assign freeze") },
+  Object: { ...priced(quick, "hasOwn is"), ...priced(listing, "keys values entries fromEntries assign freeze") },
   "Object.prototype": free("toString valueOf"),
   "Function.prototype": {},
   Array: {
     ...free("isArray"),
-    from: sized((_, source) => (isObject(source) && "length" in source ? Number(source.length) * ITEM : 0)),
+    from: sized(
+      (_, source) => (isObject(source) && "length" in source ? Number(source.length) : lengthOf(source)) * ITEM,
+    ),
   },
   "Array.prototype": {
-    ...free("constructor at push pop keys values entries toString"),
-    ...priced(linear, "concat every fill filter find findIndex findLast findLastIndex forEach includes indexOf"),
-    ...priced(linear, "lastIndexOf map reduce reduceRight reverse shift slice some splice unshift"),
+    ...free("constructor push pop toString"),
+    at: quick,
+    ...priced(lookUp, "includes indexOf lastIndexOf"),
+    ...priced(linear, "concat every fill filter find findIndex findLast findLastIndex forEach keys values entries"),
+    ...priced(linear, "map reduce reduceRight reverse shift slice some splice unshift"),
     join,
     sort,
   },
-  String: free("fromCharCode fromCodePoint"),
+  String: priced(quick, "fromCharCode fromCodePoint"),
   "String.prototype": {
-    ...free("at charAt charCodeAt codePointAt slice substring toString valueOf"),
-    ...priced(linear, "endsWith includes indexOf lastIndexOf split startsWith trim trimEnd trimStart"),
+    ...free("toString valueOf"),
+    ...priced(quick, "at charAt charCodeAt codePointAt slice substring"),
+    ...priced(linear, "endsWith startsWith trim trimEnd trimStart"),
+    ...priced(search, "includes indexOf lastIndexOf split"),
     ...priced(
       sized((_, length) => Number(length) * CHAR),
       "padStart padEnd",
@@ -97,20 +123,20 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
     repeat: sized((self, count) => lengthOf(self) * Number(count) * CHAR),
   },
   Number: { ...free("isFinite isInteger isNaN isSafeInteger"), ...priced(linear, "parseFloat parseInt") },
-  "Number.prototype": free("toFixed toString valueOf"),
+  "Number.prototype": priced(quick, "toFixed toString valueOf"),
   Boolean: {},
   "Boolean.prototype": free("toString valueOf"),
   BigInt: {},
-  "BigInt.prototype": free("toString valueOf"),
-  Math: free("abs ceil clz32 floor fround imul max min round sign trunc"),
+  "BigInt.prototype": priced(quick, "toString valueOf"),
+  Math: priced(quick, "abs ceil clz32 floor fround imul max min round sign trunc"),
   JSON: { parse, stringify },
   Map: {},
-  "Map.prototype": { ...COLLECTION, ...free("get set") },
+  "Map.prototype": { ...COLLECTION, ...priced(quick, "get set") },
   Set: {},
-  "Set.prototype": { ...COLLECTION, ...free("add") },
-  // Without `stackTraceLimit` an error has no stack. A frozen `name` or `message` could not be set on an error of one's own.
+  "Set.prototype": { ...COLLECTION, add: quick },
+  // Without `stackTraceLimit` an error has no stack. A frozen `message` could not be set on an error of one's own.
   Error: {},
-  "Error.prototype": {},
+  "Error.prototype": { toString: linear, ...free("name") },
   "[].values().__proto__.__proto__": {},
 };
 
@@ -118,7 +144,7 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
 export const CONSTRUCTORS: Readonly<Record<string, Price>> = {
   Array: sized((_, length) => (typeof length === "number" ? length * ITEM : 0)),
   Map: linear,
-  Set: linear,
+  Set: listing,
   Number: linear,
   BigInt: sized((_, digits) => String(digits).length),
 };

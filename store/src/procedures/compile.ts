@@ -30,10 +30,17 @@ const LANGUAGE = { ecmaVersion: 2022, sourceType: "module", locations: true, pre
 /** They would fail at run time; these are the ones that people try. */
 const ABSENT = new Set(
   `Date Promise RegExp Symbol Intl Reflect Proxy Function WeakRef Uint8Array Buffer TextEncoder TextDecoder globalThis eval require console
-  setTimeout setInterval queueMicrotask structuredClone fetch crypto performance parseInt parseFloat isNaN isFinite`.split(
-    /\s+/,
-  ),
+  setTimeout setInterval queueMicrotask structuredClone fetch crypto performance`.split(/\s+/),
 );
+/** These are there, as functions of `Number`. */
+const OF_NUMBER = new Set(["parseInt", "parseFloat", "isNaN", "isFinite"]);
+/** Methods that people try, and that would fail at run time without a name. */
+const ABSENT_METHODS = new Set(
+  `replace replaceAll match matchAll toUpperCase toLowerCase localeCompare normalize substr toLocaleString flat flatMap toSorted toReversed
+  toSpliced hasOwnProperty toPrecision`.split(/\s+/),
+);
+/** Operators that do not go through a string; for `+`, its result is paid for. */
+const UNSEEING = new Set(["+", "+=", "=", "&&=", "||=", "??=", "instanceof", "typeof", "void", "delete", "!"]);
 const GROWING = new Set(["+", "*", "<<", ">>", "+=", "*=", "<<=", ">>="]);
 
 /** Throws INVALID_CONFIG, naming the file and, where there is one, the line. */
@@ -122,9 +129,17 @@ function flawOf(node: Node): string | undefined {
   if ("regex" in node) return "regular expressions are not available: their time has no bound";
   switch (node.type) {
     case "Identifier":
+      if (OF_NUMBER.has(node.name)) return `${node.name} is not available: write Number.${node.name}`;
       return ABSENT.has(node.name) || node.name === HOOKS ? `${node.name} is not available` : undefined;
     case "MemberExpression":
       return flawOfMember(node);
+    case "CallExpression":
+      return flawOfCallee(node.callee);
+    case "ArrayPattern":
+    case "ObjectPattern":
+      return childrenOf(node).some(({ type }) => type === "RestElement")
+        ? "`...` is not available in destructuring, as its work cannot be counted: use slice, or copy and delete"
+        : undefined;
     case "ExportNamedDeclaration":
       return node.declaration ? undefined : "write `export` before the declaration itself";
     case "ExportDefaultDeclaration":
@@ -140,6 +155,12 @@ function flawOf(node: Node): string | undefined {
     default:
       return undefined;
   }
+}
+
+function flawOfCallee(callee: Node): string | undefined {
+  if (callee.type !== "MemberExpression" || callee.computed || callee.property.type !== "Identifier") return undefined;
+  const { name } = callee.property;
+  return ABSENT_METHODS.has(name) ? `no method is called ${name} here; give one of your own another name` : undefined;
 }
 
 function flawOfMember({ object, property, computed }: Acorn.MemberExpression): string | undefined {
@@ -160,19 +181,66 @@ function childrenOf(node: Node): Node[] {
 }
 
 /** The text of a node, with the calls of the hooks in it. */
-function emit(source: Source, node: Node): string {
+function emit(source: Source, node: Node, isWritten = false): string {
   const flaw = flawOf(node);
   if (flaw !== undefined) refuse(source.file, `${flaw} (see docs/procedures.md)`, node.loc?.start.line);
   if (node.type === "ExportNamedDeclaration" && node.declaration) return emit(source, node.declaration);
+  if (isWritten && node.type === "MemberExpression" && mayLengthen(node)) {
+    const key = node.computed ? `(${emit(source, node.property)})` : '"length"';
+    return ` ${HOOKS}.place(${emit(source, node.object)},${key}).value`;
+  }
   let [code, at] = ["", node.start];
   for (const child of childrenOf(node)) {
-    code += source.text.slice(at, child.start) + inPlace(node, child, emit(source, child));
+    code +=
+      source.text.slice(at, child.start) + inPlace(node, child, emit(source, child, writes(node, child, isWritten)));
     at = child.end;
   }
   code += source.text.slice(at, node.end);
   const mayGrow =
     node.type === "TemplateLiteral" || ("left" in node && "operator" in node && GROWING.has(node.operator));
   return mayGrow ? ` ${HOOKS}.made(${code})` : code;
+}
+
+function mayLengthen({ object, property, computed }: Acorn.MemberExpression): boolean {
+  return object.type !== "Super" && (computed || (property.type === "Identifier" && property.name === "length"));
+}
+
+/** Whether a value is put into `child`. `isWritten`: one is put into `parent`. */
+function writes(parent: Node, child: Node, isWritten: boolean): boolean {
+  switch (parent.type) {
+    case "AssignmentExpression":
+    case "AssignmentPattern":
+    case "ForInStatement":
+    case "ForOfStatement":
+      return child === parent.left;
+    case "UpdateExpression":
+    case "ArrayPattern":
+    case "ObjectPattern":
+      return true;
+    case "Property":
+      return isWritten && child === parent.value;
+    case "ParenthesizedExpression":
+      return isWritten;
+    default:
+      return false;
+  }
+}
+
+function asOperand(
+  parent: Acorn.BinaryExpression | Acorn.AssignmentExpression | Acorn.UnaryExpression,
+  child: Node,
+  code: string,
+): string {
+  if (parent.type === "UnaryExpression")
+    return parent.operator !== "+" && UNSEEING.has(parent.operator) ? code : asSeen(child, code);
+  if (UNSEEING.has(parent.operator) || (parent.type === "AssignmentExpression" && child === parent.left)) return code;
+  return child === parent.right && /^(<<|>>)=?$/.test(parent.operator)
+    ? ` ${HOOKS}.shift(${code})`
+    : asSeen(child, code);
+}
+
+function asSeen({ type }: Node, code: string): string {
+  return type === "Literal" || type === "PrivateIdentifier" ? code : ` ${HOOKS}.seen((${code}))`;
 }
 
 /** What a child's code becomes for its place in the parent. */
@@ -185,8 +253,16 @@ function inPlace(parent: Node, child: Node, code: string): string {
       return step + code;
     case "SwitchCase":
       return child === parent.test ? code : step + code;
-    case "ForStatement":
+    case "BinaryExpression":
+    case "AssignmentExpression":
+    case "UnaryExpression":
+      return asOperand(parent, child, code);
+    case "MemberExpression":
+      return parent.computed && child === parent.property ? asSeen(child, code) : code;
     case "ForInStatement":
+      if (child === parent.right) return ` ${HOOKS}.spread((${code}))`;
+      return child === parent.body ? `{${step}${code}}` : code;
+    case "ForStatement":
     case "ForOfStatement":
     case "WhileStatement":
     case "DoWhileStatement":

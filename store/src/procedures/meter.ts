@@ -11,8 +11,8 @@ const BIGINT_BOUND = 1n << BIGINT_BITS;
 /** Steps for one character, and for one item, that a built-in function goes through. */
 export const CHAR = 1 / 64;
 export const ITEM = 1 / 4;
-/** Joining strings copies nothing, but their next use may. */
-const JOINED_CHAR = 1 / 16_384;
+/** For a character that the processor only copies or compares. Joining strings copies nothing, but their next use may. */
+export const PLAIN_CHAR = 1 / 1_024;
 
 const STOP = new Error("the procedure went over a limit");
 
@@ -79,11 +79,35 @@ export class Meter {
       }
   }
 
+  /** Pays for a string that is compared, hashed or read as a number. */
+  seen<T>(value: T): T {
+    if (typeof value === "string") this.spend(value.length * CHAR);
+    return value;
+  }
+
+  /** Looks at how far a BigInt is to be shifted, before the memory for that is taken. */
+  shift<T>(bits: T): T {
+    if (typeof bits === "bigint" && (bits > BIGINT_BITS || bits < -BIGINT_BITS))
+      this.stop(`a BigInt is shifted by more than ${BIGINT_BITS} bits`);
+    return this.seen(bits);
+  }
+
+  /** Sets a property. Invariant: each place of an array has been paid for, so that a walk over one is never longer than a call may be. */
+  set(target: Record<string, unknown>, key: string, value: unknown): void {
+    if (!Array.isArray(target)) target[key] = value;
+    else {
+      const given = key === "length" ? Number(value) : value;
+      const length = key === "length" ? Number(given) : Number(key) + 1;
+      this.spend((length - target.length) * ITEM);
+      target[key] = given;
+    }
+  }
+
   /** Looks at the result of an operator, which can double a size in one step. */
   made<T>(value: T): T {
     if (typeof value === "string") {
       if (value.length > MAX_CHARS) this.stop(`a string has more than ${MAX_CHARS} characters`);
-      this.spend(value.length * JOINED_CHAR);
+      this.spend(value.length * PLAIN_CHAR);
     } else if (typeof value === "bigint" && (value >= BIGINT_BOUND || value <= -BIGINT_BOUND))
       this.stop(`a BigInt has more than ${BIGINT_BITS} bits`);
     return value;

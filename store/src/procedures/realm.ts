@@ -15,7 +15,13 @@ interface Hooks {
   readonly leave: () => void;
   /** Around an operator that can make a large value. */
   readonly made: (value: unknown) => unknown;
-  /** Around what follows `...`. */
+  /** Around what an operator compares or takes for a number, and around the key of a property. */
+  readonly seen: (value: unknown) => unknown;
+  /** In place of that, around the right side of a shift. */
+  readonly shift: (value: unknown) => unknown;
+  /** In place of `target[key]` or `target.length` where that is written. */
+  readonly place: (target: Record<string, unknown>, key: unknown) => { value: unknown };
+  /** Around what follows `...`, and what a `for ... in` goes through. */
   readonly spread: (value: unknown) => unknown;
   /** Between a throw and its `catch`. */
   readonly caught: (thrown: unknown) => unknown;
@@ -37,6 +43,37 @@ const ITERATORS = "[[], '', new Map(), new Set()].map((one) => one[Symbol.iterat
 const SPREAD_STEPS = 4;
 const KEPT_MODULES = 128;
 
+/** Gives errors their names, in a way that lets an error of one's own have another although the classes are frozen. */
+const NAME_ERRORS = `(classes) => {
+  const define = Object.defineProperty;
+  for (const [name, { prototype }] of Object.entries(classes))
+    define(prototype, "name", {
+      get: () => name,
+      set(value) { define(this, "name", { value, writable: true, enumerable: true, configurable: true }); },
+    });
+}`;
+
+/** A property as the target of an assignment. The procedure never holds one. */
+class Place {
+  readonly #meter: Meter;
+  readonly #target: Record<string, unknown>;
+  readonly #key: string;
+
+  constructor(meter: Meter, target: Record<string, unknown>, key: string) {
+    this.#meter = meter;
+    this.#target = target;
+    this.#key = key;
+  }
+
+  get value(): unknown {
+    return this.#target[this.#key];
+  }
+
+  set value(value: unknown) {
+    this.#meter.set(this.#target, this.#key, value);
+  }
+}
+
 export class Realm {
   readonly meter = new Meter();
   readonly #context = createContext(Object.create(null) as object, { codeGeneration: { strings: false, wasm: false } });
@@ -55,6 +92,8 @@ export class Realm {
       this.#errorNames.set((globals[name] as ErrorClass).prototype, name);
       globals[name] = this.#evaluate(`(class ${name} extends Error {})`);
     }
+    const errors = Object.fromEntries(["Error", ...ENGINE_ERRORS].map((name) => [name, globals[name]]));
+    (this.#evaluate(NAME_ERRORS) as (classes: object) => void)(errors);
     const iterators = this.#evaluate(ITERATORS);
     const owners = Object.entries(PROPERTIES).map(([path, kept]) => [this.#evaluate(path) as object, kept] as const);
     for (const [owner, kept] of owners) this.#trim(owner, kept);
@@ -111,6 +150,9 @@ export class Realm {
     enter: () => this.meter.enter(),
     leave: () => this.meter.leave(),
     made: (value) => this.meter.made(value),
+    seen: (value) => this.meter.seen(value),
+    shift: (value) => this.meter.shift(value),
+    place: (target, key) => new Place(this.meter, target, this.meter.seen(String(key))),
     spread: (value) => {
       this.meter.spend(lengthOf(value) * SPREAD_STEPS);
       return value;

@@ -36,7 +36,10 @@ describe("a procedure", () => {
   for (const body of [
     "let s = 0; outer: for (let i = 0; i < 5; i++) for (const j of [1, 2]) { if (i === 3) continue outer; s += i * j } return s",
     "let i = 0\n do i++\n while (i < 3)\n while (i < 9) i += 2 // more\n return/* a */`${i}:${`${i + 1}`}`",
-    "const f = (x, { y = x + 1, ...z } = {}) => ({ x, y, z }); return [f(1), f(1, { y: 5, w: 2 })]",
+    "const f = (x, { y = x + 1 } = {}, ...z) => ({ x, y, z }); return [f(1), f(1, { y: 5 }, 2)]",
+    "const l = [1], o = {}; l[l.length] = 2; l[0]++; (l[1]) += 3; [l[3], { k: o['x'] = 7 }] = [4, {}]; l[5] ??= o[0, 'x']; for (l[6] of [8]); for (const k in 0, o) l.length -= 0; return [l, l[0] < l[1], 'x'in o]",
+    "let n = 5, s = '7'; n -= s; n <<= 2; const o = { a: [1] }; delete o['b']; return [n, -s, +s, ~n, typeof s, !s, n % 3, (n, 2) * 3, o?.['a']?.[0], o['a']['at'](0), String(1n << 3n)]",
+    "try { throw new RangeError('r') } catch (e) { return [e.name, String(e), `${new Error('e')}`] }",
     "switch (1 + 1) { case 1: return 'no'; case 1 + 1: default: return g() } function g() { return typeof'a'+1 }",
     "class E extends Error { #n = 1; static k = 2; constructor(m) { super(m); this.name = 'E' } get n() { return this.#n } }" +
       "try { throw new E('m') } catch (e) { return [e.name, e.message, e.n, E.k, e instanceof Error] } finally { }",
@@ -127,6 +130,18 @@ describe("a procedure", () => {
     ["new Array(Number(args)).fill(0)", "1000000000", /steps/],
     ["Array.from(JSON.parse(args))", '{"length":"4e9"}', /steps/],
     ["new Array(1000).fill(args).join()", "x".repeat(60_000), /steps/],
+    ["const l = []; l[args] = 1", "4000000000", /steps/],
+    ["const l = []; l[args] = 4e9", "length", /steps/],
+    ["const l = []; [l[JSON.parse(args)]] = [1]", "[4000000000]", /steps/],
+    ["const l = []; l.length = args", "30000000", /steps/],
+    ["const l = new Array(100000); for (let i = 0; i < 9; i++) [...l.values()]", "", /steps/],
+    ["const l = new Array(1000).fill(0); for (let i = 0; i < 999; i++) for (const k in l) break", "", /steps/],
+    ["'a'.repeat(1000000).includes(args)", `${"a".repeat(3_000)}b${"a".repeat(3_000)}`, /steps/],
+    ["new Array(9000).fill(args + 'a').indexOf(args + 'b')", "a".repeat(60_000), /steps/],
+    ["const [x, y] = [args + 'a', args + 'b']; for (let i = 0; i < 9000; i++) x < y", "a".repeat(60_000), /steps/],
+    ["for (let i = 0; i < 999; i++) args - i", "9".repeat(60_000), /steps/],
+    ["for (let i = 0; i < 999; i++) Math.max(i, args)", "9".repeat(60_000), /steps/],
+    ["1n << BigInt(args)", "1000000000", /shifted by more than/],
     ["for (let s = 'x'; ; ) s += s", "", /a string has more than/],
     ["for (let s = ['x']; ; ) s = [...s, ...s]", "", /steps/],
     ["for (let s = ['x']; ; ) s = s.concat(s)", "", /steps/],
@@ -142,11 +157,17 @@ describe("a procedure", () => {
     });
   }
 
+  it("is stopped before a long string is made into a list", () => {
+    const before = process.memoryUsage().heapUsed;
+    assert.match(run("Object.entries('x'.repeat(2000000))"), /steps/);
+    assert.ok(process.memoryUsage().heapUsed - before < 50 << 20);
+  });
+
   // If this fails, replicas of different builds would disagree on which calls fail: the change takes a feature level.
   it("takes the steps that it always has", () => {
     const code =
       'return (k, s) => { $r.enter(); $r.step(1); k[0].put($r.made(k[0].get() + s)); const x = JSON.parse(s); return [...$r.spread(x)].sort().map(String).join("-").repeat(64); };';
-    assert.equal(runProcedure(code, ROWS, Buffer.from("[3,1,2]")).steps, 36.70782470703125);
+    assert.equal(runProcedure(code, ROWS, Buffer.from("[3,1,2]")).steps, 37.0126953125);
   });
 });
 
@@ -157,6 +178,9 @@ describe("a module of a procedure", () => {
     [moduleOf("Math.random()"), /p\.mjs:2: Math\.random is not available/],
     [moduleOf("({ $r })"), /\$r is not available/],
     [moduleOf("(async () => 1)()"), /async/],
+    [moduleOf("const [first, ...rest] = args"), /not available in destructuring/],
+    [moduleOf("parseInt(args)"), /write Number\.parseInt/],
+    [moduleOf("args.replace('a', 'b')"), /no method is called replace/],
     [moduleOf("/a/"), /regular expressions/],
     [moduleOf("2 ** 0.5"), /\*\* is not available/],
     [moduleOf("", 'import fs from "node:fs";'), /p\.mjs:1: .*imports nothing/],

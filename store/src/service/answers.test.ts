@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import type { KvResponsesInit } from "@rhea/proto";
+import { KvResponses, type KvResponsesInit } from "@rhea/proto";
 import { TurnQueue } from "../engine/turn-queue.js";
 import { open } from "../testing/test-engine.js";
 import { Answers } from "./answers.js";
@@ -33,4 +33,30 @@ describe("the answers for a client that takes none", () => {
     assert.deepEqual([codes.length, new Set(codes)], [10_000, new Set(["EPOCH_NOT_MATCH"])]);
     assert.equal(Math.round(wire.queuedBytes / 2 ** 20), 64);
   });
+
+  const value = Buffer.alloc(1 << 20);
+  for (const [kind, read] of Object.entries({
+    get: { value },
+    scan: { entries: [{ value }] },
+    watch: { changes: { changes: [{ value }] } },
+    "watch with previous values": { changes: { changes: [{ previous: value }] } },
+  })) {
+    it(`keep 64 MiB of what a ${kind} has read, in messages that can be received`, async () => {
+      const { env, engine } = await open();
+      let largest = 0;
+      const idle = (): void => undefined;
+      const send = (message: KvResponsesInit): boolean => {
+        const { length } = KvResponses.encode(message).finish();
+        largest = Math.max(largest, length);
+        wire.queuedBytes += length;
+        return false;
+      };
+      const wire = { remote: "mallory", queuedBytes: 0, listen: idle, close: idle, send };
+      const share = new UserShares(env).of();
+      const answers = new Answers(wire, share, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
+      for (let id = 0; id < 100; id++) answers.read(id, read);
+      await env.time.settle();
+      assert.ok(wire.queuedBytes < 66 << 20 && largest < 2 << 20, `${wire.queuedBytes} bytes, ${largest} in one`);
+    });
+  }
 });

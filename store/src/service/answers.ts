@@ -14,6 +14,16 @@ const USER_BYTES = 32 << 20;
 /** What a result or a row costs beside its bytes. */
 const OVERHEAD_BYTES = 32;
 
+/** Counts whatever fields a result has, so that a new one cannot slip past the limits. */
+function bytesIn(part: unknown): number {
+  if (typeof part !== "object" || part === null) return 0;
+  if (part instanceof Uint8Array) return part.length;
+  let bytes = 0;
+  if (Array.isArray(part)) for (const item of part) bytes += OVERHEAD_BYTES + bytesIn(item);
+  else for (const name in part) bytes += bytesIn((part as Record<string, unknown>)[name]);
+  return bytes;
+}
+
 export class Answers implements TurnTask {
   readonly #stream: RpcStream<unknown, KvResponsesInit>;
   readonly #share: UserShare;
@@ -55,9 +65,7 @@ export class Answers implements TurnTask {
 
   read(id: number, result: ReadResultInit): void {
     this.#counters.readsServed++;
-    let bytes = result.value?.length ?? 0;
-    for (const row of result.entries ?? []) bytes += OVERHEAD_BYTES + (row.key?.length ?? 0) + (row.value?.length ?? 0);
-    this.#push({ id, read: result }, bytes);
+    this.#push({ id, read: result }, bytesIn(result));
   }
 
   error(id: number, error: RheaError): void {

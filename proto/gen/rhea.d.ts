@@ -284,10 +284,12 @@ export declare const Read: MessageCodec<Read, ReadInit>;
 export interface ChangeMark {
   step: number;
   key: Uint8Array;
+  history: number;
 }
 export interface ChangeMarkInit {
   readonly step?: number | undefined;
   readonly key?: Uint8Array | undefined;
+  readonly history?: number | undefined;
 }
 export declare const ChangeMark: MessageCodec<ChangeMark, ChangeMarkInit>;
 export interface ChangesQuery {

@@ -462,19 +462,22 @@ export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(by
 function readChangeMark(r) {
   let $step = 0;
   let $key = NO_BYTES;
+  let $history = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $step = r.uint64(); break;
       case 18: $key = r.bytes(); break;
+      case 24: $history = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { step: $step, key: $key };
+  return { step: $step, key: $key, history: $history };
 }
-function writeChangeMark({ step: $step, key: $key }, w = new Writer()) {
+function writeChangeMark({ step: $step, key: $key, history: $history }, w = new Writer()) {
   if ($step != null && $step !== 0) w.uint32(8).uint64($step);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
+  if ($history != null && $history !== 0) w.uint32(24).uint64($history);
   return w;
 }
 export const ChangeMark = { encode: writeChangeMark, decode: (bytes) => readChangeMark(readerOf(bytes)) };

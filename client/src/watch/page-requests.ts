@@ -33,7 +33,7 @@ export interface Page extends Range {
 export type Halves = readonly [Question, Question];
 
 /** A mark stays for long, and must not keep its message in memory. */
-const own = ({ step, key }: ChangeMark): ChangeMark => ({ step, key: Uint8Array.from(key) });
+const own = (mark: ChangeMark): ChangeMark => ({ ...mark, key: Uint8Array.from(mark.key) });
 
 function decodePage({ start, end }: Range, result: KvResult): Page {
   const page = readResult(result).changes;

@@ -63,7 +63,7 @@ export function encodePosition(position: Position, clusterId: number): string {
 export function decodePosition(text: unknown): { readonly position: Position; readonly clusterId: number } {
   const refusal = (cause?: unknown): RheaError =>
     new RheaError("INVALID_ARGUMENT", "option from: this is not a watch's position, or only a part of one", { cause });
-  if (typeof text !== "string" || !/^p[\w-]{8,}$/.test(text)) throw refusal();
+  if (typeof text !== "string" || !text.startsWith("p") || text.length < 9 || /[^\w-]/.test(text)) throw refusal();
   const bytes = Buffer.from(text.slice(1), "base64url");
   const body = bytes.subarray(CRC_BYTES);
   if (bytes.readUInt32LE(0) !== crc32(body)) throw refusal();

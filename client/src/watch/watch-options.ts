@@ -36,11 +36,18 @@ export interface WatchPlan {
   readonly signal: AbortSignal | undefined;
 }
 
+const NAMES = ["key", "prefix", "range", "from", "previous", "onProgress", "progressMs", "timeoutMs", "signal"];
+
+const isPlain = (value: unknown): boolean => Object.prototype.toString.call(value) === "[object Object]";
+
 const invalid = (why: string): RheaError => new RheaError("INVALID_ARGUMENT", `watch: ${why}`);
 
 /** Throws INVALID_ARGUMENT, KEY_TOO_LARGE. */
 export function planWatch(options: WatchOptions | undefined): WatchPlan {
   const { previous = false, onProgress, signal } = options ?? {};
+  const unknown = Object.keys(options ?? {}).find((name) => !NAMES.includes(name));
+  if (unknown !== undefined) throw invalid(`there is no option ${unknown}; there are ${NAMES.join(", ")}`);
+  if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalid("signal must be an AbortSignal");
   if (typeof previous !== "boolean") throw invalid("previous must be true or false");
   if (onProgress !== undefined && typeof onProgress !== "function") throw invalid("onProgress must be a function");
   const progressMs = whole(options?.progressMs, "progressMs", WATCH_LIMITS.waitMs, 100, WATCH_LIMITS.waitMs);
@@ -67,7 +74,7 @@ function askedRange({ key, prefix, range }: WatchOptions): Range | undefined {
   }
   if (range === undefined) return undefined;
   // Anything else, such as a list of two keys, would pass for all keys.
-  if (!(range instanceof Object) || Object.keys(range).some((name) => name !== "start" && name !== "end"))
+  if (!isPlain(range) || Object.keys(range).some((name) => name !== "start" && name !== "end"))
     throw invalid("range must be { start, end }");
   return encodeRange(range.start, range.end);
 }

@@ -1,8 +1,9 @@
 /** A running watch: pages come from the regions in any order, and wait in one line for the caller. */
 import { RheaError, sleep, type ErrorCode, type Scheduler } from "@rhea/common";
-import { ChangeKind, WATCH_LIMITS, type KeyChange } from "@rhea/proto";
+import { ChangeKind, WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
 import type { Kit } from "../calls/kit.js";
 import { detach } from "../keys.js";
+import { LEAST_PAGE_BYTES, askAll } from "./first-pages.js";
 import type { Page, PageRequests, Question } from "./page-requests.js";
 import { advance, encodePosition, type Part } from "./position.js";
 import type { WatchPlan } from "./watch-options.js";
@@ -48,8 +49,8 @@ export class CompactedError extends RheaError {
   }
 }
 
-/** The pages of one watch that wait for its caller have about so many bytes; each region's at least `least`, or one change. */
-export const BUFFER_BYTES = { all: 8 << 20, least: 16 << 10 } as const;
+/** The pages of one watch that wait for its caller have about so many bytes; each region's at least one change. */
+const BUFFER_BYTES = 8 << 20;
 /** A request that ends with one of these is made again. */
 const PASSING: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
 const PAUSE_MS = 250;
@@ -95,14 +96,21 @@ export class RunningWatch implements Watch {
     const position = [...this.#position];
     const { page, last } = this.#giving ?? {};
     if (page !== undefined && last !== undefined) {
-      const from = { step: last.step, key: Buffer.concat([last.key, Buffer.alloc(1)]) };
+      const from = { ...page.next, step: last.step, key: Buffer.concat([last.key, Buffer.alloc(1)]) };
       advance(position, { start: page.start, end: page.end, from });
     }
     return encodePosition(position, this.#parts.clusterId);
   }
 
   [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
-    return this.#events;
+    return {
+      next: () => this.#events.next(),
+      // A generator would first wait for the event that it has been asked for.
+      return: () => {
+        this.close();
+        return this.#events.return();
+      },
+    };
   }
 
   close(): void {
@@ -124,6 +132,7 @@ export class RunningWatch implements Watch {
         if (next === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
         else if (next === "progress") this.#parts.plan.onProgress?.(this.position);
         else if (next instanceof RheaError) throw next;
+        else if (next.oldest !== undefined) throw await this.#compacted(next, next.oldest);
         else yield* this.#giveAll(next);
       }
       if (this.#ending !== "closed") throw this.#ending;
@@ -132,13 +141,17 @@ export class RunningWatch implements Watch {
     }
   }
 
+  /** Other regions may have lost changes too: all are asked, so that the oldest position is one for all. */
+  async #compacted({ start, end }: Page, from: ChangeMark): Promise<CompactedError> {
+    const { kit, requests, clusterId } = this.#parts;
+    const known = [...this.#position];
+    advance(known, { start, end, from });
+    const { position } = await askAll(kit, requests, known, kit.options.timeoutMs).catch(() => ({ position: known }));
+    return new CompactedError(encodePosition(position, clusterId));
+  }
+
   *#giveAll(page: Page): Generator<WatchEvent, void, undefined> {
-    const { start, end, oldest } = page;
-    if (oldest !== undefined) {
-      const position = [...this.#position];
-      advance(position, { start, end, from: oldest });
-      throw new CompactedError(encodePosition(position, this.#parts.clusterId));
-    }
+    const { start, end } = page;
     const giving: { page: Page; last: KeyChange | undefined } = (this.#giving = { page, last: undefined });
     void this.#follow({ start, end, from: page.next });
     for (const change of page.changes) {
@@ -153,7 +166,7 @@ export class RunningWatch implements Watch {
   /** Gets the next page of a range, however long that takes. */
   async #follow(question: Question): Promise<void> {
     const { kit, scheduler, requests, plan } = this.#parts;
-    const maxBytes = Math.min(Math.max(BUFFER_BYTES.all / this.#regions, BUFFER_BYTES.least), WATCH_LIMITS.pageBytes);
+    const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, LEAST_PAGE_BYTES), WATCH_LIMITS.pageBytes);
     // After a failure it asks linearizably, which tells a position that is wrong from a leader that is behind.
     for (let waitMs = plan.progressMs; this.#ending === undefined; waitMs = 0) {
       try {

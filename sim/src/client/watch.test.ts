@@ -169,7 +169,7 @@ describe("a watch", () => {
     await run(client.put("a", "1"));
     await time.advance(59_000);
     assert.deepEqual(await take(await watch({ from: first.position }), 1), ["put a=1"]);
-    await time.advance(10_000);
+    await time.advance(20_000);
     assert.equal((await rejection(watch({ from: first.position }))).code, "COMPACTED");
     await time.advance(600_000);
     await run(client.put("b", "1"));
@@ -187,6 +187,36 @@ describe("a watch", () => {
     await time.advance(60_000);
     await run(client.put("a", "2"));
     assert.equal((await rejection(watch({ from: second.position }))).code, "COMPACTED");
+  });
+
+  it("is given an oldest position that holds for all its regions", async () => {
+    const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { limits: { changelogMs: 1_000 } });
+    const slow = await watch({ prefix: "" });
+    for (const value of ["1", "2"]) await run(client.putAll(entries(["a", "x"], value)));
+    await time.advance(14_000);
+    await take(slow, 2);
+    const cut = await rejection(next(slow));
+    assert.ok(cut instanceof CompactedError);
+    const again = await watch({ from: cut.oldest });
+    await run(client.put("x", "3"));
+    assert.deepEqual(await take(again, 1), ["put x=3"]);
+  });
+
+  it("that has kept up has a valid position during its whole wait, however briefly changes are kept", async () => {
+    const { client, run, watch, time } = await start([], {}, 3, { limits: { changelogMs: 1_000 } });
+    const waiting = await watch({ key: "a" });
+    await run(client.put("b", "1"));
+    await time.advance(9_000);
+    await watch({ from: waiting.position });
+  });
+
+  it("does not take a position of other data for one of its own", async () => {
+    const [old, fresh] = [await start(), await start()];
+    const from = (await old.watch({ key: "a" })).position;
+    await fresh.time.advance(5);
+    await fresh.watch({ key: "a" });
+    await fresh.run(fresh.client.put("a", "1"));
+    assert.equal((await rejection(fresh.watch({ from }))).code, "COMPACTED");
   });
 
   it("marks progress while every region answers, and only then", async () => {
@@ -210,7 +240,7 @@ describe("a watch", () => {
     const stop = new AbortController();
     const [closed, aborted] = [await watch({ prefix: "" }), await watch({ prefix: "", signal: stop.signal })];
     const waiting = closed[Symbol.asyncIterator]().next();
-    closed.close();
+    await run(Promise.resolve(closed[Symbol.asyncIterator]().return?.()));
     stop.abort();
     assert.equal((await run(waiting)).done, true);
     assert.equal((await rejection(next(aborted))).code, "CANCELLED");
@@ -226,7 +256,18 @@ describe("a watch", () => {
     const { client, run, watch } = await start();
     const from = (await watch({ prefix: "a/" })).position;
     const wrong = [
-      ...[{}, { prefix: undefined }, { start: "a" }, { key: "a", prefix: "a" }, { range: ["a", "b"] }, { range: "a" }],
+      ...[
+        {},
+        { prefix: undefined },
+        { start: "a" },
+        { key: "a", prevKv: true },
+        { key: "a", prefix: "a" },
+        { range: ["a", "b"] },
+        { range: "a" },
+        { range: [] },
+        { range: new Map() },
+        { key: "a", signal: {} },
+      ],
       ...[{ from, prefix: "a" }, { from, prefix: "b" }, { from: from.slice(0, -2) }, { from: 5 }, { from: "" }],
       ...[{ range: { start: "b", end: "a" } }, { key: "a", previous: "yes" }, { key: "a", progressMs: 0 }],
     ];

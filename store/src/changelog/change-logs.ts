@@ -1,5 +1,6 @@
 /** All logs of changes on one store, and what bounds them. They belong to the store: a split's child goes on reading its parent's. */
 import { RheaError } from "@rhea/common";
+import { WATCH_LIMITS } from "@rhea/proto";
 import type { StoreEnvironment, StoreLimits } from "../engine/api.js";
 import { decodeChangeLog, isBefore, type Chunk, type Mark } from "../format/changes.js";
 import { CHANGE_LOG_RANGE, changeLogKey, sequenceOfKey } from "../format/keys.js";
@@ -132,7 +133,8 @@ export class ChangeLogs {
     this.#ages.set(log, ages);
     if (nowMs - (ages.at(-1)?.atMs ?? -Infinity) >= SHARE * limits.changelogMs)
       ages.push({ atMs: nowMs, end: log.end });
-    const aged = ages.findLastIndex(({ atMs }) => nowMs - atMs >= limits.changelogMs);
+    // The mark of a watch that has kept up is as old as its wait.
+    const aged = ages.findLastIndex(({ atMs }) => nowMs - atMs >= limits.changelogMs + WATCH_LIMITS.waitMs);
     return ages.splice(0, aged + 1).at(-1)?.end ?? log.start;
   }
 

@@ -12,7 +12,7 @@ const deletion = (step: number, key: string): KeyChange => ({
   value: undefined,
   previous: undefined,
 });
-const queryOf = (start: string, end: string) => ({ start, end, withPrevious: false, maxBytes: 1 << 20 });
+const queryOf = (start: string, end: string) => ({ start, end, history: 1, withPrevious: false, maxBytes: 1 << 20 });
 
 describe("a page of changes", () => {
   const write = (step: number) => Array.from({ length: 10_000 }, (_, i) => deletion(step, String(10_000 + i)));

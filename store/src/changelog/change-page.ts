@@ -11,6 +11,8 @@ const SEEN_BYTES = 4 << 20;
 export interface Query extends KeyRange {
   readonly withPrevious: boolean;
   readonly maxBytes: number;
+  /** Of the region's recording. */
+  readonly history: number;
 }
 
 /** The first mark from `mark` on at which the range can have a change. No key outside of the range leaves the store in one. */
@@ -19,9 +21,10 @@ export function within({ start, end }: KeyRange, { step, key }: Mark): Mark {
   return { step, key: key < start ? start : key };
 }
 
-export function markToWire(range: KeyRange, mark: Mark): ChangeMarkInit {
-  const { step, key } = within(range, mark);
-  return key === range.start ? { step } : { step, key: fromLatin1(key) };
+export function markToWire(query: Query, mark: Mark): ChangeMarkInit {
+  const { step, key } = within(query, mark);
+  const { start, history } = query;
+  return key === start ? { step, history } : { step, history, key: fromLatin1(key) };
 }
 
 export class ChangePage {

@@ -76,6 +76,19 @@ describe("a changelog", () => {
     assert.notEqual((await page(subject, next)).oldest, null);
   });
 
+  it("whose lease has run out gives no mark before it has a new one, as a write may end it first", async () => {
+    const { subject } = await watched();
+    await subject.env.time.advance(2 * 3_600_000);
+    const node = subject.internal.requireNode();
+    const apply = node.apply.bind(node);
+    node.apply = (task) => void subject.env.time.plan(5, () => apply(task));
+    const write = subject.region.execute({ kind: CommandKind.CMD_PUT, key: bytes("a"), value: bytes("1") });
+    await subject.env.time.settle();
+    const [{ next }] = await subject.env.time.finish(Promise.all([page(subject), write]));
+    await subject.env.time.advance(20);
+    assert.equal((await page(subject, next)).oldest, null);
+  });
+
   it("does not begin before all stores know it", async () => {
     await refused(page(await openAtLevel(4)), "VERSION_UNSUPPORTED");
   });

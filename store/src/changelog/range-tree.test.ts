@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { isInRange } from "@rhea/common";
+import { createRandom } from "@rhea/testkit";
 import fc from "fast-check";
 import { RangeTree } from "./range-tree.js";
 
@@ -10,7 +11,7 @@ describe("a tree of ranges", () => {
     const step = fc.record({ start: key, end: key, drop: fc.option(fc.nat()), asked: key });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
-        const tree = new RangeTree<(typeof steps)[number]>();
+        const tree = new RangeTree<(typeof steps)[number]>(createRandom(steps.length));
         const all: typeof steps = [];
         for (const one of steps) {
           tree.add(one);
@@ -25,9 +26,13 @@ describe("a tree of ranges", () => {
     );
   });
 
-  it("stays shallow when the ranges come in order", () => {
-    const tree = new RangeTree();
-    for (let i = 100_000; i < 160_000; i++) tree.add({ start: `${i}`, end: `${i + 1}` });
-    assert.deepEqual(tree.holding("159999"), [{ start: "159999", end: "160000" }]);
+  it("stays shallow when the ranges come in order, or in the order of another tree's priorities", () => {
+    const other = createRandom(1);
+    const inOrder = Array.from({ length: 30_000 }, (_, i) => i);
+    for (const starts of [inOrder, inOrder.map(() => other.int(2 ** 30))]) {
+      const tree = new RangeTree(createRandom(2));
+      for (const start of starts) tree.add({ start: `${2 ** 31 + start}`, end: "" });
+      assert.equal(tree.holding("9").length, starts.length);
+    }
   });
 });

@@ -1,5 +1,5 @@
 /** Key ranges that may overlap, to find those that hold a key: a treap by start, in which each node knows the greatest end below it. */
-import { crc32OfLatin1 } from "@rhea/common";
+import type { Rng } from "@rhea/common";
 import type { KeyRange } from "../format/descriptor.js";
 
 /** Above every Latin-1 key. */
@@ -21,6 +21,12 @@ export class RangeTree<T extends KeyRange> {
   readonly #nodes = new Map<T, Node<T>>();
   #root: Node<T> | undefined;
   #serials = 0;
+  readonly #rng: Rng;
+
+  /** Whoever could foresee `rng` could choose ranges that make the tree a chain, too deep for the stack. */
+  constructor(rng: Rng) {
+    this.#rng = rng;
+  }
 
   get size(): number {
     return this.#nodes.size;
@@ -32,7 +38,7 @@ export class RangeTree<T extends KeyRange> {
 
   add(item: T): void {
     const [serial, end] = [++this.#serials, item.end === "" ? NO_END : item.end];
-    const priority = Math.imul(crc32OfLatin1(String(serial)), 0x9e3779b1);
+    const priority = this.#rng.int(2 ** 30);
     const node = {
       item,
       start: item.start,

@@ -11,7 +11,7 @@ import type { ChangeLog } from "./change-log.js";
 import type { ChangeLogs } from "./change-logs.js";
 import { describeChanges, type Replacement } from "./describe-changes.js";
 import { RowsBefore } from "./rows-before.js";
-import { oldestOf, withLogs } from "./segments.js";
+import { leaseOf, oldestOf, withLogs } from "./segments.js";
 import type { WatchWaits } from "./watch-waits.js";
 
 /** What the recording needs of its region. */
@@ -36,8 +36,7 @@ export class RegionChanges {
   constructor(region: Owner, stored: Recording | undefined) {
     this.#region = region;
     this.#segments = withLogs(stored?.segments ?? [], (logId) => region.context.changeLogs.get(logId));
-    if (stored !== undefined && this.#segments.length > 0)
-      this.#lease = { until: stored.until, previous: stored.previous };
+    if (stored !== undefined && this.#segments.length > 0) this.#lease = leaseOf(stored);
   }
 
   /** Undefined: nothing is recorded. */
@@ -88,7 +87,11 @@ export class RegionChanges {
     const lease = this.#lease;
     const until = Math.max(lease?.until ?? 0, stamp + forMs);
     const fromStep = lease?.previous?.fromStep ?? this.head.step;
-    this.#lease = { until, previous: withPrevious ? { until, fromStep } : lease?.previous };
+    this.#lease = {
+      since: lease?.since ?? stamp,
+      until,
+      previous: withPrevious ? { until, fromStep } : lease?.previous,
+    };
     if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
     // All that an ancestor's log has of this region is too old when the next one began so long ago.
     const oldestNeeded = this.#segments.findLastIndex(({ fromStamp }) => fromStamp + forMs < stamp);
@@ -128,7 +131,7 @@ export class RegionChanges {
   #leaseAt(lease: RecordingLease, stamp: number): RecordingLease | undefined {
     if (stamp <= (lease.previous ?? lease).until) return lease;
     this.#region.watchWaits.dismiss();
-    this.#lease = stamp <= lease.until ? { until: lease.until } : undefined;
+    this.#lease = stamp <= lease.until ? { ...lease, previous: undefined } : undefined;
     if (this.#lease === undefined) this.#segments = [];
     this.#region.markRecordDirty();
     return this.#lease;

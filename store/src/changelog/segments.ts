@@ -1,5 +1,9 @@
 /** A region's history as a row of logs. Pure. */
 import { isBefore, markAt, type Mark } from "../format/changes.js";
+import type { Recording, RecordingLease } from "../format/region-record.js";
+
+/** What of a recording is the same on every replica. */
+export const leaseOf = ({ since, until, previous }: Recording): RecordingLease => ({ since, until, previous });
 
 /** A log, and the step from which it counts for the region. It does so until the next one begins. */
 export interface Stretch {

@@ -7,7 +7,7 @@ import type { Recording, RecordingLease } from "../format/region-record.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { readChunks, type ChangeLog } from "./change-log.js";
 import type { ChangeLogs } from "./change-logs.js";
-import { oldestOf, withLogs } from "./segments.js";
+import { leaseOf, oldestOf, withLogs } from "./segments.js";
 
 /** What a snapshot's manifest says of the changes in it. */
 export interface SentChanges extends RecordingLease {
@@ -40,7 +40,7 @@ export function changesToSend(
       }
     }
   }
-  return { sent: { until: recording.until, previous: recording.previous, from: oldest }, rows: rows() };
+  return { sent: { ...leaseOf(recording), from: oldest }, rows: rows() };
 }
 
 /** Fills a new log from a snapshot. Until the region's record names that log, a crash leaves only rows that nobody reads, which are swept. */

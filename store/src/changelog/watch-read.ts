@@ -32,9 +32,11 @@ export function readChanges(
   }
   const { head } = changes;
   const from = within(query, asked ?? head);
-  if (from.step > head.step) throw aheadError(region, read, from);
+  const isForeign = ![0, query.history].includes(read.changes?.from?.history ?? 0);
+  if (from.step > head.step && !isForeign) throw aheadError(region, read, from);
   const oldest = changes.oldest(query.withPrevious);
-  if (isBefore(from, oldest)) return { changes: { next: markToWire(query, from), oldest: markToWire(query, oldest) } };
+  if (isForeign || isBefore(from, oldest))
+    return { changes: { next: read.changes?.from, oldest: markToWire(query, oldest) } };
   const source = changes.sourceAt(from);
   if (source === undefined) throw new InvariantError(`region ${region.regionId}: no changelog at step ${from.step}`);
   const { log, until } = source;
@@ -58,26 +60,30 @@ function parse(region: RegionView, read: Read): { query: Query; asked: Mark | un
   const stray = strayBound(read, region.descriptor);
   if (stray !== undefined) throw keyError(region, toLatin1(stray));
   const range = { start: toLatin1(read.key), end: toLatin1(read.endKey) };
+  const history = region.changes.lease?.since ?? 0;
   return {
-    query: { ...range, withPrevious, maxBytes: Math.min(maxBytes || Infinity, WATCH_LIMITS.pageBytes) },
+    query: { ...range, history, withPrevious, maxBytes: Math.min(maxBytes || Infinity, WATCH_LIMITS.pageBytes) },
     asked: from === null ? undefined : { step: from.step, key: toLatin1(from.key) },
     waitMs: Math.min(waitMs, WATCH_LIMITS.waitMs),
   };
 }
 
-/** Renews the region's lease where that is due. False: it does not record what is asked for yet; the read is served again once it does. */
+/** Renews the region's lease where that is due. False: what is asked for may not be recorded during a wait; the read is served again once it is. */
 function isRecorded(region: RegionView, pending: PendingRead, withPrevious: boolean): boolean {
   const { lease } = region.changes;
-  const until = (withPrevious ? lease?.previous : lease)?.until;
+  // One that has run out is still there until the next write, which may be in the log already.
+  const leftMs = ((withPrevious ? lease?.previous : lease)?.until ?? -Infinity) - region.time.now();
   const neededMs = region.context.limits.changelogMs + WATCH_LIMITS.waitMs;
-  if (until !== undefined && until - region.time.now() >= neededMs) return true;
+  if (leftMs >= neededMs) return true;
   const renewed = region.renewals.run({
     kind: CommandKind.CMD_KEEP_CHANGES,
     value: KeepChanges.encode({ forMs: Math.ceil(LEASE_FACTOR * neededMs), withPrevious }).finish(),
   });
-  if (until === undefined) serveAfter(region, pending, renewed);
-  else renewed.catch(() => undefined); // the next read tries again
-  return until !== undefined;
+  const isEnough = leftMs >= WATCH_LIMITS.waitMs;
+  if (isEnough)
+    renewed.catch(() => undefined); // the next read tries again
+  else serveAfter(region, pending, renewed);
+  return isEnough;
 }
 
 function serveAfter(region: RegionView, pending: PendingRead, renewed: Promise<void>): void {

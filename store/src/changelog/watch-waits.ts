@@ -1,5 +1,5 @@
 /** Reads that wait for a change in one region, at its leader. Invariant: no change in a waiter's range lies between its `from` and the head. */
-import { EMPTY_BYTES, fromLatin1, type Scheduler, type TimerHandle } from "@rhea/common";
+import { EMPTY_BYTES, fromLatin1, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
 import { Read, ReadKind } from "@rhea/proto";
 import { isBefore, type Mark } from "../format/changes.js";
 import type { Epoch } from "../format/descriptor.js";
@@ -13,7 +13,7 @@ const WAITER_BYTES = 1_024;
 
 /** What the waits need of their region. */
 interface Owner {
-  readonly context: { readonly env: { readonly scheduler: Scheduler } };
+  readonly context: { readonly env: { readonly scheduler: Scheduler; readonly rng: Rng } };
   readonly descriptor: { readonly epoch: Epoch };
   readonly changes: { readonly head: Mark };
   readonly reads: { serveAgain(pending: PendingRead): void };
@@ -42,9 +42,10 @@ export class WatchWaits {
   add(query: Query, waitMs: number, id: number, sink: ReplySink): boolean {
     const parked = sink.park?.(id, WAITER_BYTES + query.start.length + query.end.length, () => this.#remove(waiter));
     if (parked === undefined) return false;
-    const timer = this.#region.context.env.scheduler.setTimer(waitMs, () => this.#sayNothingChanged(waiter));
+    const { scheduler, rng } = this.#region.context.env;
+    const timer = scheduler.setTimer(waitMs, () => this.#sayNothingChanged(waiter));
     const waiter: Waiter = { ...query, id, parked, timer };
-    (this.#waiters ??= new RangeTree()).add(waiter);
+    (this.#waiters ??= new RangeTree(rng)).add(waiter);
     return true;
   }
 
@@ -54,14 +55,14 @@ export class WatchWaits {
     for (const waiter of this.#waiters.holding(change.key)) {
       this.#remove(waiter);
       const { changes, descriptor, reads } = this.#region;
-      const { id, start, end, withPrevious, maxBytes } = waiter;
+      const { id, start, end, withPrevious, maxBytes, history } = waiter;
       const { step, key } = isBefore(change, changes.head) ? change : changes.head;
       const read = {
         ...BLANK_READ,
         kind: ReadKind.READ_CHANGES,
         key: fromLatin1(start),
         endKey: fromLatin1(end),
-        changes: { from: { step, key: fromLatin1(key) }, withPrevious, maxBytes, waitMs: 0 },
+        changes: { from: { step, history, key: fromLatin1(key) }, withPrevious, maxBytes, waitMs: 0 },
       };
       const sink = waiter.parked.resume(read);
       if (sink !== undefined) reads.serveAgain({ id, sink, read, epoch: descriptor.epoch });

@@ -24,6 +24,8 @@ export interface RegionRecord {
 
 /** For how long a region records its changes, in region time. */
 export interface RecordingLease {
+  /** When it began. Marks carry this, so that one of other data is not taken for a place in these. */
+  readonly since: number;
   readonly until: number;
   /** Absent: it does not record previous values. `fromStep`: since when it does. */
   readonly previous?: { readonly until: number; readonly fromStep: number } | undefined;

@@ -35,7 +35,10 @@ export async function deleteRange(
   if (few !== undefined) {
     for (const row of few) before?.add(row);
     const rows = few.map((row) => ({ key: row.key, envelope: undefined }));
-    return () => writeRevision(region, rows);
+    return () => {
+      writeRevision(region, rows);
+      region.load.freed(few.reduce((sum, row) => sum + row.key.length + row.value.length, 0));
+    };
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
   await region.runExclusive(() => walk(() => overlay.clearRange(region.regionId, range, onSlice)));

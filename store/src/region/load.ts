@@ -90,6 +90,12 @@ export class RegionLoad {
     this.#changedBytes += keyBytes;
   }
 
+  /** Takes the bytes of deleted rows, where they are known. */
+  freed(bytes: number): void {
+    this.#size -= bytes;
+    this.#changedBytes += bytes;
+  }
+
   /** Takes the result of a walk over the region that began at the counts `before`: it has not seen what was written since. */
   measured(found: Extent, before: LoadCounts): void {
     const { bytesWritten, keysWritten } = this.#total;

@@ -54,13 +54,13 @@ describe("range deletions", () => {
       const deletion = { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("b"), endKey: bytes("c") };
       void region.execute(deletion).then(() => (isAnswered = true));
       await env.time.settle();
-      outcomes.push(isAnswered);
+      outcomes.push(isAnswered && [internal.load.approximateKeys, internal.load.approximateSize]);
       kv.release();
       await env.time.settle();
       const left = await region.scanLocal(bytes(""), bytes(""), 10);
       assert.deepEqual([left.map(({ key }) => String(key)), internal.revision], [["a", "c"], 6]);
     }
-    assert.deepEqual(outcomes, [true, false, false]);
+    assert.deepEqual(outcomes, [[2, 34], false, false]);
   });
 
   it("wait for no other user's, and go on after one that failed", async () => {

@@ -36,6 +36,9 @@ describe("procedures in real processes", function () {
       const { code, err } = await run(PROGRAMS.store, flags, { timeoutMs: 60_000 });
       assert.match(err, why);
       assert.deepEqual([code, existsSync(dataDir)], [2, false]);
+      assert.match((await run(PROGRAMS.rheactl, ["offline", "procedures", path], { timeoutMs: 60_000 })).err, why);
     }
+    const good = await run(PROGRAMS.rheactl, ["offline", "procedures", EXAMPLE], { timeoutMs: 60_000 });
+    assert.match(good.out, /^move +1 +[0-9a-f]{64}$/m);
   });
 });

@@ -302,6 +302,10 @@ function addOfflineCommands(program: Command, cli: CliEnvironment): void {
     const { output, progress } = program.opts<GlobalOptions>();
     return { cli, progress, output: isJson ? "json" : output };
   };
+  offline
+    .command("procedures <path...>")
+    .description("check modules of procedures, or folders of them, before a store is told to load them")
+    .action(async (paths: string[]) => (await commands()).proceduresCheck(context(), paths));
   const data = offline.command("data").description("the data of its replicas, and of former ones that it keeps");
   data
     .command("list <dir>")

@@ -4,3 +4,4 @@
  */
 export { logDump, logVerify } from "./log-commands.js";
 export { dataExport, dataList } from "./data-commands.js";
+export { proceduresCheck } from "./procedures.js";

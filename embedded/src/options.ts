@@ -1,5 +1,6 @@
 /** The options of an embedded node. They have the names of RheaKV's, in a YAML file and in code alike. */
 import type { ConnectOptions } from "@rhea/client";
+import { STORE_CONFIG } from "@rhea/store";
 import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
 
 /** Where a node keeps its data, and where it listens. Relative paths start at the working directory. */
@@ -44,6 +45,8 @@ export interface EmbedOptions {
   readonly splitKeys?: readonly string[];
   /** Modules for `execute`: files, or folders of .mjs and .js files. Give all nodes the same. Default: none. */
   readonly procedures?: readonly string[];
+  /** Bounds the changes that are kept for watches, on this node. Default: for 1 hour, and 256 MiB. */
+  readonly changelog?: { readonly keepMs?: number; readonly maxBytes?: number };
   /** Default true. False: any replica may serve a read, which is linearizable all the same. */
   readonly onlyLeaderRead?: boolean;
   /** A call is retried for 5 s, and 5 s more for each of these. Default: 10 s in all. */
@@ -63,6 +66,9 @@ export interface EmbedOptions {
   /** Called once if the store stops by itself after its start, for example on a failed disk. The error is logged either way. Not in a file. */
   readonly onFatal?: (error: RheaError) => void;
 }
+
+/** Options hold only what was given. */
+const withoutDefault = <T extends { default: unknown }>({ default: _, ...rest }: T): Omit<T, "default"> => rest;
 
 /** No key has a default here, so that options which were read from a file are what the file says. */
 const SETTINGS = {
@@ -86,6 +92,8 @@ const SETTINGS = {
   initialServerList: { type: "string", doc: "host:port of all nodes, separated by commas" },
   splitKeys: { type: "strings", doc: "the keys at which regions begin" },
   procedures: { type: "strings", doc: "files or folders with modules of procedures" },
+  "changelog.keepMs": withoutDefault(STORE_CONFIG["changelog.keepMs"]),
+  "changelog.maxBytes": withoutDefault(STORE_CONFIG["changelog.maxBytes"]),
   onlyLeaderRead: { type: "boolean", doc: "whether only leaders serve reads" },
   failoverRetries: { type: "integer", min: 0, max: 1_000, doc: "each gives a call 5 s more" },
   "tls.caFile": { type: "string", doc: "PEM file of the CAs" },

@@ -1,7 +1,7 @@
 /** From checked options to what a node is: its place in the cluster, its regions, its security and its client. Pure. */
 import type { ConnectOptions } from "@rhea/client";
 import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
-import type { FakePd, InitialRegion } from "@rhea/store";
+import { STORE_CONFIG, type FakePd, type InitialRegion } from "@rhea/store";
 import type { Settings } from "./options.js";
 
 /** The address of a node without a port. No connection is ever made to it. */
@@ -41,6 +41,7 @@ export interface NodePlan {
   readonly dbPath: string;
   readonly raftDataPath: string;
   readonly procedures: readonly string[];
+  readonly changelog: Readonly<Record<"changelog.keepMs" | "changelog.maxBytes", number>>;
   readonly layout: Layout;
   readonly fakePd: FakePd;
   readonly security: Security;
@@ -75,6 +76,10 @@ export function planNode(settings: Settings): NodePlan {
     dbPath,
     raftDataPath,
     procedures: settings.procedures ?? [],
+    changelog: {
+      "changelog.keepMs": settings["changelog.keepMs"] ?? STORE_CONFIG["changelog.keepMs"].default,
+      "changelog.maxBytes": settings["changelog.maxBytes"] ?? STORE_CONFIG["changelog.maxBytes"].default,
+    },
     layout,
     fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: FIRST_FEATURE_LEVEL },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),

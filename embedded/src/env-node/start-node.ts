@@ -73,10 +73,10 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
   return { address: store.address, local, failed, close };
 }
 
-function configOf({ name, address, engine, fakePd }: NodePlan, { dataDir, logDir }: Folders): StoreConfig {
+function configOf({ name, address, engine, fakePd, changelog }: NodePlan, { dataDir, logDir }: Folders): StoreConfig {
   // The defaults of rhea-store, but not its environment variables: those of this process are the application's.
   const defaults = loadConfig(STORE_CONFIG, { argv: ["--name", name, "--data-dir", dataDir], env: {} });
-  return { ...defaults, clusterId: fakePd.clusterId, address, engine, logDir };
+  return { ...defaults, ...changelog, clusterId: fakePd.clusterId, address, engine, logDir };
 }
 
 async function netOf(plan: NodePlan, folders: Folders, local: LocalServer, logger: Logger): Promise<Net> {

@@ -16,6 +16,7 @@ export { sequenceModel } from "./models/sequence.js";
 export type { SequenceOp, SequenceResult } from "./models/sequence.js";
 export { rowModel } from "./models/row.js";
 export type { Row, RowOp, RowResult } from "./models/row.js";
+export { MIX_PROCEDURE } from "./mix/commands.js";
 export { MIX_COMMANDS, Mix } from "./mix/mix.js";
 export type { Called, MixCaller } from "./mix/mix.js";
 export type { MixClient } from "./mix/client.js";

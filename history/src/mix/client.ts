@@ -39,6 +39,7 @@ export interface MixClient extends RegisterCalls {
   iterator(range: Range & { readonly bufSize: number }): AsyncIterable<Entry>;
   putAll(entries: readonly { readonly key: string; readonly value: string }[], options: Writing): Promise<void>;
   compareAndPutAll(entries: readonly Comparison[], options: Writing): Promise<boolean>;
+  execute(call: { name: string; version: number; keys: readonly string[]; args: string }): Promise<string | undefined>;
   deleteAll(keys: readonly string[]): Promise<void>;
   deleteRange(start: string, end: string): Promise<void>;
   getSequence(key: string, step: number): Promise<{ readonly start: number }>;

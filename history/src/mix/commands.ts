@@ -62,6 +62,15 @@ function writing(ops: readonly RegisterOp[], run: (client: MixClient) => Promise
 
 const deletions = ({ keys }: Draw) => keys.map((key) => ({ kind: "delete", key }) as const);
 
+/** The module that `execute` needs in the stores. */
+export const MIX_PROCEDURE = `
+  export const name = "swap", version = 1;
+  export function run([key], args) {
+    const [before, { value, ttlMs }] = [key.get(), JSON.parse(args)];
+    key.put(value, { ttlMs });
+    return before;
+  }`;
+
 /** By the name of the client's call. */
 export const VALUE_COMMANDS = {
   get: read("get"),
@@ -84,6 +93,11 @@ export const VALUE_COMMANDS = {
   putIfAbsent: write("putIfAbsent"),
   getAndPut: write("getAndPut"),
   merge: write("merge"),
+  execute({ key, fresh, ttlMs }) {
+    const op = { kind: "getAndPut", key, value: fresh(), ttlMs } as const;
+    const call = { name: "swap", version: 1, keys: [key], args: JSON.stringify(op) };
+    return { ops: [op], run: async (client) => [(await client.execute(call)) ?? null] };
+  },
   compareAndPut: (draw) => callOf(comparison(draw, draw.key)),
   delete: ({ key }) => callOf({ kind: "delete", key }),
   putAll({ keys, fresh, ttlMs }) {

@@ -24,6 +24,7 @@ const SHARES: Readonly<Record<Command, number>> = {
   putIfAbsent: 2,
   getAndPut: 2,
   merge: 3,
+  execute: 2,
   compareAndPut: 4,
   delete: 1,
   putAll: 1,
@@ -40,6 +41,7 @@ const SHARES: Readonly<Record<Command, number>> = {
 /** The client's calls that a mix makes. `lock` stands for renewing and releasing too. */
 export const MIX_COMMANDS = Object.keys(SHARES) as readonly Command[];
 const LOTS = MIX_COMMANDS.flatMap((command) => Array.from({ length: SHARES[command] }, () => command));
+const LOTS_WITHOUT_EXECUTE = LOTS.filter((command) => command !== "execute");
 
 /** A value with this TTL never goes while it is looked at. One with a shorter TTL may go at any time. */
 const LONG_TTL_MS = 30 * 86_400_000;
@@ -51,6 +53,8 @@ const BEFORE = "the round before";
 interface MixOptions {
   /** In rising order. Nobody else may use a key from the first to the last. These two are also the names of its sequences and locks. */
   readonly keys: readonly string[];
+  /** Whether the stores have loaded `MIX_PROCEDURE`. Default: no, and `execute` is left out. */
+  readonly hasProcedure?: boolean;
   /** For the times in a witness. */
   readonly clock: Clock;
   /** Gives numbers in [0, 1). */
@@ -113,7 +117,7 @@ export class Mix {
 
   /** Draws one call and runs it. Throws only what is no RheaError. */
   async call(caller: MixCaller): Promise<Called> {
-    const command = this.#pick(LOTS);
+    const command = this.#pick(this.#options.hasProcedure === true ? LOTS : LOTS_WITHOUT_EXECUTE);
     const draw = this.#draw();
     const ofName = { ...draw, key: this.#pick(this.names) };
     if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);

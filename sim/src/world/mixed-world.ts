@@ -1,7 +1,8 @@
 /** A small store world whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split, stores crash and clocks step. */
 import { createClient } from "@rhea/client";
 import { InvariantError, sleep } from "@rhea/common";
-import { Mix } from "@rhea/history";
+import { MIX_PROCEDURE, Mix } from "@rhea/history";
+import { compileProcedures } from "@rhea/store";
 import { createProcessTime } from "@rhea/testkit";
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import type { WorldReport } from "./sim-world.js";
@@ -36,7 +37,8 @@ const KEYS = ["k02", "k05", "k08", "k11", "k14", "k17", "k20", "k23"];
 
 /** Runs one world to its end. Never throws for a finding: the report has it. Its counts include the commands that were answered. */
 export async function runMixedWorld(seed: number): Promise<WorldReport> {
-  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT });
+  const procedures = () => compileProcedures([{ file: "swap.mjs", text: MIX_PROCEDURE }]);
+  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT, procedures });
   const { queue, random, stores, violations, until } = site;
   const clients = new MixedClients(site);
   const endMs = queue.nowMs + CHAOS_MS;
@@ -71,7 +73,13 @@ class MixedClients {
     const { queue, random, net, pd } = site;
     const { clock, scheduler } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     this.#site = site;
-    this.mix = new Mix({ keys: KEYS, clock, random: () => random.fraction(), sleep: (ms) => sleep(scheduler, ms) });
+    this.mix = new Mix({
+      keys: KEYS,
+      hasProcedure: true,
+      clock,
+      random: () => random.fraction(),
+      sleep: (ms) => sleep(scheduler, ms),
+    });
     this.#callers = Array.from({ length: CLIENTS }, (_, i) => {
       const name = `c${i}`;
       const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: random.between(-1_000, 1_000) });

@@ -1,7 +1,7 @@
 /** The tarballs of `npm run packages`, each installed alone in an empty folder. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
@@ -9,6 +9,8 @@ import { inClone } from "./harness/page.js";
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
 const NO_REGISTRY = /code (?:ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUNREACH|ETIMEDOUT|ENOTCACHED|FETCH_ERROR)/;
 const INSTALL = ["install", "--prefix=.", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+/** npm has their programs, for Linux. */
+const NODES = process.platform === "linux" ? ["20.19.0", "22.12.0", "24.0.0"] : [];
 
 /** Plain JavaScript, which the compiler checks too. A line that is expected to be wrong shows that the types are not `any`. */
 const PROGRAMS = {
@@ -33,11 +35,16 @@ const PROGRAMS = {
     import { embed, readOptions, RheaError } from "@rhea/embedded";
     import * as client from "../client/main.mjs";
     writeFileSync("a.yaml", "storeEngineOptions: { rocksDBOptions: { dbPath: data }, serverAddress: { port: 0 } }");
-    const kv = await embed(readOptions("a.yaml"));
+    const kv = await embed({ ...readOptions("a.yaml"), procedures: ["move.mjs"] });
     await kv.put("a", "1");
+    await kv.put("from", "5");
+    const watch = await kv.watch({ key: "to" });
+    await kv.delete("to").then(() => kv.execute({ name: "move", version: 1, keys: ["from", "to"], args: "3" }));
+    let moved;
+    for await (const { value } of watch) if ((moved = value)) break;
     const outside = await client.open(kv.address ?? "");
     const error = await kv.put("", "").catch((thrown) => thrown);
-    console.log(String(await outside.get("a")), error instanceof RheaError, error instanceof client.RheaError);
+    console.log(String(await outside.get("a")), error instanceof RheaError, error instanceof client.RheaError, String(moved));
     await outside.close();
     await kv.close();
     // @ts-expect-error
@@ -58,7 +65,31 @@ describe("npm run packages", function () {
   }
   const node = (folder: string, ...args: string[]) => exec(folder, process.execPath, ...args);
 
-  it("writes tarballs that work alone, with their types (skipped if no registry answers)", async function () {
+  function installNode(wanted: string): string {
+    const [folder, name] = [`node-${wanted}`, `node-linux-${process.arch}`];
+    mkdirSync(at(folder));
+    const { status, said } = exec(folder, "npm", ...INSTALL, `${name}@${wanted}`);
+    assert.equal(status, 0, said);
+    return at(folder, "node_modules", name, "bin/node");
+  }
+
+  async function useAll(program: string): Promise<void> {
+    rmSync(at("raft/data"), { recursive: true, force: true });
+    const raft = exec("raft", program, "main.mjs", ...(await freeAddresses(1)));
+    assert.deepEqual({ program, ...raft }, { program, status: 0, said: "INVALID_ARGUMENT\n" });
+    assert.deepEqual(
+      { program, ...exec("embedded", program, "main.mjs") },
+      { program, status: 0, said: "1 true true 3\n" },
+    );
+    const rheactl = (...args: string[]) => exec("rheactl", program, "node_modules/.bin/rheactl", ...args).said;
+    assert.equal(rheactl("--version"), `${version}\n`);
+    // These load their code when they are called.
+    assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100", "get", "a"), /^error DEADLINE_EXCEEDED: /);
+    assert.match(rheactl("offline", "log", "verify", "nowhere"), /^error (?!INTERNAL)\w+: .*nowhere/);
+    assert.match(rheactl("offline", "procedures", "../embedded/move.mjs"), /^move +1 /m);
+  }
+
+  it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers)", async function () {
     const packed = node("", inClone("scripts/packages.mjs"), at());
     assert.equal(packed.status, 0, packed.said);
     for (const name of [...Object.keys(PROGRAMS), "rheactl"]) {
@@ -69,14 +100,8 @@ describe("npm run packages", function () {
       assert.equal(status, 0, said);
     }
     for (const [name, code] of Object.entries(PROGRAMS)) writeFileSync(at(name, "main.mjs"), code);
-    assert.deepEqual(node("raft", "main.mjs", ...(await freeAddresses(1))), { status: 0, said: "INVALID_ARGUMENT\n" });
-    assert.deepEqual(node("embedded", "main.mjs"), { status: 0, said: "1 true true\n" });
-
-    const rheactl = (...args: string[]) => exec("rheactl", at("rheactl/node_modules/.bin/rheactl"), ...args).said;
-    assert.equal(rheactl("--version"), `${version}\n`);
-    // Both load their code when they are called.
-    assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100", "get", "a"), /^error DEADLINE_EXCEEDED: /);
-    assert.match(rheactl("offline", "log", "verify", "nowhere"), /^error (?!INTERNAL)\w+: .*nowhere/);
+    copyFileSync(inClone("examples/procedures/move.mjs"), at("embedded/move.mjs"));
+    for (const program of [process.execPath, ...NODES.map(installNode)]) await useAll(program);
 
     const flags = ["--noEmit", "--strict", "--allowJs", "--checkJs", "--skipLibCheck", "--module", "nodenext"];
     const types = ["--types", "node", "--typeRoots", inClone("node_modules/@types")];

@@ -132,7 +132,7 @@ export class RunningWatch implements Watch {
         if (next === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
         else if (next === "progress") this.#parts.plan.onProgress?.(this.position);
         else if (next instanceof RheaError) throw next;
-        else if (next.oldest !== undefined) throw await this.#compacted(next, next.oldest);
+        else if (next.oldest !== undefined) this.#end(await this.#compacted(next, next.oldest));
         else yield* this.#giveAll(next);
       }
       if (this.#ending !== "closed") throw this.#ending;

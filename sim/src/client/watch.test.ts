@@ -210,6 +210,31 @@ describe("a watch", () => {
     await watch({ from: waiting.position });
   });
 
+  it("keeps previous values for as long as promised, though a plain watch renews the lease at the same time", async () => {
+    const { client, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 600_000 } });
+    (await watch({ key: "a", previous: true })).close();
+    await time.advance(700_000);
+    const both = await run(Promise.all([client.watch({ key: "a" }), client.watch({ key: "a", previous: true })]));
+    for (const one of both) one.close();
+    await time.advance(500_000);
+    await run(client.put("a", "1"));
+    assert.deepEqual(await take(await watch({ from: both[1].position, previous: true }), 1), ["put a=1"]);
+  });
+
+  it("ends quietly if it is closed while it finds out what it has lost", async () => {
+    const { client, stores, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 1_000 } });
+    const slow = await watch({ key: "a" });
+    for (const value of ["1", "2"]) await run(client.put("a", value));
+    await time.advance(14_000);
+    await take(slow, 1);
+    await time.advance(100);
+    await stores.depose();
+    const waiting = slow[Symbol.asyncIterator]().next();
+    await time.advance(100);
+    slow.close();
+    assert.equal((await run(waiting)).done, true);
+  });
+
   it("does not take a position of other data for one of its own", async () => {
     const [old, fresh] = [await start(), await start()];
     const from = (await old.watch({ key: "a" })).position;

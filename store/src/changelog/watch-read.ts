@@ -75,7 +75,7 @@ function isRecorded(region: RegionView, pending: PendingRead, withPrevious: bool
   const leftMs = ((withPrevious ? lease?.previous : lease)?.until ?? -Infinity) - region.time.now();
   const neededMs = region.context.limits.changelogMs + WATCH_LIMITS.waitMs;
   if (leftMs >= neededMs) return true;
-  const renewed = region.renewals.run({
+  const renewed = region.renewals[withPrevious ? "withPrevious" : "plain"].run({
     kind: CommandKind.CMD_KEEP_CHANGES,
     value: KeepChanges.encode({ forMs: Math.ceil(LEASE_FACTOR * neededMs), withPrevious }).finish(),
   });

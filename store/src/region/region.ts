@@ -81,8 +81,8 @@ export class Region implements RegionView, OverlayParticipant {
   readonly lockWaits: LockWaits = new LockWaits(this);
   readonly watchWaits: WatchWaits = new WatchWaits(this);
   readonly load: RegionLoad;
-  /** Of the lease under which it records its changes. */
-  readonly renewals: OwnCommand;
+  /** Of the leases under which it records its changes. */
+  readonly renewals: RegionView["renewals"];
   changes: RegionChanges;
   time: RegionTime;
   expiries: ExpiryHint;
@@ -133,7 +133,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
     this.#timePush = new OwnCommand(this.proposals);
-    this.renewals = new OwnCommand(this.proposals);
+    this.renewals = { plain: new OwnCommand(this.proposals), withPrevious: new OwnCommand(this.proposals) };
     this.changes = new RegionChanges(this, record.recording);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.membersSinceMs = context.env.clock.monotonicMs();

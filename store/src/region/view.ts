@@ -55,7 +55,7 @@ export interface RegionView extends RangeHolder {
   readonly lockWaits: LockWaits;
   readonly changes: RegionChanges;
   readonly watchWaits: WatchWaits;
-  readonly renewals: OwnCommand;
+  readonly renewals: { readonly plain: OwnCommand; readonly withPrevious: OwnCommand };
   readonly sessions: SessionTable;
   pushTime(): Promise<void>;
   requireNode(): RaftNode;

@@ -116,8 +116,8 @@ export class ChangeLog implements OverlayParticipant {
   }
 
   /** The chunks between `from` and {@link ChangeLog.memoryStart}, as they are when the first is asked for. */
-  onDisk(from: Mark): AsyncGenerator<Chunk> {
-    return readChunks(this.#home.kv, this.id, from, this.memoryStart);
+  onDisk(from: Mark, onFetched: (bytes: number) => void): AsyncGenerator<Chunk> {
+    return readChunks(this.#home.kv, this.id, from, this.memoryStart, onFetched);
   }
 
   /**
@@ -140,17 +140,22 @@ export class ChangeLog implements OverlayParticipant {
   }
 }
 
-/** The chunks of a log that hold its changes from `from` up to `end`, where one of them ends. Throws CORRUPTION if one is damaged or missing. */
+/**
+ * The chunks of a log that hold its changes from `from` up to `end`, where one of them ends. `onFetched` hears of all that is read, also ahead.
+ * Throws CORRUPTION if one is damaged or missing.
+ */
 export async function* readChunks(
   source: Pick<KvSnapshot, "iterate">,
   logId: number,
   from: Mark,
   end: Mark,
+  onFetched?: (bytes: number) => void,
 ): AsyncGenerator<Chunk> {
   if (!isBefore(from, end)) return;
   const range = { start: `${changeChunkKey(logId, from)}\0`, end: `${changeChunkKey(logId, end)}\0` };
   let reached = from;
   for await (const rows of inSlices(source.iterate(range), SLICE_ROWS)) {
+    onFetched?.(rows.reduce((sum, { value }) => sum + value.length, 0));
     for (const { value } of rows) {
       const chunk = decodeChunk(value);
       if (isBefore(reached, chunk.from)) throw gapAt(reached);

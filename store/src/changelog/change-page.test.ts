@@ -19,22 +19,19 @@ describe("a page of changes", () => {
 
   it("does not look at all keys of large writes to find one of them", () => {
     const page = new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(5));
-    page.add([...write(2), ...write(4)], "memory");
+    page.add([...write(2), ...write(4)]);
     assert.equal(page.finish(markAt(5)).changes?.length, 2);
     assert.ok(page.seenBytes <= 6 * sizeOf(deletion(2, "15000")), `${page.seenBytes} bytes`);
   });
 
-  it("counts all that was read from the disk, and wants no more when its range can have no more", () => {
-    const page = new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(3));
-    assert.equal(page.add(write(2), "disk"), false);
-    assert.equal(page.seenBytes, 5_002 * sizeOf(deletion(2, "15000")));
+  it("wants no more when its range can have no more", () => {
+    assert.equal(new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(3)).add(write(2)), false);
   });
 
   it("holds exactly the changes of its range between its marks", () => {
     const key = fc.constantFrom("a", "b", "c", "d", "e");
     const mark = fc.record({ step: fc.integer({ min: 1, max: 4 }), key });
     const log = fc.uniqueArray(mark, { selector: (one) => `${one.step}${one.key}`, size: "medium", maxLength: 20 });
-    const source = fc.constantFrom("memory" as const, "disk" as const);
     fc.assert(
       fc.property(
         log,
@@ -43,11 +40,10 @@ describe("a page of changes", () => {
         key,
         fc.option(key, { nil: "" }),
         fc.nat(20),
-        source,
-        (marks, from, until, start, end, cut, where) => {
+        (marks, from, until, start, end, cut) => {
           const all = marks.map((one) => deletion(one.step, one.key)).sort((a, b) => (isBefore(a, b) ? -1 : 1));
           const page = new ChangePage(queryOf(start, end), from, until);
-          [all.slice(0, cut), all.slice(cut)].every((list) => page.add(list, where));
+          [all.slice(0, cut), all.slice(cut)].every((list) => page.add(list));
           const wanted = all.filter(
             (one) => isInRange(one.key, start, end) && !isBefore(one, from) && isBefore(one, until),
           );

@@ -5,7 +5,7 @@ import { isBefore, sizeOf, type KeyChange, type Mark } from "../format/changes.j
 import type { KeyRange } from "../format/descriptor.js";
 
 /** A page ends when so many bytes of changes have been looked at, whether they were in its range or not. */
-const SEEN_BYTES = 4 << 20;
+export const SEEN_BYTES = 4 << 20;
 
 /** What a watcher asks of one region. */
 export interface Query extends KeyRange {
@@ -44,7 +44,7 @@ export class ChangePage {
   }
 
   /** Takes the next changes of the log, in order. False: it takes no more. */
-  add(changes: readonly KeyChange[], source: "memory" | "disk"): boolean {
+  add(changes: readonly KeyChange[]): boolean {
     const { start, end, maxBytes } = this.#query;
     for (let at = firstFrom(changes, this.#from); at < changes.length; at++) {
       const change = changes[at];
@@ -56,13 +56,18 @@ export class ChangePage {
       this.seenBytes += sizeOf(change);
       if (isInRange(change.key, start, end)) this.#take(change);
       else if (changes[at + 1]?.step === change.step) {
-        // One write may have thousands of keys, each with a watcher. What was read from the disk must count, so it is not passed over.
+        // One write may have thousands of keys, each with a watcher.
         const next = within(this.#query, change);
         if (!isBefore(next, this.#until)) return false;
-        if (source === "memory") at = firstFrom(changes, next) - 1;
+        at = firstFrom(changes, next) - 1;
       }
     }
     return true;
+  }
+
+  /** Ends it early, at a mark before which it has been given all. */
+  endAt(mark: Mark): void {
+    if (isBefore(mark, this.#until)) this.#until = mark;
   }
 
   #take(change: KeyChange): void {

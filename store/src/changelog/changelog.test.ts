@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { toLatin1 } from "@rhea/common";
-import { ChangeKind, CommandKind, FEATURE_LEVEL, ReadKind, type ChangeMarkInit, type KeyChange } from "@rhea/proto";
+import {
+  ChangeKind,
+  CommandKind,
+  FEATURE_LEVEL,
+  Read,
+  ReadKind,
+  type ChangeMarkInit,
+  type KeyChange,
+} from "@rhea/proto";
 import { inSlices } from "../kv/engine.js";
 import {
   bytes,
@@ -184,6 +192,24 @@ describe("a changelog", () => {
         ["", "m\0"],
       ],
     );
+  });
+
+  it("charges its reader for all that it fetches from the disk, however little the page holds", async () => {
+    const { subject, from } = await watched();
+    for (const key of ["a", "b"]) await put(subject, key, "1");
+    await putAll(subject, ["z"], Buffer.alloc(2 << 20));
+    const { internal, env } = await restart(subject);
+    let charged = 0;
+    const sink = {
+      command: () => assert.fail(),
+      read: () => undefined,
+      error: () => assert.fail(),
+      onValuesRead: (more: number) => (charged += more),
+    };
+    const read = Read.decode(Read.encode({ kind: ReadKind.READ_CHANGES, changes: { from, maxBytes: 1 } }).finish());
+    internal.reads.submit({ id: 0, sink, read, epoch: undefined });
+    await env.time.settle();
+    assert.ok(charged > 2 << 20, `${charged} bytes`);
   });
 
   it("has a key once for each revision, and pages through one", async () => {

@@ -2,14 +2,14 @@
 import { InvariantError, RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, KeepChanges, LIMITS, WATCH_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer } from "../engine/pacer.js";
-import { isBefore, type Mark } from "../format/changes.js";
+import { isBefore, sizeOf, type Mark } from "../format/changes.js";
 import { checkRange } from "../region/commands/checks.js";
 import { strayBound } from "../region/commands/command-range.js";
 import { keyError, notLeaderError, peerError } from "../region/epoch-errors.js";
 import type { PendingRead } from "../region/reply-sink.js";
 import type { RegionView } from "../region/view.js";
 import type { ChangeLog } from "./change-log.js";
-import { ChangePage, markToWire, within, type Query } from "./change-page.js";
+import { ChangePage, SEEN_BYTES, markToWire, within, type Query } from "./change-page.js";
 
 /** A lease is renewed when less of it is left than changes are kept, and then lasts so many times as long. */
 const LEASE_FACTOR = 1.25;
@@ -43,7 +43,7 @@ export function readChanges(
   if (isBefore(from, log.memoryStart) && isBefore(from, until))
     return readFromDisk(region, pending, query, from, source);
   const page = new ChangePage(query, from, until);
-  log.inMemory(from).every((list) => page.add(list, "memory"));
+  log.inMemory(from).every((list) => page.add(list));
   sink.onValuesRead?.(page.seenBytes);
   const answer = page.finish(head);
   const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true;
@@ -115,10 +115,16 @@ async function readFromDisk(
   const pace = createPacer(clock, scheduler);
   const { head } = region.changes;
   const page = new ChangePage(query, from, isBefore(log.memoryStart, until) ? log.memoryStart : until);
-  for await (const { changes } of log.onDisk(from)) {
-    if (!page.add(changes, "disk")) break;
+  let [fetchedBytes, givenBytes] = [0, 0];
+  for await (const { changes, to } of log.onDisk(from, (bytes) => (fetchedBytes += bytes))) {
+    if (!page.add(changes)) break;
+    for (const change of changes) givenBytes += sizeOf(change);
+    if (givenBytes >= SEEN_BYTES) {
+      page.endAt(to);
+      break;
+    }
     await pace();
   }
-  sink.onValuesRead?.(page.seenBytes);
+  sink.onValuesRead?.(fetchedBytes);
   return { changes: page.finish(head) };
 }

@@ -7,6 +7,8 @@ import { CHAR, ITEM, PLAIN_CHAR, isObject, lengthOf, type Meter } from "./meter.
 /** Calls a built-in function, and pays for it: before, where that could take long. */
 export type Price = (meter: Meter, call: () => unknown, self: unknown, args: readonly unknown[]) => unknown;
 
+const SHORT_TEXT = 16;
+
 const linear: Price = (meter, call, self, args) => {
   meter.pass(self);
   for (const one of args) meter.pass(one);
@@ -38,14 +40,42 @@ const listing: Price = (meter, call, self, args) => {
   return linear(meter, call, self, args);
 };
 
+/** A short text is soon looked for, so the search pays afterwards, for as far as it has gone: a loop over the lines of a value stays cheap. */
+const indexOf: Price = (meter, call, self, args) => {
+  const [wanted, from = 0] = args;
+  if (typeof self !== "string" || typeof wanted !== "string" || wanted.length > SHORT_TEXT || typeof from !== "number")
+    return search(meter, call, self, args);
+  const at = call() as number;
+  meter.spend(((at < 0 ? self.length : at) - (from > 0 ? from : 0)) * (CHAR + wanted.length * 2 * PLAIN_CHAR));
+  return at;
+};
+/** It goes through no more than it returns. */
+const slice: Price = (meter, call, self, args) => {
+  const result = quick(meter, call, self, args);
+  meter.pass(result);
+  return result;
+};
+/** The engine hashes all but strings without a secret, so numbers can be chosen that all collide. */
+const keyed: Price = (meter, call, self, [key]) => {
+  if (typeof meter.seen(key) !== "string") meter.spend(lengthOf(self) * 2 * PLAIN_CHAR);
+  return call();
+};
+const assign: Price = (meter, _, __, [target, ...sources]) => {
+  for (const source of sources) {
+    meter.spend(lengthOf(source) * ITEM);
+    for (const [key, value] of Object.entries(source ?? {})) meter.set(target as Record<string, unknown>, key, value);
+  }
+  return target;
+};
+
 const join: Price = (meter, call, self, [separator]) => {
   meter.passDeep(self);
-  meter.spend(lengthOf(self) * lengthOf(separator) * CHAR);
+  meter.spend(lengthOf(self) * String(separator).length * CHAR);
   return meter.made(call());
 };
 
 const parse: Price = (meter, call, _, [text, reviver]) => {
-  if (reviver !== undefined) meter.stop("JSON.parse takes no reviver here");
+  if (typeof reviver === "function") meter.stop("JSON.parse takes no reviver here");
   meter.pass(text);
   const result = call();
   meter.passDeep(result);
@@ -53,7 +83,7 @@ const parse: Price = (meter, call, _, [text, reviver]) => {
 };
 
 const stringify: Price = (meter, call, _, [value, replacer]) => {
-  if (replacer !== undefined && replacer !== null) meter.stop("JSON.stringify takes no replacer here");
+  if (typeof replacer === "function" || Array.isArray(replacer)) meter.stop("JSON.stringify takes no replacer here");
   meter.passDeep(value);
   return meter.made(call());
 };
@@ -86,13 +116,13 @@ const priced = (price: Price | undefined, names: string): Record<string, Price |
 const free = (names: string) => priced(undefined, names);
 const COLLECTION = {
   ...free("clear size"),
-  ...priced(quick, "has delete"),
+  ...priced(keyed, "has delete"),
   ...priced(linear, "keys values entries forEach"),
 };
 
 /** By the expression that gives an object: the properties that it keeps. Those without a price take constant time. */
 export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price | undefined>>>> = {
-  Object: { ...priced(quick, "hasOwn is"), ...priced(listing, "keys values entries fromEntries assign freeze") },
+  Object: { ...priced(quick, "hasOwn is"), ...priced(listing, "keys values entries fromEntries freeze"), assign },
   "Object.prototype": free("toString valueOf"),
   "Function.prototype": {},
   Array: {
@@ -106,7 +136,8 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
     at: quick,
     ...priced(lookUp, "includes indexOf lastIndexOf"),
     ...priced(linear, "concat every fill filter find findIndex findLast findLastIndex forEach keys values entries"),
-    ...priced(linear, "map reduce reduceRight reverse shift slice some splice unshift"),
+    ...priced(linear, "map reduce reduceRight reverse shift some splice unshift"),
+    slice,
     join,
     sort,
   },
@@ -115,7 +146,8 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
     ...free("toString valueOf"),
     ...priced(quick, "at charAt charCodeAt codePointAt slice substring"),
     ...priced(linear, "endsWith startsWith trim trimEnd trimStart"),
-    ...priced(search, "includes indexOf lastIndexOf split"),
+    ...priced(search, "includes lastIndexOf split"),
+    indexOf,
     ...priced(
       sized((_, length) => Number(length) * CHAR),
       "padStart padEnd",
@@ -131,9 +163,9 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
   Math: priced(quick, "abs ceil clz32 floor fround imul max min round sign trunc"),
   JSON: { parse, stringify },
   Map: {},
-  "Map.prototype": { ...COLLECTION, ...priced(quick, "get set") },
+  "Map.prototype": { ...COLLECTION, ...priced(keyed, "get set") },
   Set: {},
-  "Set.prototype": { ...COLLECTION, add: quick },
+  "Set.prototype": { ...COLLECTION, add: keyed },
   // Without `stackTraceLimit` an error has no stack. A frozen `message` could not be set on an error of one's own.
   Error: {},
   "Error.prototype": { toString: linear, ...free("name") },
@@ -145,6 +177,6 @@ export const CONSTRUCTORS: Readonly<Record<string, Price>> = {
   Array: sized((_, length) => (typeof length === "number" ? length * ITEM : 0)),
   Map: linear,
   Set: listing,
-  Number: linear,
+  Number: quick,
   BigInt: sized((_, digits) => String(digits).length),
 };

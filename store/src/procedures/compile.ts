@@ -37,7 +37,7 @@ const OF_NUMBER = new Set(["parseInt", "parseFloat", "isNaN", "isFinite"]);
 /** Methods that people try, and that would fail at run time without a name. */
 const ABSENT_METHODS = new Set(
   `replace replaceAll match matchAll toUpperCase toLowerCase localeCompare normalize substr toLocaleString flat flatMap toSorted toReversed
-  toSpliced hasOwnProperty toPrecision`.split(/\s+/),
+  toSpliced hasOwnProperty toPrecision call apply bind`.split(/\s+/),
 );
 /** Operators that do not go through a string; for `+`, its result is paid for. */
 const UNSEEING = new Set(["+", "+=", "=", "&&=", "||=", "??=", "instanceof", "typeof", "void", "delete", "!"]);

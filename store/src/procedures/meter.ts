@@ -11,8 +11,16 @@ const BIGINT_BOUND = 1n << BIGINT_BITS;
 /** Steps for one character, and for one item, that a built-in function goes through. */
 export const CHAR = 1 / 64;
 export const ITEM = 1 / 4;
-/** For a character that the processor only copies or compares. Joining strings copies nothing, but their next use may. */
+/** For a character that the processor only compares. */
 export const PLAIN_CHAR = 1 / 1_024;
+/** Joining strings copies nothing, but their next use may. */
+const JOINED_CHAR = 1 / 4_096;
+/** An object may take room for a thousand items when it gets a number as a new key. */
+const NUMBER_KEY_STEPS = 16;
+/** Reading such a string as a BigInt takes more than linear time. */
+const LONG_NUMBER = /^\s*[-+]?\d{400}/;
+/** Every object inherits these, frozen, which would make an assignment fail. */
+const INHERITED = ["toString", "valueOf"];
 
 const STOP = new Error("the procedure went over a limit");
 
@@ -81,7 +89,7 @@ export class Meter {
 
   /** Pays for a string that is compared, hashed or read as a number. */
   seen<T>(value: T): T {
-    if (typeof value === "string") this.spend(value.length * CHAR);
+    if (typeof value === "string") this.spend(value.length * (LONG_NUMBER.test(value) ? 1 : CHAR));
     return value;
   }
 
@@ -94,20 +102,24 @@ export class Meter {
 
   /** Sets a property. Invariant: each place of an array has been paid for, so that a walk over one is never longer than a call may be. */
   set(target: Record<string, unknown>, key: string, value: unknown): void {
-    if (!Array.isArray(target)) target[key] = value;
-    else {
+    if (Array.isArray(target)) {
       const given = key === "length" ? Number(value) : value;
       const length = key === "length" ? Number(given) : Number(key) + 1;
       this.spend((length - target.length) * ITEM);
       target[key] = given;
+      return;
     }
+    const isNew = !Object.hasOwn(target, key);
+    if (isNew && Number.isInteger(Number(key))) this.spend(NUMBER_KEY_STEPS);
+    if (!isNew || !INHERITED.includes(key)) target[key] = value;
+    else Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
   }
 
   /** Looks at the result of an operator, which can double a size in one step. */
   made<T>(value: T): T {
     if (typeof value === "string") {
       if (value.length > MAX_CHARS) this.stop(`a string has more than ${MAX_CHARS} characters`);
-      this.spend(value.length * PLAIN_CHAR);
+      this.spend(value.length * JOINED_CHAR);
     } else if (typeof value === "bigint" && (value >= BIGINT_BOUND || value <= -BIGINT_BOUND))
       this.stop(`a BigInt has more than ${BIGINT_BITS} bits`);
     return value;

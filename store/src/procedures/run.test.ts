@@ -39,6 +39,9 @@ describe("a procedure", () => {
     "const f = (x, { y = x + 1 } = {}, ...z) => ({ x, y, z }); return [f(1), f(1, { y: 5 }, 2)]",
     "const l = [1], o = {}; l[l.length] = 2; l[0]++; (l[1]) += 3; [l[3], { k: o['x'] = 7 }] = [4, {}]; l[5] ??= o[0, 'x']; for (l[6] of [8]); for (const k in 0, o) l.length -= 0; return [l, l[0] < l[1], 'x'in o]",
     "let n = 5, s = '7'; n -= s; n <<= 2; const o = { a: [1] }; delete o['b']; return [n, -s, +s, ~n, typeof s, !s, n % 3, (n, 2) * 3, o?.['a']?.[0], o['a']['at'](0), String(1n << 3n)]",
+    "const l = new Array(2000).fill('1'); return [l.map(Number), l.map(JSON.parse).map(JSON.stringify), l.map((_, i) => l.slice(i, i + 1))]",
+    "let s = '', n = 0; for (let i = 0; i < 5000; i++) s += 'some line\\n'; for (let p = 0; (p = s.indexOf('\\n', p) + 1); ) n++; return n",
+    "const o = {}; o['valueOf'] = 1; return [o, Object.assign({ a: 1 }, null, { toString: 2 }, 'x'), Object.assign([1], [2, 3])]",
     "try { throw new RangeError('r') } catch (e) { return [e.name, String(e), `${new Error('e')}`] }",
     "switch (1 + 1) { case 1: return 'no'; case 1 + 1: default: return g() } function g() { return typeof'a'+1 }",
     "class E extends Error { #n = 1; static k = 2; constructor(m) { super(m); this.name = 'E' } get n() { return this.#n } }" +
@@ -141,6 +144,11 @@ describe("a procedure", () => {
     ["const [x, y] = [args + 'a', args + 'b']; for (let i = 0; i < 9000; i++) x < y", "a".repeat(60_000), /steps/],
     ["for (let i = 0; i < 999; i++) args - i", "9".repeat(60_000), /steps/],
     ["for (let i = 0; i < 999; i++) Math.max(i, args)", "9".repeat(60_000), /steps/],
+    ["new Array(9000).fill(0).join(JSON.parse(args))", `["${"a".repeat(60_000)}"]`, /steps/],
+    ["new Set(Array.from({ length: 20000 }).keys())", "", /steps/],
+    ["for (let i = 0n; i < 3n; i++) i < args", "9".repeat(60_000), /steps/],
+    ["Object.assign([1.5], JSON.parse(args))", '{"length":33000000}', /steps/],
+    ["for (let i = 0; i < 9000; i++) ({})[args] = 1", "1023", /steps/],
     ["1n << BigInt(args)", "1000000000", /shifted by more than/],
     ["for (let s = 'x'; ; ) s += s", "", /a string has more than/],
     ["for (let s = ['x']; ; ) s = [...s, ...s]", "", /steps/],
@@ -167,7 +175,7 @@ describe("a procedure", () => {
   it("takes the steps that it always has", () => {
     const code =
       'return (k, s) => { $r.enter(); $r.step(1); k[0].put($r.made(k[0].get() + s)); const x = JSON.parse(s); return [...$r.spread(x)].sort().map(String).join("-").repeat(64); };';
-    assert.equal(runProcedure(code, ROWS, Buffer.from("[3,1,2]")).steps, 37.0126953125);
+    assert.equal(runProcedure(code, ROWS, Buffer.from("[3,1,2]")).steps, 36.768798828125);
   });
 });
 

@@ -50,11 +50,11 @@ describe("range deletions", () => {
       const { env, kv, region, internal } = subject;
       for (const key of ["a", "b1", "b2", "b3", "c"]) await put(subject, key, "v".repeat(valueBytes));
       kv.hold();
-      let isAnswered = false;
+      const answers: unknown[] = [];
       const deletion = { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("b"), endKey: bytes("c") };
-      void region.execute(deletion).then(() => (isAnswered = true));
+      void region.execute(deletion).then((answer) => answers.push(answer));
       await env.time.settle();
-      outcomes.push(isAnswered && [internal.load.approximateKeys, internal.load.approximateSize]);
+      outcomes.push(answers.length > 0 && [internal.load.approximateKeys, internal.load.approximateSize]);
       kv.release();
       await env.time.settle();
       const left = await region.scanLocal(bytes(""), bytes(""), 10);

@@ -42,9 +42,9 @@ export const PROCEDURE_LIMITS = {
   argumentBytes: 64 << 10,
   resultBytes: 64 << 10,
   /** The values of its keys together: before the call, and those that it writes. */
-  valueBytes: 1 << 20,
-  /** A step is a statement, or about as much work of a built-in function. */
-  steps: 100_000,
+  valueBytes: 256 << 10,
+  /** A step is a statement, or about as much work of a built-in function. Few, as they also bound what a price that is too low can cost. */
+  steps: 25_000,
   /** Of calls within calls, and of arrays and objects within each other. */
   depth: 64,
 } as const;

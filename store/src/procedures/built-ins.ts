@@ -5,7 +5,7 @@
 import { CHAR, ITEM, PLAIN_CHAR, isObject, lengthOf, type Meter } from "./meter.js";
 
 /** Calls a built-in function, and pays for it: before, where that could take long. */
-export type Price = (meter: Meter, call: () => unknown, self: unknown, args: readonly unknown[]) => unknown;
+export type Price = (meter: Meter, call: () => unknown, self: unknown, args: unknown[]) => unknown;
 
 const SHORT_TEXT = 16;
 
@@ -60,7 +60,18 @@ const keyed: Price = (meter, call, self, [key]) => {
   if (typeof meter.seen(key) !== "string") meter.spend(lengthOf(self) * 2 * PLAIN_CHAR);
   return call();
 };
+const fromEntries: Price = (meter, call, _, args) => {
+  // The engine only makes the empty object.
+  const [entries] = args.splice(0, args.length, []);
+  const made = call() as Record<string, unknown>;
+  for (const [key, value] of entries as Iterable<unknown[]>) {
+    meter.spend(ITEM);
+    meter.set(made, meter.seen(String(key)), value);
+  }
+  return made;
+};
 const assign: Price = (meter, _, __, [target, ...sources]) => {
+  if (!isObject(target)) meter.stop("Object.assign needs an object to assign to");
   for (const source of sources) {
     meter.spend(lengthOf(source) * ITEM);
     for (const [key, value] of Object.entries(source ?? {})) meter.set(target as Record<string, unknown>, key, value);
@@ -71,7 +82,7 @@ const assign: Price = (meter, _, __, [target, ...sources]) => {
 const join: Price = (meter, call, self, [separator]) => {
   meter.passDeep(self);
   meter.spend(lengthOf(self) * String(separator).length * CHAR);
-  return meter.made(call());
+  return meter.seen(meter.made(call()));
 };
 
 const parse: Price = (meter, call, _, [text, reviver]) => {
@@ -97,7 +108,7 @@ const sort: Price = (meter, _, self, [given]) => {
     const [left, right] = [sorted(items.slice(0, items.length >> 1)), sorted(items.slice(items.length >> 1))];
     let [l, r] = [0, 0];
     const isLeftNext = () =>
-      r === right.length || (l < left.length && !(Number(compare(meter.seen(left[l]), right[r])) > 0));
+      r === right.length || (l < left.length && !(Number(compare(meter.seen(right[r]), left[l])) < 0));
     return items.map(() => (isLeftNext() ? left[l++] : right[r++]));
   };
   meter.pass(self);
@@ -108,7 +119,7 @@ const sort: Price = (meter, _, self, [given]) => {
 };
 
 function byText(a: unknown, b: unknown): number {
-  return Number(String(a) > String(b));
+  return -Number(String(a) < String(b));
 }
 
 const priced = (price: Price | undefined, names: string): Record<string, Price | undefined> =>
@@ -122,7 +133,7 @@ const COLLECTION = {
 
 /** By the expression that gives an object: the properties that it keeps. Those without a price take constant time. */
 export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price | undefined>>>> = {
-  Object: { ...priced(quick, "hasOwn is"), ...priced(listing, "keys values entries fromEntries freeze"), assign },
+  Object: { ...priced(quick, "hasOwn is"), ...priced(listing, "keys values entries freeze"), assign, fromEntries },
   "Object.prototype": free("toString valueOf"),
   "Function.prototype": {},
   Array: {
@@ -144,8 +155,8 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
   String: priced(quick, "fromCharCode fromCodePoint"),
   "String.prototype": {
     ...free("toString valueOf"),
-    ...priced(quick, "at charAt charCodeAt codePointAt slice substring"),
-    ...priced(linear, "endsWith startsWith trim trimEnd trimStart"),
+    ...priced(quick, "at charAt charCodeAt codePointAt slice substring startsWith endsWith"),
+    ...priced(linear, "concat trim trimEnd trimStart"),
     ...priced(search, "includes lastIndexOf split"),
     indexOf,
     ...priced(
@@ -154,7 +165,7 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
     ),
     repeat: sized((self, count) => lengthOf(self) * Number(count) * CHAR),
   },
-  Number: { ...free("isFinite isInteger isNaN isSafeInteger"), ...priced(linear, "parseFloat parseInt") },
+  Number: { ...free("isFinite isInteger isNaN isSafeInteger"), ...priced(quick, "parseFloat parseInt") },
   "Number.prototype": priced(quick, "toFixed toString valueOf"),
   Boolean: {},
   "Boolean.prototype": free("toString valueOf"),

@@ -257,6 +257,8 @@ function inPlace(parent: Node, child: Node, code: string): string {
     case "AssignmentExpression":
     case "UnaryExpression":
       return asOperand(parent, child, code);
+    case "Property":
+      return parent.computed && child === parent.key ? asSeen(child, code) : code;
     case "MemberExpression":
       return parent.computed && child === parent.property ? asSeen(child, code) : code;
     case "ForInStatement":

@@ -14,7 +14,7 @@ export const ITEM = 1 / 4;
 /** For a character that the processor only compares. */
 export const PLAIN_CHAR = 1 / 1_024;
 /** Joining strings copies nothing, but their next use may. */
-const JOINED_CHAR = 1 / 4_096;
+const JOINED_CHAR = 1 / 2_048;
 /** An object may take room for a thousand items when it gets a number as a new key. */
 const NUMBER_KEY_STEPS = 16;
 /** Reading such a string as a BigInt takes more than linear time. */

@@ -39,9 +39,10 @@ describe("a procedure", () => {
     "const f = (x, { y = x + 1 } = {}, ...z) => ({ x, y, z }); return [f(1), f(1, { y: 5 }, 2)]",
     "const l = [1], o = {}; l[l.length] = 2; l[0]++; (l[1]) += 3; [l[3], { k: o['x'] = 7 }] = [4, {}]; l[5] ??= o[0, 'x']; for (l[6] of [8]); for (const k in 0, o) l.length -= 0; return [l, l[0] < l[1], 'x'in o]",
     "let n = 5, s = '7'; n -= s; n <<= 2; const o = { a: [1] }; delete o['b']; return [n, -s, +s, ~n, typeof s, !s, n % 3, (n, 2) * 3, o?.['a']?.[0], o['a']['at'](0), String(1n << 3n)]",
-    "const l = new Array(2000).fill('1'); return [l.map(Number), l.map(JSON.parse).map(JSON.stringify), l.map((_, i) => l.slice(i, i + 1))]",
-    "let s = '', n = 0; for (let i = 0; i < 5000; i++) s += 'some line\\n'; for (let p = 0; (p = s.indexOf('\\n', p) + 1); ) n++; return n",
+    "const l = new Array(1000).fill('1'); return [l.map(Number), l.map(JSON.parse).map(JSON.stringify), l.map((_, i) => l.slice(i, i + 1))]",
+    "let s = '', n = 0; for (let i = 0; i < 2000; i++) s += 'some line\\n'; for (let p = 0; (p = s.indexOf('\\n', p) + 1); ) n++; return n",
     "const o = {}; o['valueOf'] = 1; return [o, Object.assign({ a: 1 }, null, { toString: 2 }, 'x'), Object.assign([1], [2, 3])]",
+    "return [[1, 3, 2].sort((x, y) => (x < y ? -1 : 0)), Object.fromEntries(new Map([[1, 2]])), Object.fromEntries([]) instanceof Object, 'a'.concat(1)]",
     "try { throw new RangeError('r') } catch (e) { return [e.name, String(e), `${new Error('e')}`] }",
     "switch (1 + 1) { case 1: return 'no'; case 1 + 1: default: return g() } function g() { return typeof'a'+1 }",
     "class E extends Error { #n = 1; static k = 2; constructor(m) { super(m); this.name = 'E' } get n() { return this.#n } }" +
@@ -116,14 +117,14 @@ describe("a procedure", () => {
     ["a.put.x; ({ ...a, put: a.put }).put('')", /a key of the call/],
     ["return 5", /returned number/],
     ["return 'é'.repeat(40000)", /result has 80000 bytes/],
-    ["a.put('x'.repeat(600000)); b.put('x'.repeat(600000))", /writes 1200000 bytes/],
+    ["a.put('x'.repeat(150000)); b.put('x'.repeat(150000))", /writes 300000 bytes/],
   ] as const) {
     it(`is refused ${body}`, () => assert.match(run(body), why));
   }
 
   const deep = "[".repeat(20_000) + "]".repeat(20_000);
   for (const [body, args, why] of [
-    ["for (;;);", "", /more than 100000 steps, near line 2/],
+    ["for (;;);", "", /more than 25000 steps, near line 2/],
     ["for (;;) try { while (true); } catch {} finally { continue }", "", /steps/],
     ["try { do {} while (true) } catch {}", "", /steps/],
     ["const f = () => f(); try { f() } catch {} return 'went on'", "", /more than 64 deep/],
@@ -137,26 +138,28 @@ describe("a procedure", () => {
     ["const l = []; l[args] = 4e9", "length", /steps/],
     ["const l = []; [l[JSON.parse(args)]] = [1]", "[4000000000]", /steps/],
     ["const l = []; l.length = args", "30000000", /steps/],
-    ["const l = new Array(100000); for (let i = 0; i < 9; i++) [...l.values()]", "", /steps/],
+    ["const l = new Array(20000); for (let i = 0; i < 9; i++) [...l.values()]", "", /steps/],
     ["const l = new Array(1000).fill(0); for (let i = 0; i < 999; i++) for (const k in l) break", "", /steps/],
-    ["'a'.repeat(1000000).includes(args)", `${"a".repeat(3_000)}b${"a".repeat(3_000)}`, /steps/],
+    ["'a'.repeat(200000).includes(args)", `${"a".repeat(3_000)}b${"a".repeat(3_000)}`, /steps/],
     ["new Array(9000).fill(args + 'a').indexOf(args + 'b')", "a".repeat(60_000), /steps/],
     ["const [x, y] = [args + 'a', args + 'b']; for (let i = 0; i < 9000; i++) x < y", "a".repeat(60_000), /steps/],
     ["for (let i = 0; i < 999; i++) args - i", "9".repeat(60_000), /steps/],
     ["for (let i = 0; i < 999; i++) Math.max(i, args)", "9".repeat(60_000), /steps/],
-    ["new Array(9000).fill(0).join(JSON.parse(args))", `["${"a".repeat(60_000)}"]`, /steps/],
-    ["new Set(Array.from({ length: 20000 }).keys())", "", /steps/],
+    ["new Array(2000).fill(0).join(JSON.parse(args))", `["${"a".repeat(60_000)}"]`, /steps/],
+    ["new Set(Array.from({ length: 9000 }).keys())", "", /steps/],
     ["for (let i = 0n; i < 3n; i++) i < args", "9".repeat(60_000), /steps/],
     ["Object.assign([1.5], JSON.parse(args))", '{"length":33000000}', /steps/],
     ["for (let i = 0; i < 9000; i++) ({})[args] = 1", "1023", /steps/],
+    ["const p = 'x'.repeat(17000); Object.fromEntries(Array.from({ length: 200 }, (_, i) => [p + i, 1]))", "", /steps/],
+    ["const p = 'x'.repeat(17000); for (let i = 0; i < 200; i++) ({ [p + i]: 1 })", "", /steps/],
     ["1n << BigInt(args)", "1000000000", /shifted by more than/],
     ["for (let s = 'x'; ; ) s += s", "", /a string has more than/],
     ["for (let s = ['x']; ; ) s = [...s, ...s]", "", /steps/],
     ["for (let s = ['x']; ; ) s = s.concat(s)", "", /steps/],
     ["for (let n = 3n; ; ) n *= n", "", /BigInt has more than/],
-    ["BigInt(args)", "9".repeat(60_000), /BigInt has more than/],
+    ["BigInt(args)", "9".repeat(6_000), /BigInt has more than/],
     ["JSON.stringify(JSON.parse(args))", deep, /more than 64 levels/],
-    ["let o = []; for (let i = 0; i < 9000; i++) o = [o]; String(o)", "", /more than 64 levels/],
+    ["let o = []; for (let i = 0; i < 5000; i++) o = [o]; String(o)", "", /more than 64 levels/],
   ] as const) {
     it(`is stopped in ${body}, after the same steps each time`, () => {
       const outcome = outcomeOf(body, args);
@@ -167,15 +170,15 @@ describe("a procedure", () => {
 
   it("is stopped before a long string is made into a list", () => {
     const before = process.memoryUsage().heapUsed;
-    assert.match(run("Object.entries('x'.repeat(2000000))"), /steps/);
-    assert.ok(process.memoryUsage().heapUsed - before < 50 << 20);
+    assert.match(run("Object.entries('x'.repeat(500000))"), /steps/);
+    assert.ok(process.memoryUsage().heapUsed - before < 20 << 20);
   });
 
   // If this fails, replicas of different builds would disagree on which calls fail: the change takes a feature level.
   it("takes the steps that it always has", () => {
     const code =
       'return (k, s) => { $r.enter(); $r.step(1); k[0].put($r.made(k[0].get() + s)); const x = JSON.parse(s); return [...$r.spread(x)].sort().map(String).join("-").repeat(64); };';
-    assert.equal(runProcedure(code, ROWS, Buffer.from("[3,1,2]")).steps, 36.768798828125);
+    assert.equal(runProcedure(code, ROWS, Buffer.from("[3,1,2]")).steps, 36.92822265625);
   });
 });
 

@@ -56,8 +56,8 @@ describe("execute", () => {
 
   it("fails on keys whose values are too large together", async () => {
     const subject = await open();
-    for (const key of "ab") await put(subject, key, "x".repeat(600_000));
-    assert.match((await refused(execute(subject, fill(["a", "b"], "")), "PROCEDURE_FAILED")).message, /1048576 bytes/);
+    for (const key of "ab") await put(subject, key, "x".repeat(150_000));
+    assert.match((await refused(execute(subject, fill(["a", "b"], "")), "PROCEDURE_FAILED")).message, /262144 bytes/);
     await execute(subject, fill(["a", "a"], ""));
   });
 
@@ -75,6 +75,6 @@ describe("execute", () => {
     const calls = Array.from({ length: 10 }, () => region.execute(fill(["a"], "loop")));
     const outcomes = await settled(env, Promise.allSettled(calls));
     const codes = outcomes.map((one) => one.status === "rejected" && (one.reason as { code: string }).code);
-    assert.deepEqual(codes.slice(1, 3), ["PROCEDURE_FAILED", "PROPOSAL_DROPPED"]);
+    assert.deepEqual(codes.slice(5, 7), ["PROCEDURE_FAILED", "PROPOSAL_DROPPED"]);
   });
 });

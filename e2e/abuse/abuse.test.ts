@@ -91,9 +91,12 @@ describe("a cluster that is abused", function () {
       [await callerAs("", "old"), []],
     ] as const) {
       const passed: string[] = [];
-      for (const method of METHODS)
-        if ((await send(caller, method, validRequest)) !== "PERMISSION_DENIED")
-          passed.push(method.path.slice("/rhea.".length));
+      for (const method of METHODS) {
+        let code = await send(caller, method, validRequest);
+        // On Node 24 a refusal now and then takes its connection with it. That is no answer either way.
+        for (let left = 3; code === "UNAVAILABLE" && left > 0; left--) code = await send(caller, method, validRequest);
+        if (code !== "PERMISSION_DENIED") passed.push(method.path.slice("/rhea.".length));
+      }
       assert.deepEqual(passed, allowed);
     }
     assert.match(await page(PD, "/metrics"), /^rhea_pd_refused_calls_total\{method="\/rhea.Pd\/RemoveStore"\} [1-9]/m);

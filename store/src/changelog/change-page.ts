@@ -72,10 +72,10 @@ export class ChangePage {
 
   #take(change: KeyChange): void {
     const { step, kind, key, value } = change;
-    const previous = this.#query.withPrevious ? change.previous : undefined;
-    this.#bytes += sizeOf({ ...change, previous });
-    const known = previous === "omitted" ? { previousOmitted: true } : { previous };
-    this.#changes.push({ step, kind, key: fromLatin1(key), value, ...known });
+    const wanted = this.#query.withPrevious ? change.previous : undefined;
+    const [previous, previousOmitted] = wanted === "omitted" ? [undefined, true] : [wanted, false];
+    this.#bytes += sizeOf({ step, kind, key, value, previous });
+    this.#changes.push({ step, kind, key: fromLatin1(key), value, previous, previousOmitted });
   }
 
   get isEmpty(): boolean {

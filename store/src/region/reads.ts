@@ -136,7 +136,8 @@ function withNews(region: RegionView, { read, epoch }: PendingRead, result: Read
   // A replica that has not asked its leader may name one that is long gone.
   const hasAsked = !region.isLeader && !read.stale && read.maxStalenessMs === 0;
   if (!hasAsked && !membersChanged) return result;
-  return { ...result, membersChanged, leaderStoreId: hasAsked ? (region.leader?.storeId ?? 0) : 0 };
+  // In place: a spread copy, and encoding one, would cost as much as all the rest of a get.
+  return Object.assign(result, { membersChanged, leaderStoreId: hasAsked ? (region.leader?.storeId ?? 0) : 0 });
 }
 
 function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {

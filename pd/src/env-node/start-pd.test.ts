@@ -145,7 +145,8 @@ describe("startPd", () => {
 
   it("leaves the identity of a member that runs alone when it is started a second time", async () => {
     await start();
-    const identity = () => readFileSync(at("pd", "identity.json"), "utf8");
+    // The member that runs notes by itself that it is ready, sooner or later.
+    const identity = () => readFileSync(at("pd", "identity.json"), "utf8").replace(/"isReady":\w+/, "");
     const before = identity();
     await assert.rejects(
       startPd(configOf([]), silentLogger, (error) => assert.fail(error)),

@@ -42,7 +42,10 @@ describe("examples/python (skipped without python3, or if pip cannot fetch gRPC)
 
   before(async function () {
     const missing = install();
-    if (missing !== undefined && !process.env["CI"]) this.skip();
+    if (missing !== undefined && !process.env["CI"]) {
+      console.log(`      skipped: ${missing}`);
+      this.skip();
+    }
     assert.equal(missing, undefined, missing);
 
     const open = (closers = await withClosers(async (made) => made));

@@ -210,17 +210,6 @@ describe("a watch", () => {
     await watch({ from: waiting.position });
   });
 
-  it("keeps previous values for as long as promised, though a plain watch renews the lease at the same time", async () => {
-    const { client, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 600_000 } });
-    (await watch({ key: "a", previous: true })).close();
-    await time.advance(700_000);
-    const both = await run(Promise.all([client.watch({ key: "a" }), client.watch({ key: "a", previous: true })]));
-    for (const one of both) one.close();
-    await time.advance(500_000);
-    await run(client.put("a", "1"));
-    assert.deepEqual(await take(await watch({ from: both[1].position, previous: true }), 1), ["put a=1"]);
-  });
-
   it("ends quietly if it is closed while it finds out what it has lost", async () => {
     const { client, stores, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 1_000 } });
     const slow = await watch({ key: "a" });

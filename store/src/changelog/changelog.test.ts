@@ -97,6 +97,17 @@ describe("a changelog", () => {
     assert.equal((await page(subject, next)).oldest, null);
   });
 
+  it("renews the lease of previous values also while a plain renewal is under way", async () => {
+    const { subject } = await watched();
+    const { env, region, internal } = subject;
+    await env.time.advance(3_600_000);
+    const reads = [false, true].map((withPrevious) =>
+      region.read({ kind: ReadKind.READ_CHANGES, changes: { withPrevious } }),
+    );
+    await settled(env, Promise.all(reads));
+    assert.ok((internal.changes.lease?.previous?.until ?? 0) - internal.time.now() >= 3_600_000);
+  });
+
   it("does not begin before all stores know it", async () => {
     await refused(page(await openAtLevel(4)), "VERSION_UNSUPPORTED");
   });

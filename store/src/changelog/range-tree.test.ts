@@ -35,4 +35,11 @@ describe("a tree of ranges", () => {
       assert.equal(tree.holding("9").length, starts.length);
     }
   });
+
+  it("draws each priority anew, so that no caller can foresee it", () => {
+    let drawn = 0;
+    const tree = new RangeTree({ int: () => drawn++, bytes: () => assert.fail() });
+    for (const start of ["a", "b", "c"]) tree.add({ start, end: "" });
+    assert.equal(drawn, 3);
+  });
 });

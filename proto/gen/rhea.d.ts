@@ -1134,6 +1134,7 @@ export interface RegionStats {
   intervalStart: number;
   intervalEnd: number;
   progress: PeerProgress[];
+  mergingWith: number;
 }
 export interface RegionStatsInit {
   readonly region?: RegionInit | null | undefined;
@@ -1150,6 +1151,7 @@ export interface RegionStatsInit {
   readonly intervalStart?: number | undefined;
   readonly intervalEnd?: number | undefined;
   readonly progress?: readonly PeerProgressInit[] | undefined;
+  readonly mergingWith?: number | undefined;
 }
 export declare const RegionStats: MessageCodec<RegionStats, RegionStatsInit>;
 export interface PeerDown {
@@ -1281,8 +1283,7 @@ export declare const StepKind: {
   readonly TRANSFER_LEADER: 4;
   readonly REMOVE_PEER: 5;
   readonly SPLIT: 6;
-  readonly MERGE_SOURCE: 7;
-  readonly MERGE_TARGET: 8;
+  readonly MERGE: 7;
   readonly ENTER_JOINT: 9;
   readonly LEAVE_JOINT: 10;
 };
@@ -1297,6 +1298,7 @@ export interface OperationStep {
   splitKey: Uint8Array;
   childRegionId: number;
   childPeerIds: number[];
+  source: Region | null;
 }
 export interface OperationStepInit {
   readonly operationId?: number | undefined;
@@ -1308,6 +1310,7 @@ export interface OperationStepInit {
   readonly splitKey?: Uint8Array | undefined;
   readonly childRegionId?: number | undefined;
   readonly childPeerIds?: readonly number[] | undefined;
+  readonly source?: RegionInit | null | undefined;
 }
 export declare const OperationStep: MessageCodec<OperationStep, OperationStepInit>;
 export interface GetRegionRequest {

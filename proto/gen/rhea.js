@@ -2109,6 +2109,7 @@ function readRegionStats(r) {
   let $intervalStart = 0;
   let $intervalEnd = 0;
   let $progress = [];
+  let $mergingWith = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2126,12 +2127,13 @@ function readRegionStats(r) {
       case 96: $intervalStart = r.uint64(); break;
       case 104: $intervalEnd = r.uint64(); break;
       case 114: { const end = r.enter(); $progress.push(readPeerProgress(r)); r.leave(end); break; }
+      case 120: $mergingWith = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { region: $region, leader: $leader, term: $term, downPeers: $downPeers, pendingPeers: $pendingPeers, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, approximateSize: $approximateSize, approximateKeys: $approximateKeys, intervalStart: $intervalStart, intervalEnd: $intervalEnd, progress: $progress };
+  return { region: $region, leader: $leader, term: $term, downPeers: $downPeers, pendingPeers: $pendingPeers, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, approximateSize: $approximateSize, approximateKeys: $approximateKeys, intervalStart: $intervalStart, intervalEnd: $intervalEnd, progress: $progress, mergingWith: $mergingWith };
 }
-function writeRegionStats({ region: $region, leader: $leader, term: $term, downPeers: $downPeers, pendingPeers: $pendingPeers, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, approximateSize: $approximateSize, approximateKeys: $approximateKeys, intervalStart: $intervalStart, intervalEnd: $intervalEnd, progress: $progress }, w = new Writer()) {
+function writeRegionStats({ region: $region, leader: $leader, term: $term, downPeers: $downPeers, pendingPeers: $pendingPeers, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, approximateSize: $approximateSize, approximateKeys: $approximateKeys, intervalStart: $intervalStart, intervalEnd: $intervalEnd, progress: $progress, mergingWith: $mergingWith }, w = new Writer()) {
   if ($region != null) writeRegion($region, w.uint32(10).fork()).ldelim();
   if ($leader != null) writePeer($leader, w.uint32(18).fork()).ldelim();
   if ($term != null && $term !== 0) w.uint32(24).uint64($term);
@@ -2146,6 +2148,7 @@ function writeRegionStats({ region: $region, leader: $leader, term: $term, downP
   if ($intervalStart != null && $intervalStart !== 0) w.uint32(96).uint64($intervalStart);
   if ($intervalEnd != null && $intervalEnd !== 0) w.uint32(104).uint64($intervalEnd);
   if ($progress != null) for (let i = 0; i < $progress.length; i++) writePeerProgress($progress[i], w.uint32(114).fork()).ldelim();
+  if ($mergingWith != null && $mergingWith !== 0) w.uint32(120).uint64($mergingWith);
   return w;
 }
 export const RegionStats = { encode: writeRegionStats, decode: (bytes) => readRegionStats(readerOf(bytes)) };
@@ -2390,7 +2393,7 @@ function writeDestroyPeer({ region: $region, peerId: $peerId }, w = new Writer()
 }
 export const DestroyPeer = { encode: writeDestroyPeer, decode: (bytes) => readDestroyPeer(readerOf(bytes)) };
 
-export const StepKind = {"STEP_NONE":0,"ADD_LEARNER":1,"PROMOTE":2,"DEMOTE":3,"TRANSFER_LEADER":4,"REMOVE_PEER":5,"SPLIT":6,"MERGE_SOURCE":7,"MERGE_TARGET":8,"ENTER_JOINT":9,"LEAVE_JOINT":10};
+export const StepKind = {"STEP_NONE":0,"ADD_LEARNER":1,"PROMOTE":2,"DEMOTE":3,"TRANSFER_LEADER":4,"REMOVE_PEER":5,"SPLIT":6,"MERGE":7,"ENTER_JOINT":9,"LEAVE_JOINT":10};
 
 function readOperationStep(r) {
   let $operationId = 0;
@@ -2402,6 +2405,7 @@ function readOperationStep(r) {
   let $splitKey = NO_BYTES;
   let $childRegionId = 0;
   let $childPeerIds = [];
+  let $source = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2415,12 +2419,13 @@ function readOperationStep(r) {
       case 64: $childRegionId = r.uint64(); break;
       case 72: $childPeerIds.push(r.uint64()); break;
       case 74: { const end = r.enter(); while (r.pos < r.len) $childPeerIds.push(r.uint64()); r.leave(end); break; }
+      case 82: { const end = r.enter(); $source = readRegion(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds };
+  return { operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, source: $source };
 }
-function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds }, w = new Writer()) {
+function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, source: $source }, w = new Writer()) {
   if ($operationId != null && $operationId !== 0) w.uint32(8).uint64($operationId);
   if ($stepIndex != null && $stepIndex !== 0) w.uint32(16).uint32($stepIndex);
   if ($regionId != null && $regionId !== 0) w.uint32(24).uint64($regionId);
@@ -2430,6 +2435,7 @@ function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, 
   if ($splitKey != null && $splitKey.length > 0) w.uint32(58).bytes($splitKey);
   if ($childRegionId != null && $childRegionId !== 0) w.uint32(64).uint64($childRegionId);
   if ($childPeerIds != null && $childPeerIds.length > 0) { w.uint32(74).fork(); for (const v of $childPeerIds) w.uint64(v); w.ldelim(); }
+  if ($source != null) writeRegion($source, w.uint32(82).fork()).ldelim();
   return w;
 }
 export const OperationStep = { encode: writeOperationStep, decode: (bytes) => readOperationStep(readerOf(bytes)) };

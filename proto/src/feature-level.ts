@@ -6,6 +6,6 @@
  *
  * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
- * changelog that watches read, procedures, and learners that stay.
+ * changelog that watches read, procedures, and learners that stay. 6: regions that merge.
  */
-export const FEATURE_LEVEL = 5;
+export const FEATURE_LEVEL = 6;

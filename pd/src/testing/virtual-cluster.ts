@@ -218,6 +218,7 @@ export class VirtualCluster {
         stepIndex: 0,
         regionId: last.regionId,
         peer: null,
+        source: null,
         childRegionId: ids,
         epoch: { confVer: last.confVer, version: last.version },
         splitKey: Buffer.from(`k${String(i).padStart(4, "0")}`),

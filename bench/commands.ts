@@ -1,7 +1,7 @@
 /** `npm run bench -- commands [--seconds N] [--keys N] [--only NAME,...]`: the CPU of every write command, relative to a put of the same bytes. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { writeCommands, type WriteCommand } from "./kv/commands.js";
+import { PROCEDURES, writeCommands, type WriteCommand } from "./kv/commands.js";
 import { median } from "./kv/results.js";
 import { withCluster, type Subject } from "./kv/subject.js";
 import { withCpu } from "./processes.js";
@@ -50,8 +50,7 @@ function chosen(commands: readonly WriteCommand[]): readonly WriteCommand[] {
   return commands.filter(({ name }) => only.includes(name));
 }
 
-sayMachine(`commands: one region, 3 stores on this machine, ${OUTSTANDING} calls at a time`);
-await withCluster(async (subject) => {
+async function compare(subject: Subject): Promise<void> {
   const { put, others } = writeCommands(subject.client, keys);
   const rows = chosen(others).map((command) => ({ command, pairs: [] as { put: Cost; own: Cost }[] }));
   const endMs = performance.now() + seconds * 1000;
@@ -76,4 +75,7 @@ await withCluster(async (subject) => {
     const spread = `${number(Math.min(...ratios))} to ${number(Math.max(...ratios))} in ${ratios.length} rounds`;
     say(`    ${describe(pairs.map(({ own }) => own))}; ${spread}`);
   }
-});
+}
+
+sayMachine(`commands: one region, 3 stores on this machine, ${OUTSTANDING} calls at a time`);
+await withCluster(compare, { procedures: PROCEDURES });

@@ -1,10 +1,14 @@
 /** Every write command, on one key of 16 bytes and with a value of 100 where it has one. A list has one entry, which is its worst case. */
 import { randomBytes } from "node:crypto";
+import { fileURLToPath } from "node:url";
 import type { Lock, RheaClient } from "@rhea/client";
 import { keyOf } from "./workload.js";
 
 const VALUE_BYTES = 100;
 const HOUR_MS = 3_600_000;
+
+/** What the stores must have loaded. */
+export const PROCEDURES = { paths: [fileURLToPath(new URL("put-procedure.mjs", import.meta.url))] };
 
 /** Gives false if it did not do what is to be measured. */
 type Call = (keyNumber: number) => Promise<unknown>;
@@ -27,6 +31,7 @@ export function writeCommands(kv: RheaClient, keys: number): { put: WriteCommand
   };
   const key = each(keyOf);
   const [old, value] = [each(() => randomBytes(VALUE_BYTES)), each(() => randomBytes(VALUE_BYTES))];
+  const text = each(() => randomBytes(VALUE_BYTES / 2).toString("hex"));
   const acquirer = each<Lock>((i) => kv.lock(key(i), { leaseMs: HOUR_MS }));
   const lock: Call = (i) => acquirer(i).tryLock();
   const unlock: Call = (i) => acquirer(i).unlock();
@@ -51,6 +56,7 @@ export function writeCommands(kv: RheaClient, keys: number): { put: WriteCommand
       },
       { name: "deleteAll", call: (i) => kv.deleteAll([key(i)]) },
       { name: "deleteRange", share: 1 / 32, call: (i) => kv.deleteRange(key(i), `${key(i)}\0`) },
+      { name: "execute", call: (i) => kv.execute({ name: "put", version: 1, keys: [key(i)], args: text(i) }) },
       { name: "getSequence", call: (i) => kv.getSequence(key(i)) },
       { name: "resetSequence", call: (i) => kv.resetSequence(key(i)) },
       { name: "lock", call: lock, after: unlock },

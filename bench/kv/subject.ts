@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { runLoad, type Load, type Operation } from "@rhea/cli/load";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import type { RheaClusterSpec } from "@rhea/operator";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
 import { residentBytes, withCpu } from "../processes.js";
@@ -38,10 +39,13 @@ async function runThenStop(run: () => Promise<void>, stop: () => Promise<void>):
 }
 
 /** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */
-export async function withCluster(use: (subject: LocalSubject) => Promise<void>): Promise<void> {
+export async function withCluster(
+  use: (subject: LocalSubject) => Promise<void>,
+  more: Partial<RheaClusterSpec> = {},
+): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const beginMs = performance.now();
-  const spec = { pd: { replicas: 1 }, stores: { replicas: STORES } } as const;
+  const spec = { pd: { replicas: 1 }, stores: { replicas: STORES }, ...more } as const;
   const cluster = await startLocalCluster({
     dataDir: join(folder, "data"),
     source: { cluster: { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec } },

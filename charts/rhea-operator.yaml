@@ -513,16 +513,24 @@ spec:
                     maximum: 7
                     minimum: 0
                     type: integer
+                  loadSplitKeysPerSecond:
+                    description: Keys read and written per second on one replica above
+                      which a region that stays so busy is split where its load halves.
+                      0 = never. Defaults to 10000.
+                    format: int32
+                    maximum: 1000000000
+                    minimum: 0
+                    type: integer
                   maxBytes:
-                    description: Size in bytes above which a region is split roughly
-                      in half. Defaults to 100663296 (96 MiB).
+                    description: Size in bytes above which a region is split into
+                      even parts. Defaults to 100663296 (96 MiB).
                     format: int64
                     maximum: 17179869184
                     minimum: 65536
                     type: integer
                   maxKeys:
-                    description: Number of keys above which a region is split roughly
-                      in half. Defaults to 960000.
+                    description: Number of keys above which a region is split into
+                      even parts. Defaults to 960000.
                     format: int64
                     maximum: 1000000000
                     minimum: 100
@@ -1779,4 +1787,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428
+# checksum: b307b3a4c74a4da4ebef732e3ae05da1c80c98a6511eb4ae92f870d6457e54c5

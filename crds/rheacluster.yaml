@@ -423,16 +423,22 @@ spec:
                       minimum: 0
                       maximum: 7
                     maxBytes:
-                      description: Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB).
+                      description: Size in bytes above which a region is split into even parts. Defaults to 100663296 (96 MiB).
                       type: integer
                       format: int64
                       minimum: 65536
                       maximum: 17179869184
                     maxKeys:
-                      description: Number of keys above which a region is split roughly in half. Defaults to 960000.
+                      description: Number of keys above which a region is split into even parts. Defaults to 960000.
                       type: integer
                       format: int64
                       minimum: 100
+                      maximum: 1000000000
+                    loadSplitKeysPerSecond:
+                      description: Keys read and written per second on one replica above which a region that stays so busy is split where its load halves. 0 = never. Defaults to 10000.
+                      type: integer
+                      format: int32
+                      minimum: 0
                       maximum: 1000000000
                 failover:
                   description: FailoverSpec controls when a store is declared dead and replaced.

@@ -429,6 +429,24 @@ describe("rheactl", () => {
     assert.equal(err, "error OPERATION_REFUSED: operation 9 ended timed-out: no progress\n");
   });
 
+  it("splits at many keys with one operation for each region, and for each 16 keys in it", async () => {
+    const asked: string[] = [];
+    admin.regions = async (options) => {
+      const region =
+        String(options?.startKey) < "m"
+          ? { regionId: 1, startKey: Buffer.from("") }
+          : { regionId: 2, startKey: Buffer.from("m") };
+      return { routes: [{ region }] } as never;
+    };
+    admin.addOperation = async ({ regionId, splitKey }) => ({
+      operation: null,
+      alreadyDone: asked.push(`${regionId}: ${String(splitKey)}`) > 0,
+    });
+    const many = Array.from({ length: 17 }, (_, i) => `n${10 + i}`);
+    await rheactl(["split", ...["c", ...many, "a", "c"].flatMap((key) => ["--key", key])]);
+    assert.deepEqual(asked, [`2: ${many.slice(1).join()}`, "2: n10", "1: a,c"]);
+  });
+
   it("asks for a learner with --learner, and shows which are pinned and that one is missing", async () => {
     const kinds: string[] = [];
     admin.addOperation = async ({ kind }) => ({ operation: null, alreadyDone: kinds.push(kind) > 0 });

@@ -187,8 +187,9 @@ function addWatchCommand(program: Command, run: Runner): void {
     .action(run(watch));
 }
 
+const collect = (value: string, all: string[] = []): string[] => [...all, value];
+
 function addClusterCommands(program: Command, run: Runner): void {
-  const collect = (value: string, all: string[] = []): string[] => [...all, value];
   program
     .command("cluster")
     .description("show the cluster's id, PD members and configuration")
@@ -220,8 +221,8 @@ function addClusterCommands(program: Command, run: Runner): void {
 function addChangeCommands(program: Command, run: Runner): void {
   program
     .command("split [region]")
-    .description("split a region near its middle, or at a key")
-    .option("--key <key>", "where to split; also selects the region if none is given")
+    .description("split a region near its middle, or at keys")
+    .option("--key <key>", "where to split, repeatable; also selects the region if none is given", collect)
     .option("--no-wait", "return once PD has accepted it")
     .action(run(split));
   program

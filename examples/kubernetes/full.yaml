@@ -62,6 +62,7 @@ spec:
     learners: 0
     maxBytes: 100663296
     maxKeys: 960000
+    loadSplitKeysPerSecond: 10000
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3

@@ -149,13 +149,26 @@ export interface SplitCommand {
   splitKey: Uint8Array;
   childRegionId: number;
   childPeerIds: number[];
+  furtherChildren: SplitChild[];
 }
 export interface SplitCommandInit {
   readonly splitKey?: Uint8Array | undefined;
   readonly childRegionId?: number | undefined;
   readonly childPeerIds?: readonly number[] | undefined;
+  readonly furtherChildren?: readonly SplitChildInit[] | undefined;
 }
 export declare const SplitCommand: MessageCodec<SplitCommand, SplitCommandInit>;
+export interface SplitChild {
+  splitKey: Uint8Array;
+  childRegionId: number;
+  childPeerIds: number[];
+}
+export interface SplitChildInit {
+  readonly splitKey?: Uint8Array | undefined;
+  readonly childRegionId?: number | undefined;
+  readonly childPeerIds?: readonly number[] | undefined;
+}
+export declare const SplitChild: MessageCodec<SplitChild, SplitChildInit>;
 export interface Sweep {
   begins: boolean;
   rows: Uint8Array[];
@@ -831,6 +844,9 @@ export interface ClusterConfig {
   logLevel: string | null;
   users: Users | null;
   learners: number | null;
+  loadSplitKeysPerSecond: number | null;
+  loadSplitAfterMs: number | null;
+  loadSplitMaxRegions: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -846,6 +862,9 @@ export interface ClusterConfigInit {
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
   readonly learners?: number | null | undefined;
+  readonly loadSplitKeysPerSecond?: number | null | undefined;
+  readonly loadSplitAfterMs?: number | null | undefined;
+  readonly loadSplitMaxRegions?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -1186,6 +1205,7 @@ export interface StoreToPd {
   featureLevel: number;
   hasHistory: boolean;
   learners: StoreLearners | null;
+  hotRanges: HotRange[];
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1199,8 +1219,24 @@ export interface StoreToPdInit {
   readonly featureLevel?: number | undefined;
   readonly hasHistory?: boolean | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
+  readonly hotRanges?: readonly HotRangeInit[] | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
+export interface HotRange {
+  regionId: number;
+  version: number;
+  splitKey: Uint8Array;
+  keysPerSecond: number;
+  percentBelow: number;
+}
+export interface HotRangeInit {
+  readonly regionId?: number | undefined;
+  readonly version?: number | undefined;
+  readonly splitKey?: Uint8Array | undefined;
+  readonly keysPerSecond?: number | undefined;
+  readonly percentBelow?: number | undefined;
+}
+export declare const HotRange: MessageCodec<HotRange, HotRangeInit>;
 export interface StoreLearners {
   storeId: number;
   pinned: PinnedRange[];
@@ -1299,6 +1335,7 @@ export interface OperationStep {
   childRegionId: number;
   childPeerIds: number[];
   source: Region | null;
+  furtherChildren: SplitChild[];
 }
 export interface OperationStepInit {
   readonly operationId?: number | undefined;
@@ -1311,6 +1348,7 @@ export interface OperationStepInit {
   readonly childRegionId?: number | undefined;
   readonly childPeerIds?: readonly number[] | undefined;
   readonly source?: RegionInit | null | undefined;
+  readonly furtherChildren?: readonly SplitChildInit[] | undefined;
 }
 export declare const OperationStep: MessageCodec<OperationStep, OperationStepInit>;
 export interface GetRegionRequest {
@@ -1566,6 +1604,7 @@ export interface AddOperationRequest {
   splitKey: Uint8Array;
   origin: string;
   reason: string;
+  furtherSplitKeys: Uint8Array[];
 }
 export interface AddOperationRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1577,6 +1616,7 @@ export interface AddOperationRequestInit {
   readonly splitKey?: Uint8Array | undefined;
   readonly origin?: string | undefined;
   readonly reason?: string | undefined;
+  readonly furtherSplitKeys?: readonly Uint8Array[] | undefined;
 }
 export declare const AddOperationRequest: MessageCodec<AddOperationRequest, AddOperationRequestInit>;
 export interface AddOperationResponse {

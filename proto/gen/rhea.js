@@ -216,6 +216,33 @@ function readSplitCommand(r) {
   let $splitKey = NO_BYTES;
   let $childRegionId = 0;
   let $childPeerIds = [];
+  let $furtherChildren = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $splitKey = r.bytes(); break;
+      case 16: $childRegionId = r.uint64(); break;
+      case 24: $childPeerIds.push(r.uint64()); break;
+      case 26: { const end = r.enter(); while (r.pos < r.len) $childPeerIds.push(r.uint64()); r.leave(end); break; }
+      case 34: { const end = r.enter(); $furtherChildren.push(readSplitChild(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, furtherChildren: $furtherChildren };
+}
+function writeSplitCommand({ splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, furtherChildren: $furtherChildren }, w = new Writer()) {
+  if ($splitKey != null && $splitKey.length > 0) w.uint32(10).bytes($splitKey);
+  if ($childRegionId != null && $childRegionId !== 0) w.uint32(16).uint64($childRegionId);
+  if ($childPeerIds != null && $childPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $childPeerIds) w.uint64(v); w.ldelim(); }
+  if ($furtherChildren != null) for (let i = 0; i < $furtherChildren.length; i++) writeSplitChild($furtherChildren[i], w.uint32(34).fork()).ldelim();
+  return w;
+}
+export const SplitCommand = { encode: writeSplitCommand, decode: (bytes) => readSplitCommand(readerOf(bytes)) };
+
+function readSplitChild(r) {
+  let $splitKey = NO_BYTES;
+  let $childRegionId = 0;
+  let $childPeerIds = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -228,13 +255,13 @@ function readSplitCommand(r) {
   }
   return { splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds };
 }
-function writeSplitCommand({ splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds }, w = new Writer()) {
+function writeSplitChild({ splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds }, w = new Writer()) {
   if ($splitKey != null && $splitKey.length > 0) w.uint32(10).bytes($splitKey);
   if ($childRegionId != null && $childRegionId !== 0) w.uint32(16).uint64($childRegionId);
   if ($childPeerIds != null && $childPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $childPeerIds) w.uint64(v); w.ldelim(); }
   return w;
 }
-export const SplitCommand = { encode: writeSplitCommand, decode: (bytes) => readSplitCommand(readerOf(bytes)) };
+export const SplitChild = { encode: writeSplitChild, decode: (bytes) => readSplitChild(readerOf(bytes)) };
 
 function readSweep(r) {
   let $begins = false;
@@ -1499,6 +1526,9 @@ function readClusterConfig(r) {
   let $logLevel = null;
   let $users = null;
   let $learners = null;
+  let $loadSplitKeysPerSecond = null;
+  let $loadSplitAfterMs = null;
+  let $loadSplitMaxRegions = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1515,12 +1545,15 @@ function readClusterConfig(r) {
       case 90: $logLevel = r.stringVerify(); break;
       case 98: { const end = r.enter(); $users = readUsers(r); r.leave(end); break; }
       case 104: $learners = r.uint32(); break;
+      case 144: $loadSplitKeysPerSecond = r.uint32(); break;
+      case 152: $loadSplitAfterMs = r.uint32(); break;
+      case 160: $loadSplitMaxRegions = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -1534,6 +1567,9 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($logLevel != null) w.uint32(90).string($logLevel);
   if ($users != null) writeUsers($users, w.uint32(98).fork()).ldelim();
   if ($learners != null) w.uint32(104).uint32($learners);
+  if ($loadSplitKeysPerSecond != null) w.uint32(144).uint32($loadSplitKeysPerSecond);
+  if ($loadSplitAfterMs != null) w.uint32(152).uint32($loadSplitAfterMs);
+  if ($loadSplitMaxRegions != null) w.uint32(160).uint32($loadSplitMaxRegions);
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -2208,6 +2244,7 @@ function readStoreToPd(r) {
   let $featureLevel = 0;
   let $hasHistory = false;
   let $learners = null;
+  let $hotRanges = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2222,12 +2259,13 @@ function readStoreToPd(r) {
       case 72: $featureLevel = r.uint32(); break;
       case 80: $hasHistory = r.bool(); break;
       case 90: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
+      case 146: { const end = r.enter(); $hotRanges.push(readHotRange(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -2239,9 +2277,39 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(72).uint32($featureLevel);
   if ($hasHistory != null && $hasHistory !== false) w.uint32(80).bool($hasHistory);
   if ($learners != null) writeStoreLearners($learners, w.uint32(90).fork()).ldelim();
+  if ($hotRanges != null) for (let i = 0; i < $hotRanges.length; i++) writeHotRange($hotRanges[i], w.uint32(146).fork()).ldelim();
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };
+
+function readHotRange(r) {
+  let $regionId = 0;
+  let $version = 0;
+  let $splitKey = NO_BYTES;
+  let $keysPerSecond = 0;
+  let $percentBelow = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $regionId = r.uint64(); break;
+      case 16: $version = r.uint64(); break;
+      case 26: $splitKey = r.bytes(); break;
+      case 32: $keysPerSecond = r.uint64(); break;
+      case 40: $percentBelow = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { regionId: $regionId, version: $version, splitKey: $splitKey, keysPerSecond: $keysPerSecond, percentBelow: $percentBelow };
+}
+function writeHotRange({ regionId: $regionId, version: $version, splitKey: $splitKey, keysPerSecond: $keysPerSecond, percentBelow: $percentBelow }, w = new Writer()) {
+  if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
+  if ($version != null && $version !== 0) w.uint32(16).uint64($version);
+  if ($splitKey != null && $splitKey.length > 0) w.uint32(26).bytes($splitKey);
+  if ($keysPerSecond != null && $keysPerSecond !== 0) w.uint32(32).uint64($keysPerSecond);
+  if ($percentBelow != null && $percentBelow !== 0) w.uint32(40).uint32($percentBelow);
+  return w;
+}
+export const HotRange = { encode: writeHotRange, decode: (bytes) => readHotRange(readerOf(bytes)) };
 
 function readStoreLearners(r) {
   let $storeId = 0;
@@ -2406,6 +2474,7 @@ function readOperationStep(r) {
   let $childRegionId = 0;
   let $childPeerIds = [];
   let $source = null;
+  let $furtherChildren = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2420,12 +2489,13 @@ function readOperationStep(r) {
       case 72: $childPeerIds.push(r.uint64()); break;
       case 74: { const end = r.enter(); while (r.pos < r.len) $childPeerIds.push(r.uint64()); r.leave(end); break; }
       case 82: { const end = r.enter(); $source = readRegion(r); r.leave(end); break; }
+      case 98: { const end = r.enter(); $furtherChildren.push(readSplitChild(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, source: $source };
+  return { operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, source: $source, furtherChildren: $furtherChildren };
 }
-function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, source: $source }, w = new Writer()) {
+function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, regionId: $regionId, epoch: $epoch, kind: $kind, peer: $peer, splitKey: $splitKey, childRegionId: $childRegionId, childPeerIds: $childPeerIds, source: $source, furtherChildren: $furtherChildren }, w = new Writer()) {
   if ($operationId != null && $operationId !== 0) w.uint32(8).uint64($operationId);
   if ($stepIndex != null && $stepIndex !== 0) w.uint32(16).uint32($stepIndex);
   if ($regionId != null && $regionId !== 0) w.uint32(24).uint64($regionId);
@@ -2436,6 +2506,7 @@ function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, 
   if ($childRegionId != null && $childRegionId !== 0) w.uint32(64).uint64($childRegionId);
   if ($childPeerIds != null && $childPeerIds.length > 0) { w.uint32(74).fork(); for (const v of $childPeerIds) w.uint64(v); w.ldelim(); }
   if ($source != null) writeRegion($source, w.uint32(82).fork()).ldelim();
+  if ($furtherChildren != null) for (let i = 0; i < $furtherChildren.length; i++) writeSplitChild($furtherChildren[i], w.uint32(98).fork()).ldelim();
   return w;
 }
 export const OperationStep = { encode: writeOperationStep, decode: (bytes) => readOperationStep(readerOf(bytes)) };
@@ -2928,6 +2999,7 @@ function readAddOperationRequest(r) {
   let $splitKey = NO_BYTES;
   let $origin = "";
   let $reason = "";
+  let $furtherSplitKeys = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2940,12 +3012,13 @@ function readAddOperationRequest(r) {
       case 58: $splitKey = r.bytes(); break;
       case 66: $origin = r.stringVerify(); break;
       case 74: $reason = r.stringVerify(); break;
+      case 90: $furtherSplitKeys.push(r.bytes()); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason };
+  return { header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason, furtherSplitKeys: $furtherSplitKeys };
 }
-function writeAddOperationRequest({ header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason }, w = new Writer()) {
+function writeAddOperationRequest({ header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason, furtherSplitKeys: $furtherSplitKeys }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($kind != null && $kind !== "") w.uint32(18).string($kind);
   if ($regionId != null && $regionId !== 0) w.uint32(24).uint64($regionId);
@@ -2955,6 +3028,7 @@ function writeAddOperationRequest({ header: $header, kind: $kind, regionId: $reg
   if ($splitKey != null && $splitKey.length > 0) w.uint32(58).bytes($splitKey);
   if ($origin != null && $origin !== "") w.uint32(66).string($origin);
   if ($reason != null && $reason !== "") w.uint32(74).string($reason);
+  if ($furtherSplitKeys != null) for (let i = 0; i < $furtherSplitKeys.length; i++) w.uint32(90).bytes($furtherSplitKeys[i]);
   return w;
 }
 export const AddOperationRequest = { encode: writeAddOperationRequest, decode: (bytes) => readAddOperationRequest(readerOf(bytes)) };

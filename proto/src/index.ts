@@ -9,6 +9,7 @@ export { FEATURE_LEVEL } from "./feature-level.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
+export { MAX_SPLIT_CHILDREN, SEVERAL_CHILDREN_LEVEL, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";

@@ -8,6 +8,8 @@ import { waitUntilDrained } from "./drain-wait.js";
 import { storeIdOf } from "./which-store.js";
 
 const POLL_MS = 100;
+/** Keys that PD takes for one split. */
+const KEYS_PER_SPLIT = 16;
 
 /** `--no-wait` of operations. */
 export interface WaitOptions {
@@ -42,24 +44,26 @@ async function change(context: CommandContext, request: OperationRequest, option
   }
 }
 
-/** `split REGION [--key KEY]`; without a region the one that holds the key. */
+/** `split REGION [--key KEY]...`; without a region those that hold the keys, one operation after the other. */
 export async function split(
   context: CommandContext,
   region: string | undefined,
-  options: WaitOptions & { readonly key?: string },
+  options: WaitOptions & { readonly key?: readonly string[] },
 ): Promise<void> {
-  let regionId: number;
-  if (region !== undefined) {
-    regionId = wholeNumber(region, "region");
-  } else {
-    if (options.key === undefined) throw new RheaError("INVALID_ARGUMENT", "split: specify a region or --key");
-    const admin = await context.admin();
-    const { routes } = await admin.regions({ startKey: options.key, limit: 1 });
-    const found = routes[0]?.region?.regionId;
-    if (found === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(options.key)}: no region holds it`);
-    regionId = found;
+  if (region !== undefined)
+    return change(context, { kind: "split", regionId: wholeNumber(region, "region"), splitKey: options.key }, options);
+  if (options.key === undefined) throw new RheaError("INVALID_ARGUMENT", "split: specify a region or --key");
+  const admin = await context.admin();
+  const left = [...new Set(options.key)].map((key) => Buffer.from(key)).sort((a, b) => a.compare(b));
+  // From the greatest key down: a region keeps what is below its splits, so none has to wait for a new region's first report.
+  for (let last = left.at(-1); last !== undefined; last = left.at(-1)) {
+    const found = (await admin.regions({ startKey: last, limit: 1 })).routes[0]?.region;
+    if (!found || last.compare(found.startKey) < 0)
+      throw new RheaError("NOT_FOUND", `key ${JSON.stringify(String(last))}: no region holds it`);
+    const first = left.findIndex((key) => key.compare(found.startKey) >= 0);
+    const splitKey = left.splice(Math.max(first, left.length - KEYS_PER_SPLIT));
+    await change(context, { kind: "split", regionId: found.regionId, splitKey }, left.length > 0 ? {} : options);
   }
-  await change(context, { kind: "split", regionId, splitKey: options.key }, options);
 }
 
 /** `transfer-leader REGION STORE` and `add-peer REGION STORE [--learner]`. */

@@ -199,6 +199,10 @@ export function operationJson(operation: Operation): unknown {
       peer: step.peer === null ? null : { ...step.peer, role: peerRoleName(step.peer.role) },
       splitKey: keyText(step.splitKey),
       childRegionId: step.childRegionId,
+      furtherChildren: step.furtherChildren.map(({ splitKey, childRegionId }) => ({
+        splitKey: keyText(splitKey),
+        childRegionId,
+      })),
     })),
   };
 }

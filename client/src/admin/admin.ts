@@ -4,6 +4,7 @@ import {
   numbersOutOfRange,
   PdMethods,
   RaftMethods,
+  SEVERAL_CHILDREN_LEVEL,
   type AddOperationResponse,
   type ClusterConfig,
   type ClusterConfigInit,
@@ -44,8 +45,8 @@ export interface OperationRequest {
   readonly fromStoreId?: number | undefined;
   /** remove-peer: instead of `storeId`. */
   readonly peerId?: number | undefined;
-  /** split: absent = near the middle. */
-  readonly splitKey?: Key | undefined;
+  /** split: absent = near the middle. Up to 16 keys split the region at all of them at once. */
+  readonly splitKey?: Key | readonly Key[] | undefined;
   readonly origin?: Origin;
   readonly reason?: string;
 }
@@ -305,8 +306,25 @@ function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
     },
     async addOperation(wanted, options) {
       const { kind, regionId, storeId = 0, fromStoreId = 0, peerId = 0, origin = "user", reason = "" } = wanted;
-      const splitKey = encodeBound(wanted.splitKey);
-      const request = { header, kind, regionId, storeId, fromStoreId, peerId, splitKey, origin, reason };
+      const [splitKey = encodeBound(undefined), ...furtherSplitKeys] = [wanted.splitKey].flat().map(encodeBound);
+      // An older PD would split at the first key alone, and report success.
+      const info = furtherSplitKeys.length > 0 && (await pd.call(PdMethods.ClusterInfo, { header }, within(options)));
+      if (info !== false && info.featureLevel < SEVERAL_CHILDREN_LEVEL) {
+        const why = "cannot split at several keys until all stores and PD members are upgraded: give one key at a time";
+        throw new RheaError("OPERATION_REFUSED", `region ${regionId}: ${why}`, { details: { regionId } });
+      }
+      const request = {
+        header,
+        kind,
+        regionId,
+        storeId,
+        fromStoreId,
+        peerId,
+        splitKey,
+        furtherSplitKeys,
+        origin,
+        reason,
+      };
       return pd.call(PdMethods.AddOperation, request, within(options));
     },
     async cancelOperation(operationId, options) {

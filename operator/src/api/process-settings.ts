@@ -16,13 +16,18 @@ export function clusterSettings(desired: DesiredCluster) {
     repair: "operator", // only the plan replaces dead peers
     regionMaxBytes: desired.regionMaxBytes,
     regionMaxKeys: desired.regionMaxKeys,
+    loadSplitKeysPerSecond: desired.loadSplitKeysPerSecond,
     operationLimit: desired.operationLimit,
   } satisfies Partial<Record<ClusterSettingName, unknown>>;
 }
 
 export function pdSettings(desired: DesiredCluster): ProcessSettings {
-  // An older image refuses a key that it does not know.
-  const known = { ...clusterSettings(desired), learners: desired.regionLearners || undefined };
+  // An older image refuses a key that it does not know. The plan sets what is left out here before a region can have stayed hot.
+  const known = {
+    ...clusterSettings(desired),
+    learners: desired.regionLearners || undefined,
+    loadSplitKeysPerSecond: undefined,
+  };
   const keyed = Object.entries(known).map(
     ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
   );

@@ -75,6 +75,7 @@ export interface DesiredCluster {
   readonly regionLearners: number;
   readonly regionMaxBytes: number;
   readonly regionMaxKeys: number;
+  readonly loadSplitKeysPerSecond: number;
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
@@ -141,6 +142,7 @@ export function resolveCluster(
     regionLearners,
     regionMaxBytes: regions.maxBytes ?? 96 * 2 ** 20,
     regionMaxKeys: regions.maxKeys ?? 960_000,
+    loadSplitKeysPerSecond: regions.loadSplitKeysPerSecond ?? 10_000,
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",

@@ -9,3 +9,4 @@ export type { Influence } from "./operation-table.js";
 export { isLivePeer, leaderCandidates, leaderRefusal, proveLiveMajority, proveRemoval } from "./safety.js";
 export { hasCaughtUp } from "./step.js";
 export type { Step } from "./step.js";
+export { childrenOf, splitStep } from "./step.js";

@@ -7,7 +7,7 @@ import type { OperationStepInit, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
 import type { OperationKind, OperationState, OperationView, Proposal } from "./operation.js";
 import { judgeProgress, nextCommand } from "./progress.js";
-import { describeStep, stepToProto, STEP_TIMEOUT_MS, type Step } from "./step.js";
+import { childrenOf, describeStep, stepToProto, STEP_TIMEOUT_MS, withChildIds, type Step } from "./step.js";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 interface OperationRecord extends Mutable<OperationView> {
@@ -363,24 +363,25 @@ export class OperationTable {
     if (origin === "checker" || origin === "scheduler") this.#countByKind.set(kind, this.countOf(kind) + change);
   }
 
-  /** Names the child's peers of a split: others may have changed the members since the operation was made, or since it was sent last. */
+  /** Names the children's peers of a split: others may have changed the members since the operation was made, or since it was sent last. */
   #withChildPeers(step: Step, { peers }: RegionView): Step | undefined {
     if (step.kind !== "split") return step;
-    const first = this.#takeIds(peers.length);
-    return first === undefined ? undefined : { ...step, childPeerIds: peers.map((_, i) => first + i) };
+    const first = this.#takeIds(peers.length * childrenOf(step).length);
+    if (first === undefined) return undefined;
+    return withChildIds(step, (at) => ({ childPeerIds: peers.map((_, i) => first + at * peers.length + i) }));
   }
 
   #fillIds(steps: readonly Step[]): { operationId: number; steps: readonly Step[] } | undefined {
     const newStores = [
       ...new Set(steps.flatMap((s) => (s.kind === "addLearner" && s.peerId === 0 ? [s.storeId] : []))),
     ];
-    const childIds = steps.some((step) => step.kind === "split" && step.childRegionId === 0) ? 1 : 0;
+    const childIds = steps.flatMap(childrenOf).length;
     const first = this.#takeIds(1 + newStores.length + childIds);
     if (first === undefined) return undefined;
     const peerIdOf = (storeId: number) => first + 1 + newStores.indexOf(storeId);
     const child = first + 1 + newStores.length;
     const filled = steps.map((step): Step => {
-      if (step.kind === "split" && step.childRegionId === 0) return { ...step, childRegionId: child };
+      if (step.kind === "split") return withChildIds(step, (at) => ({ childRegionId: child + at }));
       const isNew = (step.kind === "addLearner" || step.kind === "promote") && step.peerId === 0;
       return isNew ? { ...step, peerId: peerIdOf(step.storeId) } : step;
     });

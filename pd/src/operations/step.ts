@@ -3,6 +3,19 @@ import { fromLatin1, toLatin1 } from "@rhea/common";
 import { StepKind, type OperationStep, type OperationStepInit } from "@rhea/proto";
 import { isJoint, isVoter, peerById, type RegionDescriptor, type RegionView } from "../cluster/index.js";
 
+/**
+ * A region that splits off. An empty key lets the store choose. A region id of 0 is filled in when the operation is made; the peers, one for each
+ * member of the parent, whenever the step is sent.
+ */
+export interface SplitChild {
+  readonly splitKey: string;
+  readonly childRegionId: number;
+  readonly childPeerIds: readonly number[];
+}
+
+/** As on the wire: the first child, then the others by ascending keys. */
+type SplitStep = SplitChild & { readonly kind: "split"; readonly furtherChildren?: readonly SplitChild[] };
+
 /** One step. A peer id of 0 in a proposal stands for "the new peer on this store": it is filled in when the operation is made. */
 export type Step =
   /** Done when the peer is a member and has caught up with the leader. */
@@ -10,17 +23,25 @@ export type Step =
   | { readonly kind: "promote"; readonly storeId: number; readonly peerId: number }
   | { readonly kind: "transferLeader"; readonly storeId: number; readonly peerId: number }
   | { readonly kind: "removePeer"; readonly storeId: number; readonly peerId: number }
-  /**
-   * An empty key lets the store choose one near the middle. A child region id of 0 is filled in when the operation is made; the child's peers, one
-   * for each member of the region, whenever the step is sent.
-   */
-  | {
-      readonly kind: "split";
-      readonly splitKey: string;
-      readonly childRegionId: number;
-      readonly childPeerIds: readonly number[];
-    }
+  | SplitStep
   | { readonly kind: "leaveJoint" };
+
+/** A split at these ascending keys, or at as many of the store's choice if they are empty. */
+export function splitStep([splitKey = "", ...further]: readonly string[]): Step {
+  const child = (key: string) => ({ splitKey: key, childRegionId: 0, childPeerIds: [] });
+  return { kind: "split", ...child(splitKey), furtherChildren: further.map(child) };
+}
+
+/** All regions that a step splits off. */
+export function childrenOf(step: Step): readonly SplitChild[] {
+  return step.kind === "split" ? [step, ...(step.furtherChildren ?? [])] : [];
+}
+
+/** The split with ids for each of its children, which are numbered from 0. */
+export function withChildIds(step: SplitStep, idsOf: (at: number) => Partial<SplitChild>): Step {
+  const furtherChildren = (step.furtherChildren ?? []).map((child, i) => ({ ...child, ...idsOf(i + 1) }));
+  return { ...step, ...idsOf(0), furtherChildren };
+}
 
 /** How long a step may take before the operation times out, ms. addLearner sends a whole region. */
 export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
@@ -107,6 +128,10 @@ export function stepToProto(
         splitKey: fromLatin1(step.splitKey),
         childRegionId: step.childRegionId,
         childPeerIds: step.childPeerIds,
+        furtherChildren: (step.furtherChildren ?? []).map((child) => ({
+          ...child,
+          splitKey: fromLatin1(child.splitKey),
+        })),
       };
     case "leaveJoint":
       return head;
@@ -124,9 +149,18 @@ export function stepFromProto(step: OperationStep): Step | undefined {
   const kind = (Object.keys(KINDS) as Step["kind"][]).find((name) => KINDS[name] === step.kind);
   if (kind === undefined) return undefined;
   if (kind === "leaveJoint") return { kind };
-  const { splitKey, childRegionId, childPeerIds, peer } = step;
-  if (kind === "split") return { kind, splitKey: toLatin1(splitKey), childRegionId, childPeerIds };
+  if (kind === "split")
+    return { kind, ...childFromProto(step), furtherChildren: step.furtherChildren.map(childFromProto) };
+  const { peer } = step;
   return { kind, storeId: peer?.storeId ?? 0, peerId: peer?.peerId ?? 0 };
+}
+
+function childFromProto({
+  splitKey,
+  childRegionId,
+  childPeerIds,
+}: OperationStep["furtherChildren"][number]): SplitChild {
+  return { splitKey: toLatin1(splitKey), childRegionId, childPeerIds };
 }
 
 /** Says what the step does: `removePeer 14 on store 3`. */

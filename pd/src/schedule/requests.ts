@@ -1,5 +1,6 @@
 /** Turns a request through the API (CliService through PD) into a proposal, finds it done already, or refuses it with the arithmetic. Pure. */
 import { RheaError } from "@rhea/common";
+import { SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
   isVoter,
@@ -11,11 +12,13 @@ import {
   type RegionView,
 } from "../cluster/index.js";
 import {
+  childrenOf,
   leaderRefusal,
   PRIORITY,
   proveLiveMajority,
   proveRemoval,
   REQUESTED_KINDS,
+  splitStep,
   type OperationKind,
   type Proposal,
   type Step,
@@ -36,6 +39,8 @@ export interface OperationRequest {
   readonly fromStoreId: number;
   readonly peerId: number;
   readonly splitKey: string;
+  /** With `splitKey`, in any order. */
+  readonly furtherSplitKeys?: readonly string[];
   readonly origin: "operator" | "user";
   readonly reason: string;
 }
@@ -243,20 +248,26 @@ function planTransfer(request: OperationRequest, region: RegionView, context: Sc
   return propose(request, [step], `leadership goes to peer ${peer.peerId} on store ${peer.storeId}`);
 }
 
-function planSplit(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
-  const { splitKey } = request;
-  if (splitKey !== "") {
-    // After a split, the parent may be reported before its child.
-    if (region.endKey === splitKey || context.view.regions.find(splitKey)?.startKey === splitKey)
-      return { kind: "done", fact: "a region starts at this key" };
-    if (splitKey <= region.startKey || (region.endKey !== "" && splitKey > region.endKey)) {
-      throw new RheaError("KEY_NOT_IN_REGION", `${describeRegion(region)} does not hold the split key`, {
-        details: { regionId: region.regionId },
-      });
-    }
+const splitKeysOf = ({ splitKey, furtherSplitKeys = [] }: OperationRequest): string[] =>
+  [...new Set([splitKey, ...furtherSplitKeys])].sort();
+
+function planSplit(request: OperationRequest, region: RegionView, { view }: ScheduleContext): RequestOutcome {
+  if (request.splitKey === "") return propose(request, [splitStep([])], "splitting near the middle");
+  // After a split, the parent may be reported before its children.
+  const keys = splitKeysOf(request).filter((key) => region.endKey !== key && view.regions.find(key)?.startKey !== key);
+  if (keys.length === 0) return { kind: "done", fact: "a region starts at this key" };
+  if (keys.some((key) => key <= region.startKey || (region.endKey !== "" && key > region.endKey))) {
+    throw new RheaError("KEY_NOT_IN_REGION", `${describeRegion(region)} does not hold the split key`, {
+      details: { regionId: region.regionId },
+    });
   }
-  const step: Step = { kind: "split", splitKey, childRegionId: 0, childPeerIds: [] };
-  return propose(request, [step], splitKey === "" ? "splitting near the middle" : "splitting at the given key");
+  if (keys.length > 1 && view.featureLevel < SEVERAL_CHILDREN_LEVEL)
+    refuse(region, "cannot split at several keys until all stores and PD members are upgraded: give one key at a time");
+  return propose(
+    request,
+    [splitStep(keys)],
+    `splitting at ${keys.length === 1 ? "the given key" : `${keys.length} given keys`}`,
+  );
 }
 
 export function isSameRequest(request: OperationRequest, running: Proposal): boolean {
@@ -280,7 +291,7 @@ export function isSameRequest(request: OperationRequest, running: Proposal): boo
     case "transfer-leader":
       return concernsPeer("transferLeader");
     case "split":
-      return running.steps.some((s) => s.kind === "split" && s.splitKey === request.splitKey);
+      return splitKeysOf(request).every((key) => running.steps.flatMap(childrenOf).some((c) => c.splitKey === key));
     default:
       return false;
   }

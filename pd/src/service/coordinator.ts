@@ -249,6 +249,7 @@ export class Coordinator {
     for (const result of message.stepResults) this.operations.hold(result, nowMs);
     for (const stats of message.regions) this.onRegionReport(storeId, stats, nowMs);
     for (const result of message.stepResults) this.operations.onStepResult(result, nowMs);
+    for (const hot of message.hotRanges) this.planner.splitHot(hot, storeId, nowMs);
     if (message.fullRound) this.#noteHeldPeers(storeId, message);
     if (message.stats === null) return;
     if (!hadStats) this.requestPlanning();

@@ -1,5 +1,6 @@
 /** Operations through the API: the CliService that goes by PD. */
 import { RheaError, toLatin1 } from "@rhea/common";
+import { LIMITS, MAX_SPLIT_CHILDREN } from "@rhea/proto";
 import type {
   AddOperationRequest,
   AddOperationResponseInit,
@@ -18,8 +19,8 @@ import { isSameRequest, planRequest, type OperationRequest } from "../schedule/i
 import type { Coordinator } from "./coordinator.js";
 
 const DEFAULT_LIST = 1000;
-/** Ids that one operation needs at most: itself, a child region and its peers. */
-const IDS_AT_HAND = 32;
+/** Ids that one operation needs at most: itself, and each child region with up to 14 peers. */
+const IDS_AT_HAND = 1 + MAX_SPLIT_CHILDREN * 15;
 
 /** Makes an operation. Idempotent: the same request while it runs answers with it, and what is done already with `alreadyDone`. */
 export async function addOperation(
@@ -71,7 +72,16 @@ function parseRequest(message: AddOperationRequest): OperationRequest {
   if (!isRequestedKind(kind)) {
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: kind is ${kind}, allowed: ${REQUESTED_KINDS.join(", ")}`);
   }
-  return { kind, regionId, storeId, fromStoreId, peerId, splitKey: toLatin1(message.splitKey), origin, reason };
+  return { kind, regionId, storeId, fromStoreId, peerId, ...parseSplitKeys(message), origin, reason };
+}
+
+function parseSplitKeys({ splitKey, furtherSplitKeys }: AddOperationRequest) {
+  const keys = furtherSplitKeys.length === 0 ? [] : [splitKey, ...furtherSplitKeys];
+  if (keys.length > MAX_SPLIT_CHILDREN || keys.some(({ length }) => length === 0 || length > LIMITS.keyBytes)) {
+    const allowed = `up to ${MAX_SPLIT_CHILDREN}, each of 1 to ${LIMITS.keyBytes} bytes`;
+    throw new RheaError("INVALID_ARGUMENT", `AddOperation: ${keys.length} split keys, allowed: ${allowed}`);
+  }
+  return { splitKey: toLatin1(splitKey), furtherSplitKeys: furtherSplitKeys.map((key) => toLatin1(key)) };
 }
 
 /** The finished operation that did it, or one that never had to run. */

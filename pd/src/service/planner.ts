@@ -1,5 +1,6 @@
 /** Asks checkers and schedulers at the right moments and turns what they propose into operations, within the limits. */
 import type { Logger } from "@rhea/common";
+import type { HotRange } from "@rhea/proto";
 import { storeHealth, type Cluster, type RegionView } from "../cluster/index.js";
 import type { OperationTable, OperationView, Proposal } from "../operations/index.js";
 import {
@@ -7,6 +8,7 @@ import {
   checkRegion,
   contextOf,
   limitOf,
+  planLoadSplit,
   proposeBalance,
   SCHEDULERS,
   type ClusterScheduler,
@@ -59,6 +61,16 @@ export class Planner {
     if (this.#isPaused()) return undefined;
     const proposal = checkRegion(region, this.context(nowMs));
     return proposal === undefined ? undefined : this.#start(proposal, nowMs);
+  }
+
+  /** Splits a region that a store finds hot, if that helps and is allowed. */
+  splitHot(hot: HotRange, storeId: number, nowMs: number): void {
+    if (this.#isPaused()) return;
+    const { regionId } = hot;
+    const plan = planLoadSplit(hot, storeId, this.context(nowMs));
+    if (typeof plan === "string")
+      this.#options.logger.log("debug", "a hot region is not split", { regionId, reason: plan });
+    else if (this.#start(plan, nowMs) !== undefined) this.#options.dispatch(regionId);
   }
 
   /** Asks about regions of stores that should be emptied: called when an operation ended and there may be room. */

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { ClusterConfig } from "@rhea/proto";
+import { ClusterConfig, StepKind } from "@rhea/proto";
 import { header, listRequest, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
@@ -182,14 +182,14 @@ describe("virtual cluster", () => {
     await assertQuiet(world);
   });
 
-  it("splits what is too large, again and again, and balances the pieces", async () => {
+  it("splits what is too large, at once, and balances the pieces", async () => {
     const { world, stores } = await VirtualCluster.settled(3, 1, {}, 0);
     const [region] = world.regions.values();
     region!.size = 700 * MIB;
     world.report(region!);
     await world.time.advance(300_000);
     assert.ok([...world.regions.values()].every((r) => r.size <= 96 * MIB));
-    assert.equal(world.regions.size, 8);
+    assert.deepEqual([world.regions.size, world.executed.get(StepKind.SPLIT)], [10, 1]);
     assert.ok(spread(stores.map((s) => world.leadersOn(s.storeId))) <= 1);
     await assertQuiet(world);
   });

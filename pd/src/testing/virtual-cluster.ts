@@ -220,6 +220,7 @@ export class VirtualCluster {
         peer: null,
         source: null,
         childRegionId: ids,
+        furtherChildren: [],
         epoch: { confVer: last.confVer, version: last.version },
         splitKey: Buffer.from(`k${String(i).padStart(4, "0")}`),
         childPeerIds: last.peers.map((_, at) => ids + 1 + at),
@@ -425,7 +426,7 @@ export class VirtualCluster {
     this.executed.set(step.kind, (this.executed.get(step.kind) ?? 0) + 1);
     this.#requireLiveQuorum(region, step);
     for (const peer of region.peers) this.#hold(peer.storeId, region.regionId, peer.peerId);
-    if (outcome.child !== undefined) this.#addChild(outcome.child);
+    for (const child of outcome.children ?? []) this.#addChild(child);
     for (const { peerId } of region.peers) {
       if (region.caughtUp.has(peerId)) continue;
       this.time.plan(CATCH_UP_MS, () => this.#catchUp(region, peerId));

@@ -20,7 +20,7 @@ export interface VirtualRegion {
 }
 
 export type StepOutcome =
-  | { readonly kind: "changed"; readonly child?: VirtualRegion }
+  | { readonly kind: "changed"; readonly children?: readonly VirtualRegion[] }
   | { readonly kind: "refused"; readonly code: string; readonly message: string };
 
 const refused = (code: string, message: string): StepOutcome => ({ kind: "refused", code, message });
@@ -78,40 +78,44 @@ export function executeStep(region: VirtualRegion, step: OperationStep): StepOut
   return { kind: "changed" };
 }
 
-/** The key half-way between two keys, taken as binary fractions of 6 bytes. */
-function middleKey(start: string, end: string): string {
+/** The key at a share of the way between two keys, taken as binary fractions of 6 bytes. */
+function keyBetween(start: string, end: string, share: number): string {
   const fraction = (key: string) => Buffer.from(key.slice(0, 6).padEnd(6, "\0"), "latin1").readUIntBE(0, 6);
   const bytes = Buffer.alloc(6);
-  bytes.writeUIntBE(Math.floor((fraction(start) + (end === "" ? 2 ** 48 : fraction(end))) / 2), 0, 6);
+  bytes.writeUIntBE(Math.floor(fraction(start) * (1 - share) + (end === "" ? 2 ** 48 : fraction(end)) * share), 0, 6);
   return bytes.toString("latin1");
 }
 
 function split(region: VirtualRegion, step: OperationStep): StepOutcome {
-  if (step.childPeerIds.length !== region.peers.length) return refused("INVALID_ARGUMENT", "child peers");
-  const key = step.splitKey.length > 0 ? toLatin1(step.splitKey) : middleKey(region.startKey, region.endKey);
-  const [size, keys] = [Math.floor(region.size / 2), Math.floor(region.keys / 2)];
-  const peers = region.peers.map((member, i) => ({ ...member, peerId: step.childPeerIds[i] ?? 0 }));
+  const wanted = [step, ...step.furtherChildren];
+  if (wanted.some(({ childPeerIds }) => childPeerIds.length !== region.peers.length))
+    return refused("INVALID_ARGUMENT", "child peers");
+  const parts = wanted.length + 1;
+  const starts = wanted.map(({ splitKey }, at) =>
+    splitKey.length > 0 ? toLatin1(splitKey) : keyBetween(region.startKey, region.endKey, (at + 1) / parts),
+  );
+  const [size, keys] = [Math.floor(region.size / parts), Math.floor(region.keys / parts)];
   const leaderIndex = region.peers.findIndex((member) => member.peerId === region.leaderPeerId);
-  const child: VirtualRegion = {
-    regionId: step.childRegionId,
-    startKey: key,
-    endKey: region.endKey,
+  const children = wanted.map(({ childRegionId, childPeerIds }, at): VirtualRegion => ({
+    regionId: childRegionId,
+    startKey: starts[at] ?? "",
+    endKey: starts[at + 1] ?? region.endKey,
     confVer: region.confVer,
     version: region.version + 1,
-    peers,
-    leaderPeerId: peers[leaderIndex]?.peerId ?? 0,
+    peers: region.peers.map((member, i) => ({ ...member, peerId: childPeerIds[i] ?? 0 })),
+    leaderPeerId: childPeerIds[leaderIndex] ?? 0,
     term: 6,
     size,
     keys,
-    caughtUp: new Set(peers.map(({ peerId }) => peerId)),
-  };
+    caughtUp: new Set(childPeerIds),
+  }));
   Object.assign(region, {
-    endKey: key,
+    endKey: starts[0],
     version: region.version + 1,
-    size: region.size - size,
-    keys: region.keys - keys,
+    size: region.size - size * children.length,
+    keys: region.keys - keys * children.length,
   });
-  return { kind: "changed", child };
+  return { kind: "changed", children };
 }
 
 /** The leader's report. `isLive`: whether a store answers. */

@@ -88,6 +88,9 @@ function split(site: Site, isBusy: boolean): SimStore | undefined {
   const hasEnough = (at.store.engine?.regions().length ?? 0) >= (site.focus === "splits" ? 24 : 8);
   if (splitKey <= start || (end !== "" && splitKey >= end) || hasEnough) return undefined;
   if (isBusy) site.clients.rush(splitKey, end);
-  attempt(site, "split", site.admin.addOperation({ kind: "split", regionId: at.regionId, splitKey }, CALL));
+  const further = site.random.chance(0.3) ? [drawKey(site.random), drawKey(site.random)] : [];
+  const keys = new Set([splitKey, ...further.filter((key) => key > start && (end === "" || key < end))]);
+  const call = site.admin.addOperation({ kind: "split", regionId: at.regionId, splitKey: [...keys] }, CALL);
+  attempt(site, keys.size > 1 ? "multiSplit" : "split", call);
   return at.store;
 }

@@ -1,4 +1,5 @@
 /** What lock, expiry and mixed worlds have in common: one PD and a few stores, for clients that the world brings. */
+import type { ClusterSettings } from "@rhea/pd";
 import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";
@@ -16,7 +17,7 @@ interface SmallSiteOptions {
   readonly raft: StoreSetting["raft"];
   readonly flags?: StoreSetting["flags"];
   readonly procedures?: StoreSetting["procedures"];
-  readonly settings?: { readonly disconnectedAfterMs: number };
+  readonly settings?: Partial<ClusterSettings>;
   /** For each wait; default 90,000. */
   readonly limitMs?: number;
 }

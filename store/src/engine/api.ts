@@ -1,6 +1,6 @@
 /** The store engine's border: what the store process, PD (for its metadata region) and the simulator use. */
 import type { Environment, RheaError, RpcServer } from "@rhea/common";
-import type { CommandInit, CommandResult, ReadInit, ReadResult, StoreInit } from "@rhea/proto";
+import type { CommandInit, CommandResult, ReadInit, ReadResult, SplitChildInit, StoreInit } from "@rhea/proto";
 import type { AdmissionSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -159,9 +159,15 @@ export interface RegionHandle {
   transferLeadershipTo(peerId: number): Promise<void>;
   /**
    * Splits at `splitKey`, in (start, end). One child peer id per peer, in the descriptor's order. `epoch`: at which the caller saw that
-   * order; default: now. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED.
+   * order; default: now. `further`: more children, by ascending keys. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED.
    */
-  split(splitKey: Uint8Array, childRegionId: number, childPeerIds: readonly number[], epoch?: Epoch): Promise<void>;
+  split(
+    splitKey: Uint8Array,
+    childRegionId: number,
+    childPeerIds: readonly number[],
+    epoch?: Epoch,
+    further?: readonly SplitChildInit[],
+  ): Promise<void>;
 }
 
 /** Peers of this store that do not run, and why. */

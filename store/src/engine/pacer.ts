@@ -9,6 +9,11 @@ const MAX_REST_MS = 100;
 /** An idle loop's timers are late by about as much. */
 const USUAL_DELAY_MS = 2;
 
+/** About what it takes to walk past so many rows with so many bytes. */
+export function walkCostMs(rows: number, bytes: number): number {
+  return rows * 0.002 + (bytes * 3) / 2 ** 20;
+}
+
 /** Resolves when others have had their turn. */
 export function nextTurn(scheduler: Scheduler): Promise<void> {
   return new Promise((resolve) => scheduler.nextTurn(resolve));

@@ -55,8 +55,9 @@ export function createRegionHandle(region: Region): RegionHandle {
     addPeer: (peer) => onNode(region, (node) => node.addPeer(peer, { withoutCatchUp: true })),
     removePeer: (peerId) => onNode(region, (node) => node.removePeer(peerId)),
     transferLeadershipTo: (peerId) => onNode(region, (node) => node.transferLeadershipTo(peerId)),
-    split: async (splitKey, childRegionId, childPeerIds, epoch) => {
-      await execute(region, { kind: CommandKind.CMD_SPLIT, split: { splitKey, childRegionId, childPeerIds } }, epoch);
+    split: async (splitKey, childRegionId, childPeerIds, epoch, furtherChildren = []) => {
+      const split = { splitKey, childRegionId, childPeerIds, furtherChildren };
+      await execute(region, { kind: CommandKind.CMD_SPLIT, split }, epoch);
     },
   };
 }

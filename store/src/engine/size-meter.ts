@@ -1,115 +1,103 @@
-/** Measures regions that changed much: one walk at a time over the rows, in slices, giving size, keys and the key near the middle by bytes. */
-import type { Clock } from "@rhea/common";
-import type { KeyRange } from "../format/descriptor.js";
-import { USER_NAMESPACES, namespaceRange } from "../format/keys.js";
-import { inSlices } from "../kv/engine.js";
-import type { Extent } from "../region/load.js";
+/** Decides when the replicas on a store are walked for their size (docs/design/0021-splits.md). It looks only at those that were written. */
+import type { Extent } from "@rhea/proto";
+import { measureRegion, type Survey } from "../region/measure.js";
 import type { Region } from "../region/region.js";
-import { createPacer } from "./pacer.js";
+import type { StoreEnvironment } from "./api.js";
+import { createBackgroundPacer, createPacer, walkCostMs } from "./pacer.js";
 
-/** Samples kept of one walk; beyond it every second one is dropped and the spacing doubles. */
-const MAX_SAMPLES = 512;
-const SLICE_ROWS = 512;
-/** A small region that is overwritten all the time is always due. So a walk is followed by a rest of so many times its length, in which only urgent ones are made. */
-const REST = { times: 100, mostMs: 20_000 } as const;
+/** What it takes to begin a walk, however few rows it meets. */
+const BEGIN_COST_MS = 0.3;
+/** A lane goes on while it owes less rest than this: the time between two ticks. */
+const REST_OWED_MS = 1_000;
 
-/** What a walk found. */
-export interface Measurement {
-  readonly bytes: number;
-  readonly keys: number;
-  /** Engine-free key (Latin-1) with about half of the bytes below it; undefined where no key splits the region. */
-  readonly middleKey: string | undefined;
+/** Walks one region at a time, and rests `restRatio` times what that has cost. */
+interface Lane {
+  readonly isUrgent: boolean;
+  readonly restRatio: number;
+  readonly createPacer: typeof createPacer;
+  walks: Region | undefined;
+  restsUntilMs: number;
 }
 
-/** A key, and the bytes from the sample before up to it. */
-interface Sample {
-  readonly key: string;
-  readonly bytes: number;
-}
+const costMs = ({ load }: Region): number => BEGIN_COST_MS + walkCostMs(load.approximateKeys, load.approximateSize);
 
-/** Walks a region's values, locks and sequences. */
-export async function measureRegion(region: Region): Promise<Measurement> {
-  const range = region.descriptor;
-  const walks = await Promise.all(USER_NAMESPACES.map((namespace) => walk(region, namespace, range)));
-  const bytes = walks.reduce((sum, one) => sum + one.bytes, 0);
-  const samples = walks.flatMap((one) => one.samples).sort((a, b) => (a.key < b.key ? -1 : 1));
-  let below = 0;
-  let middle: { key: string; miss: number } | undefined;
-  for (const sample of samples) {
-    below += sample.bytes;
-    const miss = Math.abs(below - bytes / 2);
-    if (middle === undefined || miss < middle.miss) middle = { key: sample.key, miss };
-  }
-  return { bytes, keys: walks.reduce((sum, one) => sum + one.keys, 0), middleKey: middle?.key };
-}
-
-async function walk(
-  { context }: Region,
-  namespace: string,
-  { start, end }: KeyRange,
-): Promise<Extent & { readonly samples: readonly Sample[] }> {
-  const pace = createPacer(context.env.clock, context.env.scheduler);
-  const iterator = context.overlay.iterate(namespaceRange(namespace, start, end));
-  let marks: { key: string; below: number }[] = [];
-  let spacing = 1;
-  let bytes = 0;
-  let keys = 0;
-  for await (const rows of inSlices(iterator, SLICE_ROWS)) {
-    for (const { key, value } of rows) {
-      const userKey = key.slice(1);
-      // The region's own start would leave nothing on the left.
-      if (keys > 0 && keys % spacing === 0 && userKey > start) marks.push({ key: userKey, below: bytes });
-      if (marks.length > MAX_SAMPLES) {
-        marks = marks.filter((_, i) => i % 2 === 1);
-        spacing *= 2;
-      }
-      bytes += key.length + value.length;
-      keys++;
-    }
-    await pace();
-  }
-  const samples = marks.map(({ key, below }, i) => ({ key, bytes: below - (marks[i - 1]?.below ?? 0) }));
-  return { bytes, keys, samples };
-}
-
-/** Measures due regions one after the other. */
 export class SizeMeter {
-  /** Above this PD splits a region; undefined before PD has said. */
-  limit: Extent | undefined;
-  #isRunning = false;
-  #restsUntilMs = 0;
-  readonly #clock: Clock;
+  /** Above this PD splits a region; none before PD has said. */
+  limit: Extent = { bytes: Infinity, keys: Infinity };
+  readonly #env: StoreEnvironment;
+  /** Regions whose size is in doubt, and since when. */
+  readonly #due = new Map<Region, number>();
+  readonly #lanes: readonly Lane[] = [
+    { isUrgent: true, restRatio: 5, createPacer, walks: undefined, restsUntilMs: 0 },
+    { isUrgent: false, restRatio: 100, createPacer: createBackgroundPacer, walks: undefined, restsUntilMs: 0 },
+  ];
+  #isClosed = false;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(env: StoreEnvironment) {
+    this.#env = env;
   }
 
-  /** Measures those of `regions` that are led here (only they report) and due, unless a round is under way. Errors go to the region's next reader. */
-  async run(regions: Iterable<Region>): Promise<void> {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    try {
-      const isResting = this.#clock.monotonicMs() < this.#restsUntilMs;
-      for (const region of [...regions]) {
-        if (!region.isLeader || !region.load.isDue(this.limit, isResting)) continue;
-        if (region.exclusive !== undefined) continue;
-        const { version } = region.descriptor.epoch;
-        const before = { ...region.load.total };
-        const beganMs = this.#clock.monotonicMs();
-        const { bytes, keys } = await measureRegion(region);
-        this.#restAfter(beganMs);
-        if (region.descriptor.epoch.version !== version) continue;
-        region.load.measured({ bytes, keys }, before);
-        region.context.onChanged(region);
-      }
-    } finally {
-      this.#isRunning = false;
+  /** Says that a region has started or changed. */
+  note(region: Region): void {
+    if (region.load.isDue && !this.#due.has(region)) this.#due.set(region, this.#env.clock.monotonicMs());
+  }
+
+  /** Called once a second. A region whose walk fails stays due. */
+  async tick(): Promise<void> {
+    if (this.#due.size > 0) await Promise.all(this.#lanes.map((lane) => this.#run(lane)));
+  }
+
+  /** Walks a region now; what is found becomes its size. */
+  async measure(region: Region, pace = createPacer(this.#env.clock, this.#env.scheduler)): Promise<Survey> {
+    const { load, context } = region;
+    const take = load.beginWalk();
+    const survey = await measureRegion(region, pace);
+    const isNews =
+      load.doubt === undefined || survey.bytes !== load.approximateSize || survey.keys !== load.approximateKeys;
+    // Its records must not be written while a snapshot lands, nor after its end.
+    if (this.#isClosed || !isSteady(region) || !take(survey)) return survey;
+    context.overlay.markDirty(region);
+    context.overlay.endTurn();
+    if (isNews && region.isLeader) context.onChanged(region);
+    return survey;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #run(lane: Lane): Promise<void> {
+    const { clock, scheduler } = this.#env;
+    const mustRest = (): boolean => this.#isClosed || lane.restsUntilMs > clock.monotonicMs() + REST_OWED_MS;
+    if (lane.walks !== undefined || mustRest()) return;
+    const pace = lane.createPacer(clock, scheduler);
+    for (const region of this.#lineOf(lane)) {
+      if (mustRest()) return;
+      if (!region.load.isDue || !isSteady(region) || this.#lanes.some(({ walks }) => walks === region)) continue;
+      lane.walks = region;
+      // To the back of the line, also if the walk fails.
+      this.#due.set(region, clock.monotonicMs());
+      await this.measure(region, pace).finally(() => {
+        lane.walks = undefined;
+        lane.restsUntilMs = Math.max(clock.monotonicMs(), lane.restsUntilMs) + lane.restRatio * costMs(region);
+      });
     }
   }
 
-  #restAfter(beganMs: number): void {
-    const nowMs = this.#clock.monotonicMs();
-    const untilMs = Math.max(nowMs, this.#restsUntilMs) + REST.times * (nowMs - beganMs);
-    this.#restsUntilMs = Math.min(untilMs, nowMs + REST.mostMs);
+  /** First come those that have waited longest for what they cost: small ones are quick, and large ones get their turn. */
+  #lineOf({ isUrgent }: Lane): Region[] {
+    const nowMs = this.#env.clock.monotonicMs();
+    const line: { region: Region; claim: number }[] = [];
+    for (const [region, sinceMs] of this.#due) {
+      const { load } = region;
+      if (!load.isDue || region.state !== "live" || region.fault !== undefined) this.#due.delete(region);
+      else if (isUrgent === (region.isLeader && load.isUrgent(this.limit)))
+        line.push({ region, claim: (nowMs - sinceMs) / costMs(region) });
+    }
+    return line.sort((a, b) => b.claim - a.claim).map(({ region }) => region);
   }
+}
+
+function isSteady({ state, fault, exclusive, isIncomplete }: Region): boolean {
+  return state === "live" && fault === undefined && exclusive === undefined && !isIncomplete;
 }

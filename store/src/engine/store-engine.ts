@@ -11,6 +11,7 @@ import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { Procedures } from "../procedures/procedures.js";
+import { HotRanges } from "../region/hot-ranges.js";
 import { createRegionMachine } from "../region/region-machine.js";
 import { Region, type ChildPlan, type RegionContext, type StoredRegion } from "../region/region.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
@@ -70,6 +71,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #ends: PeerEnds;
   readonly counters = new EngineCounters();
   readonly meter: SizeMeter;
+  readonly hotRanges: HotRanges;
   readonly #sweeper: Sweeper;
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
@@ -122,7 +124,8 @@ export class StoreEngineCore implements StoreEngine {
       onChanged: (space) => this.host.setDiskSpace(space),
     });
     this.#fixedStates = new FixedStates(options.env);
-    this.meter = new SizeMeter(options.env.clock);
+    this.meter = new SizeMeter(options.env);
+    this.hotRanges = new HotRanges(options.env.clock);
     this.#sweeper = new Sweeper(options.env);
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
@@ -331,6 +334,7 @@ export class StoreEngineCore implements StoreEngine {
   async close(): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
+    this.meter.close();
     await this.#givenUp.close();
     this.comparisons.close();
     await this.#fixedStates.close();
@@ -442,6 +446,7 @@ export class StoreEngineCore implements StoreEngine {
     } catch (error) {
       region.reportFault(RheaError.from(error));
     }
+    this.meter.note(region);
     // Without its record the peer does not know since when it was a member, and claims nothing either.
     const isDoubtful = region.state === "awaiting" && region.descriptor.epoch.confVer > 0;
     if (isDoubtful || region.hasLeft) this.#ends.inBackground(this.#ends.endIdle(region));
@@ -471,6 +476,8 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       changeLogs: this.changeLogs,
+      meter: this.meter,
+      hotRanges: this.hotRanges,
       largeResults: new LargeResults(options.env.clock),
       rangeDeletions: new RangeDeletions(),
       procedures: new Procedures(options),
@@ -554,7 +561,7 @@ export class StoreEngineCore implements StoreEngine {
     const { env } = this.#parts.options;
     env.scheduler.setTimer(METER_INTERVAL_MS, () => {
       if (this.#isClosing) return;
-      Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
+      Promise.all([this.meter.tick(), this.#space.check()]).catch(this.#warnUnmeasured);
       this.#expireSessions();
       this.#sweeper.tick(this.#regions.values());
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");

@@ -11,6 +11,7 @@ import {
 } from "@rhea/proto";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey } from "../format/keys.js";
+import { decodeApplyState } from "../format/region-record.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { rowsInEngine } from "../kept/kept-rows.js";
 import {
@@ -97,7 +98,7 @@ describe("the sweep", () => {
     restarted.kv.iterate = () => assert.fail("a walk");
     await env.time.advance(600_000);
     assert.equal(restarted.region.appliedIndex, index);
-    assert.equal(kv.get(applyStateKey(REGION))?.length, 53, "the apply state of feature level 3");
+    assert.equal(decodeApplyState(kv.get(applyStateKey(REGION)) ?? assert.fail()).earliestExpiry, undefined);
   });
 
   it("spares rows that were written again, and reads only so much of them", async () => {
@@ -149,7 +150,7 @@ describe("the sweep", () => {
     for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));
     for (let second = 0; second < 40; second++) await putFor(subject, `t${second}`, 500 + second * 1_000);
     // Else the size meter would walk it too.
-    subject.internal.load.measured({ bytes: 64 << 20, keys: 56 }, subject.internal.load.total);
+    subject.engine.meter.close();
     const iterate = kv.iterate.bind(kv);
     let walks = 0;
     kv.iterate = (range) => {

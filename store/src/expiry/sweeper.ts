@@ -2,7 +2,7 @@
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { CommandKind, Sweep, type SweepInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../engine/api.js";
-import { createBackgroundPacer } from "../engine/pacer.js";
+import { createBackgroundPacer, walkCostMs } from "../engine/pacer.js";
 import { execute } from "../engine/region-handle.js";
 import { USER_NAMESPACES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
@@ -20,9 +20,7 @@ const UNSTAMPED = { share: 1 / 4, leastMs: 2_000, mostMs: 300_000 } as const;
 /** Regions whose time is pushed in one tick: each is woken for it. */
 const PUSHES_AT_ONCE = 256;
 const SLICE_ROWS = 512;
-/** About what it takes to walk past a row that stays. Rows that go cost their writers as much, so they earn no rest. */
-const COST_MS = { row: 0.002, byte: 3 / 2 ** 20 } as const;
-/** After a walk its region rests so many times that cost, and the store as a whole. */
+/** After a walk its region rests so many times what it cost, and the store as a whole. */
 const REST = { region: 100, regionLeastMs: 5_000, store: 20 } as const;
 /** The store goes on while it owes less rest than this: the time between two ticks. */
 const REST_OWED_MS = 1_000;
@@ -88,7 +86,7 @@ function oldestFirst(items: { region: Region; overdueMs: number }[]): Region[] {
 
 /** One pass over all rows of a region, in one term and one range. It has one entry under way at a time. */
 class Walk {
-  /** Of the rows that stay; see {@link COST_MS}. */
+  /** Of the rows that stay. Those that go cost their writers as much, so they earn no rest. */
   costMs = 0;
   readonly #region: Region;
   readonly #descriptor: Region["descriptor"];
@@ -118,7 +116,7 @@ class Walk {
           const expiresAt = expiryOf(value);
           if (expiresAt > region.time.stamp) {
             earliest = Math.min(earliest, expiresAt);
-            this.costMs += COST_MS.row + COST_MS.byte * (key.length + value.length);
+            this.costMs += walkCostMs(1, key.length + value.length);
             continue;
           }
           rows.push(fromLatin1(key));

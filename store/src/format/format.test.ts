@@ -60,7 +60,12 @@ describe("local records", () => {
   it("come back as they were written", () => {
     assert.deepEqual(decodeRegionRecord(encodeRegionRecord(record)), record);
     const state = { index: 2 ** 52, term: 3, revision: 4, stamp: 5, approximateSize: 6.5, approximateKeys: 7 };
-    assert.deepEqual(decodeApplyState(encodeApplyState(state)), state);
+    for (const expiry of [{}, { earliestExpiry: 8 }]) {
+      for (const doubt of [{}, { sizeDoubt: { rows: 9, rowBytes: 10 } }]) {
+        const whole = { ...state, ...expiry, ...doubt };
+        assert.deepEqual(decodeApplyState(encodeApplyState(whole)), whole);
+      }
+    }
   });
 
   it("are refused when damaged or of an unknown version", () => {

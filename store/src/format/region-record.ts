@@ -45,6 +45,15 @@ export interface Recording extends RecordingLease {
   readonly segments: readonly Segment[];
 }
 
+/** So many rows were written or deleted since a region was measured, and no row then or since had more bytes than `rowBytes`. */
+export interface SizeDoubt {
+  readonly rows: number;
+  readonly rowBytes: number;
+}
+
+/** From this feature level on the apply state has its {@link SizeDoubt}. */
+export const KEEPS_SIZE_DOUBT = 6;
+
 /** How far a region has applied, and its counters at that point. */
 export interface ApplyState {
   readonly index: number;
@@ -55,6 +64,8 @@ export interface ApplyState {
   readonly stamp: number;
   readonly approximateSize: number;
   readonly approximateKeys: number;
+  /** How far off those two can be; absent: they are a guess. Replicas may differ in all three. */
+  readonly sizeDoubt?: SizeDoubt | undefined;
   /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
   readonly earliestExpiry?: number | undefined;
 }
@@ -72,14 +83,20 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
 }
 
 export function encodeApplyState(state: ApplyState): Buffer {
-  const bytes = Buffer.allocUnsafe(state.earliestExpiry === undefined ? 48 : 56);
+  const { earliestExpiry, sizeDoubt } = state;
+  const doubtAt = earliestExpiry === undefined ? 48 : 56;
+  const bytes = Buffer.allocUnsafe(doubtAt + (sizeDoubt === undefined ? 0 : 16));
   bytes.writeDoubleLE(state.index, 0);
   bytes.writeDoubleLE(state.term, 8);
   bytes.writeDoubleLE(state.revision, 16);
   bytes.writeDoubleLE(state.stamp, 24);
   bytes.writeDoubleLE(state.approximateSize, 32);
   bytes.writeDoubleLE(state.approximateKeys, 40);
-  if (state.earliestExpiry !== undefined) bytes.writeDoubleLE(state.earliestExpiry, 48);
+  if (earliestExpiry !== undefined) bytes.writeDoubleLE(earliestExpiry, 48);
+  if (sizeDoubt !== undefined) {
+    bytes.writeDoubleLE(sizeDoubt.rows, doubtAt);
+    bytes.writeDoubleLE(sizeDoubt.rowBytes, doubtAt + 8);
+  }
   return sealed(bytes);
 }
 
@@ -93,7 +110,10 @@ export function decodeApplyState(sealedBytes: Buffer): ApplyState {
     stamp: bytes.readDoubleLE(24),
     approximateSize: bytes.readDoubleLE(32),
     approximateKeys: bytes.readDoubleLE(40),
-    ...(bytes.length > 48 && { earliestExpiry: bytes.readDoubleLE(48) }),
+    ...((bytes.length === 56 || bytes.length === 72) && { earliestExpiry: bytes.readDoubleLE(48) }),
+    ...(bytes.length >= 64 && {
+      sizeDoubt: { rows: bytes.readDoubleLE(bytes.length - 16), rowBytes: bytes.readDoubleLE(bytes.length - 8) },
+    }),
   };
 }
 

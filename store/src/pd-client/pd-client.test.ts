@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { PdToStore, StoreToPd, type StoreToPdInit } from "@rhea/proto";
 import { SizeMeter } from "../engine/size-meter.js";
+import { HotRanges } from "../region/hot-ranges.js";
 import { RegionLoad } from "../region/load.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { PdClient, type PdClientOptions } from "./pd-client.js";
@@ -29,14 +30,14 @@ describe("PdClient", () => {
     const internal = {
       node: { status: () => ({ progress: [] }) },
       membersSinceMs: 0,
-      load: new RegionLoad(0, 0),
+      load: new RegionLoad({ approximateSize: 0, approximateKeys: 0, revision: 0 }),
     };
     const engine = {
       regions: () => regions,
       internal: () => internal,
       featureLevel: 1,
       hasHistory: () => true,
-      meter: new SizeMeter(env.clock),
+      meter: new SizeMeter(env),
       heldPeers: () => [{ regionId: 1, peerId: 1, confVer: 1 }],
     };
     const sent: StoreToPd[] = [];
@@ -94,6 +95,7 @@ describe("PdClient", () => {
       hasHistory: () => true,
       raiseFeatureLevel: async () => undefined,
       durableFrame: () => 0,
+      hotRanges: new HotRanges(env.clock),
     };
     const said: (number | undefined)[] = [];
     let hear: (message: PdToStore) => void = () => undefined;

@@ -237,9 +237,10 @@ export class PdClient {
 
   #takeConfig(config: ClusterConfig): void {
     const { engine, onConfig } = this.#options;
-    const isFirst = engine.meter.limit === undefined;
+    const isFirst = engine.meter.limit.bytes === Infinity;
     engine.meter.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
-    // Until now sizes were told only as far as they were measured.
+    engine.hotRanges.configure(config.loadSplitKeysPerSecond ?? 0, config.loadSplitAfterMs ?? 0);
+    // Until now sizes were told only where they were measured.
     if (isFirst) this.#send({ regions: this.#reports.full() });
     onConfig?.(config);
   }
@@ -249,6 +250,8 @@ export class PdClient {
       this.#round++;
       if (this.#round % FULL_ROUND_ROUNDS === 0) this.#send(this.#fullRound());
       else this.#sendChanges();
+      const hotRanges = this.#options.engine.hotRanges.take();
+      if (hotRanges.length > 0) this.#send({ hotRanges });
       const isBusy = this.#wasBusy || this.#options.engine.durableFrame() > this.#toldFrame;
       if (this.#round % (isBusy ? STATS_ROUNDS_BUSY : STATS_ROUNDS_REST) === 0) void this.#sendStats();
       this.#nextRound();

@@ -1,10 +1,11 @@
 /** What PD hears of the regions that this store leads: changes at once, progress while a peer catches up, load now and then. */
 import type { Clock } from "@rhea/common";
-import { PeerRole, type RegionStatsInit } from "@rhea/proto";
+import { PeerRole, type Extent, type RegionStatsInit } from "@rhea/proto";
 import type { PeerStatus } from "@rhea/raft";
 import type { RegionHandle } from "../engine/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorToProto } from "../format/descriptor.js";
+import type { RegionLoad } from "../region/load.js";
 
 /** A peer that was silent for this long is reported as down. */
 const DOWN_AFTER_MS = 10_000;
@@ -105,12 +106,22 @@ export class RegionReports {
         .map(({ peerId, lastActiveMs }) => ({ peer: peer(peerId), downSeconds: Math.floor(lastActiveMs / 1_000) })),
       pendingPeers: state.pending.map(peer),
       ...counts,
-      ...internal.load.reported(this.#engine.meter.limit),
+      ...sizeOf(internal.load, this.#engine.meter.limit),
       intervalStart: before?.sinceWallMs ?? nowWallMs,
       intervalEnd: nowWallMs,
       progress: progress.map(({ peerId, match, isCaughtUp }) => ({ peerId, match, caughtUp: isCaughtUp })),
     };
   }
+}
+
+/** A guess is never told as above `limit`, for PD would split by it. A limit that is not known yet may be any. */
+function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
+  const told = (size: number, most: number): number =>
+    load.doubt !== undefined ? size : Math.min(Math.ceil(size), most === Infinity ? 0 : most);
+  return {
+    approximateSize: told(load.approximateSize, limit.bytes),
+    approximateKeys: told(load.approximateKeys, limit.keys),
+  };
 }
 
 /** Which peers are silent and which lack data, as their leader sees them. `sinceMs`: how long it could have heard of them. */

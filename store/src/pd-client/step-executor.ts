@@ -1,10 +1,10 @@
 /** Carries out the steps that PD sends for regions led here. PD repeats a step until the region's report shows it done. */
 import { RheaError, fromLatin1, type Logger, errorToWire } from "@rhea/common";
-import { StepKind, type OperationStep, type StepResultInit } from "@rhea/proto";
+import { StepKind, childrenFor, type OperationStep, type SplitChild, type StepResultInit } from "@rhea/proto";
 import type { RegionHandle } from "../engine/api.js";
-import { measureRegion } from "../engine/size-meter.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { epochError, notLeaderError } from "../region/epoch-errors.js";
+import { dividingKeys } from "../region/measure.js";
 
 /** Runs steps, each once at a time. */
 export class StepExecutor {
@@ -69,24 +69,32 @@ export class StepExecutor {
       case StepKind.TRANSFER_LEADER:
         return region.transferLeadershipTo(requirePeer(step).peerId);
       case StepKind.SPLIT: {
-        const splitKey = step.splitKey.length > 0 ? step.splitKey : await this.#middleKey(step.regionId);
-        // The middle took time to find: the peer ids are for the members that PD knew.
-        return region.split(splitKey, step.childRegionId, step.childPeerIds, step.epoch ?? undefined);
+        const [first, ...further] = await this.#childrenOf(step);
+        if (first === undefined) {
+          const why = `region ${step.regionId}: it has fewer than two keys and cannot be split`;
+          throw new RheaError("OPERATION_REFUSED", why, { details: { regionId: step.regionId } });
+        }
+        // The keys took time to find: the peer ids are for the members that PD knew.
+        return region.split(first.splitKey, first.childRegionId, first.childPeerIds, step.epoch ?? undefined, further);
       }
       default:
         throw new RheaError("VERSION_UNSUPPORTED", `step kind ${step.kind} is not known to this store`);
     }
   }
 
-  async #middleKey(regionId: number): Promise<Buffer> {
-    const region = this.#engine.internal(regionId);
-    const middle = region === undefined ? undefined : (await measureRegion(region)).middleKey;
-    if (middle === undefined) {
-      throw new RheaError("OPERATION_REFUSED", `region ${regionId}: it has fewer than two keys and cannot be split`, {
-        details: { regionId },
-      });
-    }
-    return fromLatin1(middle);
+  /** A split's children with their keys. Where the store chooses those, it makes no more children than the rows call for now. */
+  async #childrenOf(step: OperationStep): Promise<SplitChild[]> {
+    const children: SplitChild[] = [step, ...step.furtherChildren];
+    const region = this.#engine.internal(step.regionId);
+    if (step.splitKey.length > 0 || region === undefined) return children;
+    const { meter } = this.#engine;
+    const survey = await meter.measure(region);
+    const keys = dividingKeys(survey, Math.min(children.length, childrenFor(survey, meter.limit)), meter.limit);
+    return children.slice(0, keys.length).map(({ childRegionId, childPeerIds }, i) => ({
+      splitKey: fromLatin1(keys[i] ?? ""),
+      childRegionId,
+      childPeerIds,
+    }));
   }
 }
 

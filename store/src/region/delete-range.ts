@@ -35,16 +35,13 @@ export async function deleteRange(
   if (few !== undefined) {
     for (const row of few) before?.add(row);
     const rows = few.map((row) => ({ key: row.key, envelope: undefined }));
-    return () => {
-      writeRevision(region, rows);
-      region.load.freed(few.reduce((sum, row) => sum + row.key.length + row.value.length, 0));
-    };
+    return () => writeRevision(region, rows);
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
   await region.runExclusive(() => walk(() => overlay.clearRange(region.regionId, range, onSlice)));
   return () => {
     region.revision++;
-    region.load.invalidate();
+    region.load.deleteUncounted();
   };
 }
 

@@ -1,25 +1,62 @@
 import assert from "node:assert/strict";
+import fc from "fast-check";
 import { RegionLoad } from "./load.js";
 
-describe("the size that a region reports", () => {
-  const limit = { bytes: 1e9, keys: 1_000 };
-
-  it("is no reason to split before it was measured, whether the limit is known or not", () => {
-    const restarted = new RegionLoad(50_000, 5_000);
-    assert.deepEqual([restarted.reported().approximateKeys, restarted.reported(limit).approximateKeys], [0, 1_000]);
-    assert.ok(restarted.isDue(limit));
+const LIMIT = { bytes: 96 << 20, keys: 1_000 };
+const measured = (keys: number, rowBytes: number) =>
+  new RegionLoad({
+    approximateSize: keys * rowBytes,
+    approximateKeys: keys,
+    sizeDoubt: { rows: 0, rowBytes },
+    revision: 1,
   });
 
-  it("is measured again where it passed the limit during a walk, but not for a few overwrites near it", () => {
-    for (const [written, isDue] of [
-      [20, false],
-      [200, true],
-    ] as const) {
-      const load = new RegionLoad(0, 0);
-      const before = { ...load.total };
-      for (let i = 0; i < written; i++) load.put(10);
-      load.measured({ bytes: 9_900, keys: 990 }, before);
-      assert.equal(load.isDue(limit), isDue);
-    }
+describe("the size of a region", () => {
+  it("is within a sixteenth of the truth unless a walk is due, whatever is written before, during and after walks", () => {
+    const size = fc.oneof({ weight: 9, arbitrary: fc.integer({ min: 1, max: 30_000 }) }, fc.constant(3 << 20));
+    const step = fc.record({ kind: fc.constantFrom("put", "put", "delete", "begin", "end"), key: fc.nat(120), size });
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 40, maxLength: 80 }), (steps) => {
+        const rows = new Map(Array.from({ length: 100 }, (_, key) => [key, 20_000]));
+        const truth = () => {
+          const sizes = [...rows.values()];
+          return { keys: sizes.length, bytes: sizes.reduce((a, b) => a + b, 0), rowBytes: Math.max(...sizes) };
+        };
+        const load = measured(100, 20_000);
+        const walks: (() => void)[] = [];
+        for (const { kind, key, size: bytes } of steps) {
+          if (kind === "put") {
+            rows.set(key, bytes);
+            load.put(bytes);
+          } else if (kind === "delete") {
+            rows.delete(key);
+            load.delete(1);
+          } else if (kind === "begin") walks.push(load.beginWalk().bind(undefined, truth()));
+          else walks.pop()?.();
+          if (load.isDue) continue;
+          assert.ok(Math.abs(truth().bytes - load.approximateSize) <= load.approximateSize / 16);
+          assert.ok(Math.abs(truth().keys - load.approximateKeys) <= load.approximateKeys / 16);
+        }
+      }),
+    );
+  });
+
+  it("needs no walk for a few writes to a large region, and no urgent one for a few overwrites near the limit", () => {
+    const load = measured(990, 10_000);
+    const after = (puts: number) => {
+      for (let i = 0; i < puts; i++) load.put(10_000);
+      return [load.isDue, load.isUrgent(LIMIT)];
+    };
+    assert.deepEqual(after(60), [false, false]);
+    assert.deepEqual(after(60), [true, false]);
+    assert.deepEqual(after(140), [true, true]);
+  });
+
+  it("is not taken from a walk that began before the range changed", () => {
+    const load = measured(990, 10);
+    const take = load.beginWalk();
+    load.estimate(5, 1);
+    assert.equal(take({ bytes: 9_900, keys: 990, rowBytes: 10 }), false);
+    assert.deepEqual([load.approximateKeys, load.isDue], [1, true]);
   });
 });

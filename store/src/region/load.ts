@@ -1,4 +1,6 @@
-/** How much a region is read and written, and about how large it is: what PD schedules by. */
+/** How much a region is read and written, and how large it is: what PD schedules by (docs/design/0021-splits.md). */
+import type { Extent } from "@rhea/proto";
+import type { ApplyState, SizeDoubt } from "../format/region-record.js";
 
 /** Counts since the last {@link RegionLoad.take}. */
 export interface LoadCounts {
@@ -8,66 +10,77 @@ export interface LoadCounts {
   readonly keysWritten: number;
 }
 
-/** How much a region holds, or may hold. */
-export interface Extent {
-  readonly bytes: number;
-  readonly keys: number;
+/** What a walk over all rows of a region found. */
+export interface Measurement extends Extent {
+  /** Bytes of the largest row. */
+  readonly rowBytes: number;
 }
 
-const NOTHING: Extent = { bytes: 0, keys: 0 };
-const MEASURES = ["bytes", "keys"] as const;
-/** A region just below its limit is walked again when this share of the limit was written, not for every overwrite. */
-const RECHECK_RATIO = 1 / 16;
-/** Below this many changed bytes a region is not measured again. */
-const MEASURE_MIN_BYTES = 1 << 20;
-const UNKNOWN = Infinity;
+/** Size and keys may be off by this share before the region is walked again. */
+const TOLERANCE = 1 / 16;
+/** Up to this size a walk is cheap, and the figures are made exact. */
+const EXACT_BYTES = 1 << 20;
+/** A region just below its limit is in no hurry before this share of the limit was written: overwrites look like growth. */
+const GROWTH_RATIO = 1 / 4;
 
-/** One region's counters and size estimate. */
+/**
+ * One region's counters and size. The size is what the last walk found; a write does not know what it replaces, so it only adds doubt.
+ * Invariant, unless the size is a guess: the keys are off by at most `doubt.rows`, the bytes by at most `doubt.rows * doubt.rowBytes`.
+ */
 export class RegionLoad {
   readonly #total = { bytesRead: 0, keysRead: 0, bytesWritten: 0, keysWritten: 0 };
   #taken: LoadCounts = { bytesRead: 0, keysRead: 0, bytesWritten: 0, keysWritten: 0 };
-  /** As of the last measurement, plus what was written since (an overwrite counts as new until the next one). */
-  #size: number;
+  #bytes: number;
   #keys: number;
-  #measuredSize: number;
-  #changedBytes = 0;
-  /** What the last walk in this process found; nothing where the range has changed since. */
-  #found = NOTHING;
+  #isGuess: boolean;
+  /** No row that the last walk saw, or that was written since, is larger. */
+  #rowBytes: number;
+  // What was written since the last walk began.
+  #puts: number;
+  #putBytes = 0;
+  #deletes = 0;
+  /** Rises with everything that makes a walk under way worthless. */
+  #generation = 0;
 
-  constructor(size: number, keys: number) {
-    this.#size = size;
-    this.#keys = keys;
-    this.#measuredSize = size;
+  constructor(stored: Pick<ApplyState, "approximateSize" | "approximateKeys" | "sizeDoubt" | "revision">) {
+    this.#bytes = stored.approximateSize;
+    this.#keys = stored.approximateKeys;
+    this.#isGuess = stored.sizeDoubt === undefined && stored.revision > 0;
+    this.#rowBytes = stored.sizeDoubt?.rowBytes ?? 0;
+    this.#puts = stored.sizeDoubt?.rows ?? 0;
   }
 
   get approximateSize(): number {
-    return Math.max(0, this.#size);
+    return this.#bytes;
   }
 
   get approximateKeys(): number {
-    return Math.max(0, this.#keys);
+    return this.#keys;
   }
 
-  /** Whether a walk is needed: much has changed since the last one, or the estimate has passed `limit`. `isOnlyIfUrgent`: writes alone are no reason. */
-  isDue(limit: Extent | undefined, isOnlyIfUrgent = false): boolean {
-    if (this.#changedBytes === UNKNOWN) return true;
-    if (!isOnlyIfUrgent && this.#changedBytes > Math.max(MEASURE_MIN_BYTES, this.#measuredSize / 2)) return true;
-    if (limit === undefined) return false;
-    const estimate = { bytes: this.#size, keys: this.#keys };
-    const found = this.#found;
-    return MEASURES.some(
-      (by) => found[by] <= limit[by] && estimate[by] > Math.max(limit[by], found[by] + limit[by] * RECHECK_RATIO),
+  /** How far off the size can be; undefined: it is a guess. */
+  get doubt(): SizeDoubt | undefined {
+    return this.#isGuess ? undefined : { rows: this.#puts + this.#deletes, rowBytes: this.#rowBytes };
+  }
+
+  /** Whether the size can be further off than it may be. Where the bytes are within the tolerance the keys are too, as no row is above `rowBytes`. */
+  get isDue(): boolean {
+    if (this.#isGuess) return true;
+    const rows = this.#puts + this.#deletes;
+    return rows > 0 && (this.#bytes <= EXACT_BYTES || rows * this.#rowBytes > this.#bytes * TOLERANCE);
+  }
+
+  /** Whether a split or a merge may be waiting for the walk: the size is a guess, the region may have been emptied or be empty no longer, or `limit` may be passed. */
+  isUrgent(limit: Extent): boolean {
+    const mayHavePassed = (found: number, added: number, most: number): boolean =>
+      found <= most && added > Math.max(most - found, most * GROWTH_RATIO);
+    return (
+      this.#isGuess ||
+      this.#deletes > this.#keys / 2 ||
+      this.#keys === 0 ||
+      mayHavePassed(this.#bytes, this.#putBytes, limit.bytes) ||
+      mayHavePassed(this.#keys, this.#puts, limit.keys)
     );
-  }
-
-  /** The estimate for PD, which splits what is above `limit`: it is above only where a walk has found it so. A limit that is not known yet may be any. */
-  reported(limit = this.#found): { approximateSize: number; approximateKeys: number } {
-    const bounded = (estimate: number, by: keyof Extent) =>
-      this.#found[by] > limit[by] ? estimate : Math.min(estimate, limit[by]);
-    return {
-      approximateSize: bounded(this.approximateSize, "bytes"),
-      approximateKeys: bounded(this.approximateKeys, "keys"),
-    };
   }
 
   read(keys: number, bytes: number): void {
@@ -78,44 +91,50 @@ export class RegionLoad {
   put(bytes: number): void {
     this.#total.keysWritten++;
     this.#total.bytesWritten += bytes;
-    this.#size += bytes;
-    this.#keys++;
-    this.#changedBytes += bytes;
+    this.#puts++;
+    this.#putBytes += bytes;
+    if (bytes > this.#rowBytes) this.#rowBytes = bytes;
   }
 
   delete(keyBytes: number): void {
     this.#total.keysWritten++;
     this.#total.bytesWritten += keyBytes;
-    this.#keys--;
-    this.#changedBytes += keyBytes;
+    this.#deletes++;
   }
 
-  /** Takes the bytes of deleted rows, where they are known. */
-  freed(bytes: number): void {
-    this.#size -= bytes;
-    this.#changedBytes += bytes;
+  /** Says that rows were deleted which nobody counted: it may be all of them. */
+  deleteUncounted(): void {
+    this.#deletes += this.#keys + this.#puts;
   }
 
-  /** Takes the result of a walk over the region that began at the counts `before`: it has not seen what was written since. */
-  measured(found: Extent, before: LoadCounts): void {
-    const { bytesWritten, keysWritten } = this.#total;
-    this.estimate(found.bytes + bytesWritten - before.bytesWritten, found.keys + keysWritten - before.keysWritten);
-    this.#found = found;
-    this.#changedBytes = 0;
+  /** Call it in the turn in which a walk fixes its view. The result takes what that walk found, and says whether it still counted. */
+  beginWalk(): (found: Measurement) => boolean {
+    const [generation, puts, putBytes, deletes] = [this.#generation, this.#puts, this.#putBytes, this.#deletes];
+    return (found) => {
+      if (generation !== this.#generation) return false;
+      this.#generation++;
+      this.#puts -= puts;
+      this.#putBytes -= putBytes;
+      this.#deletes -= deletes;
+      this.#bytes = found.bytes;
+      this.#keys = found.keys;
+      this.#rowBytes = Math.max(found.rowBytes, Math.min(this.#rowBytes, this.#putBytes));
+      this.#isGuess = false;
+      return true;
+    };
   }
 
-  /** Forgets what is known of the size: the next look measures. */
+  /** Says that the range or all its rows were replaced: the size is a guess until the next walk. */
   invalidate(): void {
-    this.#changedBytes = UNKNOWN;
-    this.#found = NOTHING;
+    this.#isGuess = true;
+    this.#generation++;
   }
 
-  /** Takes figures that were not measured here: those of a snapshot, or of half a region that split. */
+  /** Takes a guess: the figures of a snapshot, or a share of those of a region that split. */
   estimate(size: number, keys: number): void {
-    this.#size = size;
+    this.#bytes = size;
     this.#keys = keys;
-    this.#measuredSize = size;
-    this.#found = NOTHING;
+    this.invalidate();
   }
 
   /** Counts since the region was opened here. */

@@ -204,7 +204,7 @@ export function readValue(
   key: Uint8Array,
   sight = new Sight(region.time),
 ): Buffer | undefined {
-  return valueAt(region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)), sight);
+  return valueAt(region, region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)), sight);
 }
 
 /** Returns the key. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
@@ -214,8 +214,14 @@ function ownKey(region: RegionView, key: Uint8Array): Uint8Array {
   return key;
 }
 
-function valueAt(state: Pick<KvSnapshot, "get">, engineKey: string, sight: Sight): Buffer | undefined {
+function valueAt(
+  region: RegionView,
+  state: Pick<KvSnapshot, "get">,
+  engineKey: string,
+  sight: Sight,
+): Buffer | undefined {
   const envelope = state.get(engineKey);
+  region.context.hotRanges.note(region, engineKey, envelope?.length ?? 0);
   return envelope === undefined ? undefined : sight.open(engineKey, envelope);
 }
 
@@ -240,7 +246,7 @@ function multiGet(
         `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
       );
     }
-    const value = valueAt(pinned ?? overlay, DATA + key, sight);
+    const value = valueAt(region, pinned ?? overlay, DATA + key, sight);
     if (value === undefined) return;
     bytes += value.length + key.length;
     entries.push({ key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value });
@@ -329,6 +335,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
         const isSmall = user.length <= SMALL_VALUE.bytes;
         const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
         bytes += rowBytes;
+        region.context.hotRanges.note(region, key, rowBytes);
         workBytes += rowBytes * (isSmall ? SMALL_VALUE.ofWork : 1);
       }
       await pace();

@@ -12,7 +12,8 @@ import { ExpiryHint } from "../expiry/expiry-hint.js";
 import type { KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
-import { encodeApplyState, encodeRegionRecord, type ApplyState, type RegionRecord } from "../format/region-record.js";
+import { KEEPS_SIZE_DOUBT, encodeApplyState, encodeRegionRecord } from "../format/region-record.js";
+import type { ApplyState, RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
 import type { SessionTable } from "../sessions/session-table.js";
@@ -48,6 +49,8 @@ export interface RegionContext extends StoreView {
   readonly changeLogs: ChangeLogs;
   /** What was fixed for comparisons of replicas. */
   readonly fixedStates: FixedStates;
+  /** Hears of every region whose rows may have changed. */
+  readonly meter: { note(region: Region): void };
   /** An applied entry was made for this level: its proposer knew it to be in force. */
   onFeatureLevel(level: number): void;
   /** Whether this store may get the child of a split: no tombstone, condemnation or peer of that region is in the way. */
@@ -127,7 +130,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#durableIndex = applied.index;
     this.revision = applied.revision;
     this.time = new RegionTime(context.env.clock, applied.stamp);
-    this.load = new RegionLoad(applied.approximateSize, applied.approximateKeys);
+    this.load = new RegionLoad(applied);
     this.sessions = stored.sessions;
     this.unfinished = unfinishedIn(stored);
     this.proposals = new ProposalQueue(this);
@@ -260,6 +263,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.unfinished = unfinishedIn(stored);
     if (this.state !== "destroyed") this.state = "live";
     this.context.ranges.touch();
+    this.context.meter.note(this);
   }
 
   applyState(): ApplyState {
@@ -270,6 +274,7 @@ export class Region implements RegionView, OverlayParticipant {
       stamp: this.time.stamp,
       approximateSize: this.load.approximateSize,
       approximateKeys: this.load.approximateKeys,
+      sizeDoubt: this.context.featureLevel < KEEPS_SIZE_DOUBT ? undefined : this.load.doubt,
       earliestExpiry: this.expiries.earliest,
     };
   }
@@ -293,6 +298,7 @@ export class Region implements RegionView, OverlayParticipant {
 
   collect(put: (key: string, value: LocalRecord) => void): () => void {
     const index = this.#appliedIndex;
+    this.context.meter.note(this);
     if (this.#isRecordDirty) put(regionKey(this.regionId), encodeRegionRecord(this.record()));
     this.#isRecordDirty = false;
     put(applyStateKey(this.regionId), encodeApplyState(this.applyState()));

@@ -1,6 +1,6 @@
-/** Applies a split: parent and child change in one engine batch, which is durable before the child's first log record. */
+/** Applies a split: parent and children change in one engine batch, which is durable before a child's first log record. */
 import { RheaError, toLatin1 } from "@rhea/common";
-import { CommandResult, type Command } from "@rhea/proto";
+import { CommandResult, MAX_SPLIT_CHILDREN, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
 import { Region, type StoredRegion } from "./region.js";
@@ -20,58 +20,23 @@ export async function applySplit(
   command: Command,
   pending: PendingCommand | undefined,
 ): Promise<void> {
-  const halves = planSplit(parent, command);
-  if (halves instanceof RheaError) {
+  const parts = planSplit(parent, command);
+  if (parts instanceof RheaError) {
     parent.advance(entry.index, entry.term);
-    pending?.sink.error(pending.id, halves);
+    pending?.sink.error(pending.id, parts);
     return;
   }
-  const { context } = parent;
-  const own = halves.child.peers.find((peer) => peer.storeId === context.storeId);
-  const plan = own === undefined ? undefined : { descriptor: halves.child, peerId: own.peerId };
-  const size = parent.load.approximateSize / 2;
-  const keys = parent.load.approximateKeys / 2;
+  const { context, load } = parent;
+  const count = parts.children.length + 1;
   parent.watchWaits.dismiss();
-  parent.setDescriptor(halves.parent);
-  parent.load.invalidate();
-  parent.load.estimate(size, keys);
-  const stored: StoredRegion = {
-    record: {
-      descriptor: halves.child,
-      peerId: own?.peerId ?? 0,
-      confState: childConfState(parent, halves.child),
-      logStarted: false,
-      awaitingSnapshot: false,
-      recording: parent.changes.forChild(halves.child.regionId),
-    },
-    applied: {
-      index: FIRST_INDEX,
-      term: FIRST_TERM,
-      revision: parent.revision,
-      stamp: parent.time.stamp,
-      approximateSize: size,
-      approximateKeys: keys,
-      earliestExpiry: parent.expiries.earliest,
-    },
-    sessions: parent.sessions.copy(),
-  };
-  let child: Region | undefined;
-  if (plan !== undefined && context.mayCreateChild(plan)) {
-    child = new Region(context, stored);
-    child.load.invalidate();
-    child.load.estimate(size, keys);
-    context.ranges.add(child);
-    child.markRecordDirty();
-    context.overlay.markSplit(child.regionId, parent.regionId);
-  } else {
-    // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to nobody.
-    context.keep(stored, `it split off from region ${parent.regionId} when its own peer here had ended`);
-  }
+  parent.setDescriptor(parts.parent);
+  load.estimate(load.approximateSize / count, load.approximateKeys / count);
+  const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
   parent.advance(entry.index, entry.term);
   await context.overlay.flush();
-  if (child !== undefined) context.startChild(child, parent.isLeader);
+  for (const child of children) context.startChild(child, parent.isLeader);
   parent.lockWaits.dismiss();
-  const regions = [descriptorToProto(halves.parent), descriptorToProto(halves.child)];
+  const regions = [parts.parent, ...parts.children].map(descriptorToProto);
   pending?.sink.command(
     pending.id,
     CommandResult.encode({ applied: true, revision: parent.revision, regions }).finish(),
@@ -79,11 +44,39 @@ export async function applySplit(
   context.onChanged(parent);
 }
 
-/** Both halves, or why the split is refused: the same on every replica. */
+/** Gives a child its records, with the next batch. Undefined: this store gets no peer of it. */
+function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undefined {
+  const { context } = parent;
+  const own = descriptor.peers.find((peer) => peer.storeId === context.storeId);
+  const stored: StoredRegion = {
+    record: {
+      descriptor,
+      peerId: own?.peerId ?? 0,
+      confState: childConfState(parent, descriptor),
+      logStarted: false,
+      awaitingSnapshot: false,
+      recording: parent.changes.forChild(descriptor.regionId),
+    },
+    applied: { ...parent.applyState(), index: FIRST_INDEX, term: FIRST_TERM },
+    sessions: parent.sessions.copy(),
+  };
+  if (own === undefined || !context.mayCreateChild({ descriptor, peerId: own.peerId })) {
+    // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to nobody.
+    context.keep(stored, `it split off from region ${parent.regionId} when its own peer here had ended`);
+    return undefined;
+  }
+  const child = new Region(context, stored);
+  context.ranges.add(child);
+  child.markRecordDirty();
+  context.overlay.markSplit(child.regionId, parent.regionId);
+  return child;
+}
+
+/** All parts, or why the split is refused: the same on every replica. */
 function planSplit(
   parent: Region,
   command: Command,
-): { parent: RegionDescriptor; child: RegionDescriptor } | RheaError {
+): { parent: RegionDescriptor; children: RegionDescriptor[] } | RheaError {
   const { descriptor } = parent;
   const refuse = (why: string): RheaError =>
     new RheaError("OPERATION_REFUSED", `region ${parent.regionId}: cannot split: ${why}`, {
@@ -91,31 +84,34 @@ function planSplit(
     });
   const { split } = command;
   if (split === null) return refuse("the command has no parameters");
-  const splitKey = toLatin1(split.splitKey);
-  if (splitKey <= descriptor.start || (descriptor.end !== "" && splitKey >= descriptor.end)) {
-    return refuse("the split key is not inside the region's range");
-  }
+  const wanted = [split, ...split.furtherChildren];
+  if (wanted.length > MAX_SPLIT_CHILDREN) return refuse(`${wanted.length} children, ${MAX_SPLIT_CHILDREN} are allowed`);
+  const keys = wanted.map(({ splitKey }) => toLatin1(splitKey));
+  if (
+    keys.some((key, i) => key <= (keys[i - 1] ?? descriptor.start) || (descriptor.end !== "" && key >= descriptor.end))
+  )
+    return refuse("the split keys must be inside the region's range, and ascend");
   if (parent.confState.votersOutgoing.length > 0)
     return refuse("its membership is changing; retry when that has finished");
-  if (split.childPeerIds.length !== descriptor.peers.length) {
-    return refuse(`it has ${descriptor.peers.length} peers, the command brings ${split.childPeerIds.length} peer ids`);
+  const [regionIds, peerIds] = [new Set([parent.regionId]), new Set<number>()];
+  const isNew = (taken: Set<number>, id: number): boolean => id >= 1 && id <= MAX_ID && taken.size < taken.add(id).size;
+  for (const { childRegionId, childPeerIds } of wanted) {
+    if (childPeerIds.length !== descriptor.peers.length)
+      return refuse(`it has ${descriptor.peers.length} peers, the command brings ${childPeerIds.length} peer ids`);
+    // At every feature level: a replica of an earlier version does not survive such a split.
+    if (!isNew(regionIds, childRegionId) || !childPeerIds.every((id) => isNew(peerIds, id)))
+      return refuse(`there can be no new region ${childRegionId} with the peers ${childPeerIds.join(", ")}`);
   }
-  // At every feature level: a replica of an earlier version does not survive such a split.
-  const { childRegionId, childPeerIds } = split;
-  const areIds = [childRegionId, ...childPeerIds].every((id) => id >= 1 && id <= MAX_ID);
-  if (!areIds || childRegionId === parent.regionId || new Set(childPeerIds).size < childPeerIds.length)
-    return refuse(`there can be no new region ${childRegionId} with the peers ${childPeerIds.join(", ")}`);
-  const version = descriptor.epoch.version + 1;
-  const { confVer } = descriptor.epoch;
+  const epoch = { confVer: descriptor.epoch.confVer, version: descriptor.epoch.version + 1 };
   return {
-    parent: { ...descriptor, end: splitKey, epoch: { confVer, version } },
-    child: {
-      regionId: split.childRegionId,
-      start: splitKey,
-      end: descriptor.end,
-      epoch: { confVer, version },
-      peers: descriptor.peers.map((peer, i) => ({ ...peer, peerId: split.childPeerIds[i] ?? 0 })),
-    },
+    parent: { ...descriptor, end: toLatin1(split.splitKey), epoch },
+    children: wanted.map(({ splitKey, childRegionId, childPeerIds }, at) => ({
+      regionId: childRegionId,
+      start: toLatin1(splitKey),
+      end: keys[at + 1] ?? descriptor.end,
+      epoch,
+      peers: descriptor.peers.map((peer, i) => ({ ...peer, peerId: childPeerIds[i] ?? 0 })),
+    })),
   };
 }
 

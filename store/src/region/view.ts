@@ -12,6 +12,7 @@ import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { SessionTable } from "../sessions/session-table.js";
+import type { HotRanges } from "./hot-ranges.js";
 import type { RegionLoad } from "./load.js";
 import type { LockWaits } from "./lock-waits.js";
 import type { OwnCommand } from "./own-command.js";
@@ -30,6 +31,7 @@ export interface StoreView {
   readonly rewrites: RewriteBudget;
   readonly rangeDeletions: RangeDeletions;
   readonly procedures: Procedures;
+  readonly hotRanges: HotRanges;
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
   /** The cluster's feature level in force: formats and commands of a higher one must not be written. */

@@ -15,6 +15,7 @@ export function writeRevision(region: Region, rows: readonly Row[]): void {
   for (const { key, envelope } of rows) {
     region.context.overlay.put(key, envelope);
     region.lockWaits.onWrite(key, envelope);
+    region.context.hotRanges.note(region, key, envelope?.length ?? 0);
     if (envelope === undefined) {
       region.load.delete(key.length);
       continue;

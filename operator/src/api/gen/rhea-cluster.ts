@@ -157,10 +157,12 @@ export interface RegionsSpec {
   readonly replicas?: 1 | 3 | 5 | 7;
   /** Number of read replicas per region, in addition to the voters. They serve reads, and never vote or lead. Defaults to 0. */
   readonly learners?: number;
-  /** Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB). */
+  /** Size in bytes above which a region is split into even parts. Defaults to 100663296 (96 MiB). */
   readonly maxBytes?: number;
-  /** Number of keys above which a region is split roughly in half. Defaults to 960000. */
+  /** Number of keys above which a region is split into even parts. Defaults to 960000. */
   readonly maxKeys?: number;
+  /** Keys read and written per second on one replica above which a region that stays so busy is split where its load halves. 0 = never. Defaults to 10000. */
+  readonly loadSplitKeysPerSecond?: number;
 }
 
 /** FailoverSpec controls when a store is declared dead and replaced. */
@@ -1347,17 +1349,24 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "maximum": 7
             },
             "maxBytes": {
-              "description": "Size in bytes above which a region is split roughly in half. Defaults to 100663296 (96 MiB).",
+              "description": "Size in bytes above which a region is split into even parts. Defaults to 100663296 (96 MiB).",
               "type": "integer",
               "format": "int64",
               "minimum": 65536,
               "maximum": 17179869184
             },
             "maxKeys": {
-              "description": "Number of keys above which a region is split roughly in half. Defaults to 960000.",
+              "description": "Number of keys above which a region is split into even parts. Defaults to 960000.",
               "type": "integer",
               "format": "int64",
               "minimum": 100,
+              "maximum": 1000000000
+            },
+            "loadSplitKeysPerSecond": {
+              "description": "Keys read and written per second on one replica above which a region that stays so busy is split where its load halves. 0 = never. Defaults to 10000.",
+              "type": "integer",
+              "format": "int32",
+              "minimum": 0,
               "maximum": 1000000000
             }
           }

@@ -1,6 +1,7 @@
-/** Splits regions that grew above the limits. The store finds the key near the middle. */
+/** Splits regions that grew above the limits. The store finds the keys. */
+import { SEVERAL_CHILDREN_LEVEL, childrenFor } from "@rhea/proto";
 import { describeRegion, isJoint } from "../../cluster/index.js";
-import { PRIORITY } from "../../operations/index.js";
+import { PRIORITY, splitStep } from "../../operations/index.js";
 import type { Checker } from "../context.js";
 import { mebibytes } from "../placement.js";
 
@@ -11,10 +12,13 @@ export const splitSizeChecker: Checker = (region, { view }) => {
   const size = isLarge
     ? `${mebibytes(region.approximateSize)}, ${mebibytes(regionMaxBytes)} allowed`
     : `${region.approximateKeys} keys, ${regionMaxKeys} allowed`;
+  const held = { bytes: region.approximateSize, keys: region.approximateKeys };
+  const children =
+    view.featureLevel < SEVERAL_CHILDREN_LEVEL ? 1 : childrenFor(held, { bytes: regionMaxBytes, keys: regionMaxKeys });
   return {
     kind: "split",
-    steps: [{ kind: "split", splitKey: "", childRegionId: 0, childPeerIds: [] }],
+    steps: [splitStep(Array<string>(children).fill(""))],
     priority: PRIORITY.normal,
-    reason: `${describeRegion(region)} has ${size}: splitting near the middle`,
+    reason: `${describeRegion(region)} has ${size}: splitting ${children === 1 ? "near the middle" : `into ${children + 1} parts`}`,
   };
 };

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { CommandKind, ReadKind, type LockCommandInit } from "@rhea/proto";
-import { measureRegion } from "../../engine/size-meter.js";
 import { bytes, execute, get, openAtLevel, put, refused, restart, settled } from "../../testing/test-engine.js";
 import type { Subject } from "../../testing/test-engine.js";
 
@@ -72,7 +71,7 @@ describe("a lock at a store", () => {
     await put(subject, "x", "1");
     await execute(subject, { kind: CommandKind.CMD_DELETE_RANGE });
     assert.equal((await take(subject, "b")).applied, false);
-    assert.equal((await settled(subject.env, measureRegion(subject.internal))).keys, 1);
+    assert.equal((await settled(subject.env, subject.engine.meter.measure(subject.internal))).keys, 1);
   });
 
   it("outlasts a restart and a split, and its tokens go on rising", async () => {

@@ -1,6 +1,6 @@
 /** One row for each kind of command. A kind without a row does not compile. */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, LIMITS, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
+import { CommandKind, LIMITS, SEVERAL_CHILDREN_LEVEL, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
 import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
 import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
@@ -205,7 +205,7 @@ const RULES = {
     level: 1,
     check: ({ split }) => {
       if (split === null) throw new RheaError("INVALID_ARGUMENT", "split without its parameters");
-      checkKey(split.splitKey);
+      for (const { splitKey } of [split, ...split.furtherChildren]) checkKey(splitKey);
     },
   },
   [CommandKind.CMD_VERIFY]: { ...OWN, level: 2, check: nothing },
@@ -231,6 +231,7 @@ export function ruleOf({ kind }: Command): CommandRule {
 
 /** The feature level that must be in force before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
   return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);
 }
 

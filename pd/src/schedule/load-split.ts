@@ -1,0 +1,75 @@
+/** Judges a store's word that one of its replicas stays hot (docs/design/0021-splits.md). Pure. */
+import { toLatin1 } from "@rhea/common";
+import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
+import { describeRegion, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
+import type { ClusterView, RegionView, StoreView } from "../cluster/index.js";
+import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
+import type { ScheduleContext } from "./context.js";
+
+/** A region below this share of both limits is small: no split by size leaves one. */
+const SMALL_RATIO = 1 / 4;
+
+/** The split, or why there is none. The store says it again for as long as it is so. */
+export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleContext): Proposal | string {
+  const { view } = context;
+  const { loadSplitKeysPerSecond, loadSplitAfterMs, loadSplitMaxRegions } = view.settings;
+  const { regionId, keysPerSecond } = hot;
+  if (loadSplitKeysPerSecond === 0 || keysPerSecond < loadSplitKeysPerSecond) return "it is not hot by the settings";
+  const region = view.regions.get(regionId);
+  const key = toLatin1(hot.splitKey);
+  if (region?.version !== hot.version || !divides(key, region) || peerOnStore(region, storeId) === undefined)
+    return "it has changed since";
+  if (region.leaderPeerId === 0 || isJoint(region) || context.isBusy(regionId) || context.isHeldBack(regionId, "split"))
+    return "it is busy";
+
+  // Two regions cost more than one. That pays only if a part can go to a store which then still has less to do than this one has now.
+  const own = Math.max(keysPerSecond, servedBy(view.stores.get(storeId)));
+  const least = leastServed(storeId, context);
+  if (least + keysPerSecond / 2 >= own) return `no store serves much less than the ${own} keys/s of store ${storeId}`;
+  const crowded = region.peers.find((peer) => smallRegionsOn(peer.storeId, view) >= loadSplitMaxRegions);
+  if (crowded !== undefined)
+    return `store ${crowded.storeId} has the ${loadSplitMaxRegions} small regions that are allowed`;
+
+  const served = `served ${keysPerSecond} keys/s on store ${storeId} for ${loadSplitAfterMs / 1000} s, ${loadSplitKeysPerSecond} allowed`;
+  const where = `splitting where ${hot.percentBelow} % of the load is below`;
+  return {
+    regionId,
+    kind: "split",
+    origin: "checker",
+    steps: [splitStep([key])],
+    priority: PRIORITY.normal,
+    reason: `${describeRegion(region)} ${served}, and the least busy store serves ${least}: ${where}`,
+  };
+}
+
+function divides(key: string, { startKey, endKey }: RegionView): boolean {
+  return key.length <= LIMITS.keyBytes && key > startKey && (endKey === "" || key < endKey);
+}
+
+/** Keys per second by the store's last statistics. */
+function servedBy(store: StoreView | undefined): number {
+  if (store?.stats === undefined) return 0;
+  const { keysRead, keysWritten, bytesRead, bytesWritten, intervalStart, intervalEnd } = store.stats;
+  const load = loadOf(keysRead + keysWritten, bytesRead + bytesWritten);
+  return Math.round((1000 * load) / Math.max(1, intervalEnd - intervalStart));
+}
+
+/** Of the other stores that could take load; Infinity if there is none. */
+function leastServed(storeId: number, { view, nowMs }: ScheduleContext): number {
+  let least = Infinity;
+  for (const store of view.stores.all()) {
+    const mayTake = store.lifecycle === "up" && store.stats !== undefined && isLiveStore(store, nowMs, view.settings);
+    if (mayTake && store.storeId !== storeId) least = Math.min(least, servedBy(store));
+  }
+  return least;
+}
+
+function smallRegionsOn(storeId: number, { regions, settings }: ClusterView): number {
+  let count = 0;
+  for (const regionId of regions.usage(storeId).regionIds) {
+    const { approximateSize = 0, approximateKeys = 0 } = regions.get(regionId) ?? {};
+    if (Math.max(approximateSize / settings.regionMaxBytes, approximateKeys / settings.regionMaxKeys) < SMALL_RATIO)
+      count++;
+  }
+  return count;
+}

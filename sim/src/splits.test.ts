@@ -89,8 +89,8 @@ describe("sizes in a store world", function () {
       const regionId = (await finish(admin.regions())).routes[0]?.region?.regionId ?? 0;
       await finish(admin.addOperation({ kind: "split", regionId, splitKey: [keyOf(10), keyOf(650)] }));
       await untilMeasured(world, "a split", 701);
-      for (const fault of [ADMIN_FAULTS.move, ADMIN_FAULTS.transfer]) {
-        fault(world);
+      for (const fault of ["move", "transfer"] as const) {
+        ADMIN_FAULTS[fault](world);
         await world.queue.runUntil(world.queue.nowMs + 2_000);
       }
       await untilMeasured(world, "a move", 701);

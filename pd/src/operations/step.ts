@@ -7,7 +7,7 @@ import { isJoint, isVoter, peerById, type RegionDescriptor, type RegionView } fr
  * A region that splits off. An empty key lets the store choose. A region id of 0 is filled in when the operation is made; the peers, one for each
  * member of the parent, whenever the step is sent.
  */
-export interface SplitChild {
+interface SplitChild {
   readonly splitKey: string;
   readonly childRegionId: number;
   readonly childPeerIds: readonly number[];

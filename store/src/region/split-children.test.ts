@@ -58,8 +58,13 @@ describe("a split with several children", () => {
   it("leaves each child its data, sessions and true size, after a crash that leaves no log", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);
     const writes = ["h", "n", "u"].map((key, i) => ({
-      ...{ kind: CommandKind.CMD_MERGE, key: bytes(key), value: bytes("once") },
-      ...{ clientId: Buffer.alloc(16, 1), seq: i + 1, lowestOutstanding: 1, issuedAt: 1 },
+      kind: CommandKind.CMD_MERGE,
+      key: bytes(key),
+      value: bytes("once"),
+      clientId: Buffer.alloc(16, 1),
+      seq: i + 1,
+      lowestOutstanding: 1,
+      issuedAt: 1,
     }));
     for (const write of writes) await execute(subject, write);
     await put(subject, "z", "1");

@@ -38,10 +38,10 @@ async function runThenStop(run: () => Promise<void>, stop: () => Promise<void>):
 }
 
 /** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */
-export async function withCluster(use: (subject: LocalSubject) => Promise<void>): Promise<void> {
+export async function withCluster(use: (subject: LocalSubject) => Promise<void>, pdMembers: 1 | 3 = 1): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const beginMs = performance.now();
-  const spec = { pd: { replicas: 1 }, stores: { replicas: STORES } } as const;
+  const spec = { pd: { replicas: pdMembers }, stores: { replicas: STORES } } as const;
   const cluster = await startLocalCluster({
     dataDir: join(folder, "data"),
     source: { cluster: { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec } },

@@ -14,6 +14,7 @@ import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
 import { lock } from "./commands/lock.js";
 import { rebuild } from "./commands/rebuild.js";
+import { timestamp } from "./commands/timestamp.js";
 import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
@@ -95,6 +96,7 @@ function buildProgram(cli: CliEnvironment): Command {
       runCommand(cli, program.opts(), (context) => command(context, ...args));
   addDataCommands(program, run);
   addWatchCommand(program, run);
+  addTimestampCommand(program, run);
   addClusterCommands(program, run);
   addChangeCommands(program, run);
   addRepairCommands(program, run);
@@ -185,6 +187,14 @@ function addWatchCommand(program: Command, run: Runner): void {
     .option("--limit <n>", "end after this many changes")
     .option("--base64", "print keys and values in base64")
     .action(run(watch));
+}
+
+function addTimestampCommand(program: Command, run: Runner): void {
+  program
+    .command("timestamp [timestamp]")
+    .description("take a timestamp from PD, above all earlier ones; given one, print its time and counter")
+    .option("--count <n>", "how many, default 1; prints START END (exclusive) if more than one")
+    .action(run(timestamp));
 }
 
 function addClusterCommands(program: Command, run: Runner): void {

@@ -16,6 +16,7 @@ import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from
 import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
 import { Sender } from "./sending/sender.js";
+import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
 import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
 
 /** Counters since the client was made. */
@@ -43,7 +44,7 @@ export interface ClientStats {
  * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
 export interface RheaClient
-  extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, ExecuteCalls, WatchCalls {
+  extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, ExecuteCalls, WatchCalls, TimestampCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
@@ -102,8 +103,10 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const kit: Kit = { sender, router, clock: env.clock, options: resolved };
   const singleKey = createSingleKeyCalls(kit);
   const locks = createLockCalls(kit, env);
+  const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
   return {
     ...locks.calls,
+    ...timestamps.calls,
     ...singleKey,
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
@@ -116,6 +119,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     async close() {
       sender.close();
       storeRoutes.close();
+      timestamps.close();
       pd.close();
       locks.close();
     },

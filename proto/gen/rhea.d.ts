@@ -1186,6 +1186,7 @@ export interface StoreToPd {
   featureLevel: number;
   hasHistory: boolean;
   learners: StoreLearners | null;
+  timestampsEndMs: number;
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1199,6 +1200,7 @@ export interface StoreToPdInit {
   readonly featureLevel?: number | undefined;
   readonly hasHistory?: boolean | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
+  readonly timestampsEndMs?: number | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
 export interface StoreLearners {
@@ -1254,6 +1256,7 @@ export interface PdToStore {
   config: ClusterConfig | null;
   members: PdMember[];
   learners: StoreLearners | null;
+  timestampsEndMs: number;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1264,6 +1267,7 @@ export interface PdToStoreInit {
   readonly config?: ClusterConfigInit | null | undefined;
   readonly members?: readonly PdMemberInit[] | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
+  readonly timestampsEndMs?: number | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -1313,6 +1317,33 @@ export interface OperationStepInit {
   readonly source?: RegionInit | null | undefined;
 }
 export declare const OperationStep: MessageCodec<OperationStep, OperationStepInit>;
+export interface TimestampsRequest {
+  header: PdHeader | null;
+  count: number;
+}
+export interface TimestampsRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly count?: number | undefined;
+}
+export declare const TimestampsRequest: MessageCodec<TimestampsRequest, TimestampsRequestInit>;
+export interface TimestampsResponse {
+  physicalMs: number;
+  logical: number;
+  count: number;
+}
+export interface TimestampsResponseInit {
+  readonly physicalMs?: number | undefined;
+  readonly logical?: number | undefined;
+  readonly count?: number | undefined;
+}
+export declare const TimestampsResponse: MessageCodec<TimestampsResponse, TimestampsResponseInit>;
+export interface PdTimestampWindow {
+  endMs: number;
+}
+export interface PdTimestampWindowInit {
+  readonly endMs?: number | undefined;
+}
+export declare const PdTimestampWindow: MessageCodec<PdTimestampWindow, PdTimestampWindowInit>;
 export interface GetRegionRequest {
   header: PdHeader | null;
   key: Uint8Array;

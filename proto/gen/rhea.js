@@ -2208,6 +2208,7 @@ function readStoreToPd(r) {
   let $featureLevel = 0;
   let $hasHistory = false;
   let $learners = null;
+  let $timestampsEndMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2222,12 +2223,13 @@ function readStoreToPd(r) {
       case 72: $featureLevel = r.uint32(); break;
       case 80: $hasHistory = r.bool(); break;
       case 90: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
+      case 160: $timestampsEndMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, timestampsEndMs: $timestampsEndMs };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -2239,6 +2241,7 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(72).uint32($featureLevel);
   if ($hasHistory != null && $hasHistory !== false) w.uint32(80).bool($hasHistory);
   if ($learners != null) writeStoreLearners($learners, w.uint32(90).fork()).ldelim();
+  if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };
@@ -2344,6 +2347,7 @@ function readPdToStore(r) {
   let $config = null;
   let $members = [];
   let $learners = null;
+  let $timestampsEndMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2355,12 +2359,13 @@ function readPdToStore(r) {
       case 50: { const end = r.enter(); $config = readClusterConfig(r); r.leave(end); break; }
       case 58: { const end = r.enter(); $members.push(readPdMember(r)); r.leave(end); break; }
       case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
+      case 160: $timestampsEndMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -2369,6 +2374,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($config != null) writeClusterConfig($config, w.uint32(50).fork()).ldelim();
   if ($members != null) for (let i = 0; i < $members.length; i++) writePdMember($members[i], w.uint32(58).fork()).ldelim();
   if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();
+  if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };
@@ -2439,6 +2445,66 @@ function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, 
   return w;
 }
 export const OperationStep = { encode: writeOperationStep, decode: (bytes) => readOperationStep(readerOf(bytes)) };
+
+function readTimestampsRequest(r) {
+  let $header = null;
+  let $count = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 16: $count = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, count: $count };
+}
+function writeTimestampsRequest({ header: $header, count: $count }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($count != null && $count !== 0) w.uint32(16).uint32($count);
+  return w;
+}
+export const TimestampsRequest = { encode: writeTimestampsRequest, decode: (bytes) => readTimestampsRequest(readerOf(bytes)) };
+
+function readTimestampsResponse(r) {
+  let $physicalMs = 0;
+  let $logical = 0;
+  let $count = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $physicalMs = r.uint64(); break;
+      case 16: $logical = r.uint32(); break;
+      case 24: $count = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { physicalMs: $physicalMs, logical: $logical, count: $count };
+}
+function writeTimestampsResponse({ physicalMs: $physicalMs, logical: $logical, count: $count }, w = new Writer()) {
+  if ($physicalMs != null && $physicalMs !== 0) w.uint32(8).uint64($physicalMs);
+  if ($logical != null && $logical !== 0) w.uint32(16).uint32($logical);
+  if ($count != null && $count !== 0) w.uint32(24).uint32($count);
+  return w;
+}
+export const TimestampsResponse = { encode: writeTimestampsResponse, decode: (bytes) => readTimestampsResponse(readerOf(bytes)) };
+
+function readPdTimestampWindow(r) {
+  let $endMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $endMs = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { endMs: $endMs };
+}
+function writePdTimestampWindow({ endMs: $endMs }, w = new Writer()) {
+  if ($endMs != null && $endMs !== 0) w.uint32(8).uint64($endMs);
+  return w;
+}
+export const PdTimestampWindow = { encode: writePdTimestampWindow, decode: (bytes) => readPdTimestampWindow(readerOf(bytes)) };
 
 function readGetRegionRequest(r) {
   let $header = null;

@@ -6,7 +6,7 @@ export { CliMethods, KvMethods, PdMethods, RaftMethods, VerifyMethods } from "./
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
-export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
+export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
 export { toBytes } from "./to-bytes.js";

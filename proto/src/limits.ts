@@ -36,6 +36,16 @@ export const WATCH_LIMITS = {
   pageBytes: 1 << 20,
 } as const;
 
+/** A timestamp has 64 bits: Unix ms above a counter. All inclusive. */
+export const TIMESTAMP_LIMITS = {
+  logicalBits: 18,
+  physicalMs: 2 ** 46 - 1,
+  /** Timestamps in one request. */
+  count: 65_536,
+  /** Requests without an answer on one stream. */
+  openRequests: 64,
+} as const;
+
 /** What one call of a procedure may take; all inclusive. Replicas judge by these at apply, so changing one takes a feature level. */
 export const PROCEDURE_LIMITS = {
   keys: 256,

@@ -87,6 +87,10 @@ export const PdMethods = {
   AllocId: method("/rhea.Pd/AllocId", "unary", pb.AllocIdRequest, pb.AllocIdResponse, STORES),
   PutStore: method("/rhea.Pd/PutStore", "unary", pb.PutStoreRequest, pb.PutStoreResponse, STORES),
   Heartbeats: method("/rhea.Pd/Heartbeats", "stream", pb.StoreToPd, pb.PdToStore, STORES),
+  Timestamps: {
+    ...method("/rhea.Pd/Timestamps", "stream", pb.TimestampsRequest, pb.TimestampsResponse, USERS),
+    maxRequestBytes: 1 << 10,
+  },
   GetRegion: method("/rhea.Pd/GetRegion", "unary", pb.GetRegionRequest, pb.GetRegionResponse, USERS),
   ScanRegions: method("/rhea.Pd/ScanRegions", "unary", pb.ScanRegionsRequest, pb.ScanRegionsResponse, USERS),
   GetStores: method("/rhea.Pd/GetStores", "unary", pb.GetStoresRequest, pb.GetStoresResponse, EVERYBODY),

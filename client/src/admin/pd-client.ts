@@ -1,6 +1,6 @@
 /**
  * Unary calls to PD: finds the member that leads, follows its hints and repeats within a deadline what can be repeated. Callers are the
- * administration, and the router for routes.
+ * administration, the router for routes, and timestamps.
  */
 import { isOfStranger, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
@@ -41,13 +41,22 @@ export class PdClient {
    * calls are idempotent. An address where another cluster answers, or something that is no PD, is passed over. Rejects with PD's error,
    * CLUSTER_MISMATCH when there are only such addresses, or DEADLINE_EXCEEDED naming what was tried.
    */
-  async call<ReqInit, Req, ResInit, Res>(
+  call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
     options: CallOptions & { readonly timeoutMs: number },
   ): Promise<Res> {
+    return this.atLeader(method.path, options, (channel, limits) => channel.unary(method, request, limits));
+  }
+
+  /** As {@link PdClient.call}, for any work on a member's channel. `path` names it in errors. */
+  async atLeader<Res>(
+    path: string,
+    options: CallOptions & { readonly timeoutMs: number },
+    work: (channel: RpcChannel, limits: { timeoutMs: number; signal?: AbortSignal }) => Promise<Res>,
+  ): Promise<Res> {
     if (!this.isConfigured) {
-      throw new RheaError("INVALID_ARGUMENT", `${method.path}: no PD address was given (option pd)`);
+      throw new RheaError("INVALID_ARGUMENT", `${path}: no PD address was given (option pd)`);
     }
     const { clock } = this.#env;
     const deadlineMs = clock.monotonicMs() + options.timeoutMs;
@@ -67,7 +76,7 @@ export class PdClient {
           const { clusterId } = await channel.unary(PdMethods.ClusterInfo, { header: this.header }, limits);
           this.header.meet(clusterId, "PD");
         }
-        const answer = await channel.unary(method, request, limits);
+        const answer = await work(channel, limits);
         this.#openedMs.delete(channel);
         return answer;
       } catch (thrown) {
@@ -75,14 +84,14 @@ export class PdClient {
         if (options.signal?.aborted === true) throw error;
         if (isOfStranger(error)) strangers.set(address, error);
         else if (!this.#isRepeatable(error)) throw error;
-        if (this.#addresses.every((one) => strangers.has(one))) throw this.#onlyStrangers(method.path, strangers);
+        if (this.#addresses.every((one) => strangers.has(one))) throw this.#onlyStrangers(path, strangers);
         // An attempt that our own deadline cut short says less than the one before it.
         if (last === undefined || error.code !== "DEADLINE_EXCEEDED" || remainingMs >= ATTEMPT_TIMEOUT_MS) last = error;
         const isHint = this.#follow(error, address);
         const leftMs = deadlineMs - clock.monotonicMs();
         const pauseMs =
           isHint && attempt < 4 ? 0 : backoffMs(this.#env.rng, attempt - 1, MIN_BACKOFF_MS, MAX_BACKOFF_MS);
-        if (leftMs <= pauseMs) throw this.#outOfTime(method.path, options.timeoutMs, attempt, last);
+        if (leftMs <= pauseMs) throw this.#outOfTime(path, options.timeoutMs, attempt, last);
         if (pauseMs > 0) await sleep(this.#env.scheduler, pauseMs);
       }
     }

@@ -94,6 +94,8 @@ function leaderMetrics(coordinator: Coordinator): readonly string[] {
       cluster.regions.reportedCount,
     ),
     gauge("rhea_pd_stores", "Stores by state.", countStates(stores)),
+    counter("rhea_pd_timestamps_total", "Timestamps given out.", coordinator.timestamps.counters.timestamps),
+    counter("rhea_pd_timestamp_rounds_total", "Rounds that confirmed them.", coordinator.timestamps.counters.rounds),
     gauge("rhea_pd_sessions", "Open heartbeat streams.", coordinator.sessions.size),
     counter("rhea_pd_region_reports_total", "Region reports accepted.", counters.reports),
     counter("rhea_pd_region_reports_refused_total", "Region reports refused as stale or malformed.", counters.refused),

@@ -1,4 +1,4 @@
-/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `store/ID`, `pins/ID`, `region/ID`, `operation/ID`, `member/ID` (ids as 16 hexadecimal digits). */
+/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `timestamps`, `store/ID`, `pins/ID`, `region/ID`, `operation/ID`, `member/ID` (ids as 16 hexadecimal digits). */
 import { InvariantError, RheaError } from "@rhea/common";
 import {
   ClusterConfig,
@@ -73,6 +73,11 @@ export class Records {
 
   constructor(metadata: MetadataStore) {
     this.#metadata = metadata;
+  }
+
+  /** For the oracle of timestamps, which keeps its own record and never believes its memory. */
+  get metadata(): MetadataStore {
+    return this.#metadata;
   }
 
   /** Reads everything. Call after leadership is confirmed. `nowMs`: where the clocks of resumed operations start. */

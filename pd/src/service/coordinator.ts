@@ -28,6 +28,7 @@ import { IdSource, WriteBehind, type PersistedState, type Records } from "../met
 import { OperationTable, type OperationView } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
 import { emptinessDoubt, pinChanges, voteDoubt, type PinChange } from "../schedule/index.js";
+import { TimestampOracle } from "../timestamps/index.js";
 import { FeatureLevel } from "./feature-level.js";
 import { HeldPeerClaims } from "./held-peer-claims.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
@@ -65,6 +66,7 @@ export class Coordinator {
   readonly planner: Planner;
   readonly pipeline: HeartbeatPipeline;
   readonly ids: IdSource;
+  readonly timestamps: TimestampOracle;
   readonly records: Records;
   readonly writeBehind: WriteBehind;
   readonly members: MemberKeeper;
@@ -102,6 +104,8 @@ export class Coordinator {
     const nowMs = (this.#leadingSinceMs = this.nowMs());
     this.cluster = createCluster(mergeSettings(options.settings, this.#configUpdate), persisted.featureLevel);
     this.ids = new IdSource(records, persisted.idEnd, logger);
+    const onWindow = (endMs: number) => this.sessions.broadcastTimestampsEnd(endMs);
+    this.timestamps = new TimestampOracle({ metadata: records.metadata, clock: options.clock, scheduler, onWindow });
     this.writeBehind = new WriteBehind(records, scheduler, logger);
     this.operations = new OperationTable(
       this.cluster,
@@ -417,6 +421,7 @@ export class Coordinator {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.writeBehind.close();
+    this.timestamps.close();
     this.members.close();
     this.sessions.closeAll(error);
     this.loss.testimonies.closeAll(error);

@@ -24,20 +24,27 @@ export function serveHeartbeats(
     stream.send({ error: { code, message: error.message, leaderAddress: error.details.leader?.address ?? "" } });
     stream.close();
   };
+  const mayBegin = (coordinator: Coordinator): boolean => {
+    if (isClosed) return false;
+    // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
+    if (leading() !== coordinator) throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
+    return true;
+  };
   const admit = async (first: StoreToPd) => {
     requireCluster(first.header, clusterId);
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = leading();
+    // Before it counts as heard, so that a rebuild cannot end without it. The records may also be old without anybody knowing.
+    if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
     if (coordinator.loss.isOpen) {
+      if (!mayBegin(coordinator)) return;
       // It registered before the loss was known, so it does not say what it remembers: it comes again.
       if (first.featureLevel === 0) coordinator.loss.requireRecords();
       admitted = coordinator.listenTo(identityOf(first), sender);
     } else {
       const identity = requireRegistered(identityOf(first), coordinator);
       await coordinator.putStore(identity);
-      if (isClosed) return;
-      // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
-      if (leading() !== coordinator) throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
+      if (!mayBegin(coordinator)) return;
       coordinator.openSession(identity, sender);
       const { storeId } = identity;
       admitted = {

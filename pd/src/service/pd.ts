@@ -5,9 +5,10 @@ import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
 import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
+import { serveTimestamps } from "../timestamps/index.js";
 import { beginAnew } from "./begin-anew.js";
 import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
-import { guardCluster } from "./cluster-guard.js";
+import { guardCluster, requireCluster } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
 import { serveHeartbeats } from "./heartbeats.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
@@ -23,6 +24,7 @@ import {
   reportDiskLost,
   setStoreLabels,
 } from "./stores-api.js";
+import { takeTimestamps } from "./timestamps-api.js";
 
 /** How a PD member is set up. */
 export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
@@ -160,6 +162,12 @@ class PdMember implements Pd {
       this.#withConfirmedRefusal(() => this.#answer((pd) => putStore(pd, request))),
     );
     bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, clusterId, leading));
+    bare.stream(m.Timestamps, (stream) =>
+      serveTimestamps(stream, async ({ header, count }, isWanted) => {
+        requireCluster(header, clusterId);
+        return this.#answer((pd) => takeTimestamps(pd, count, isWanted));
+      }),
+    );
     server.unary(m.GetRegion, (request) => this.#answer((pd) => getRegion(pd, request)));
     server.unary(m.ScanRegions, (request) => this.#answer((pd) => scanRegions(pd, request)));
     server.unary(m.GetStores, (request) => this.#answerAlways((pd) => getStores(pd, request)));

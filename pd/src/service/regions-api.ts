@@ -44,7 +44,7 @@ export function scanRegions(coordinator: Coordinator, request: ScanRegionsReques
   return { ...answer(regions, coordinator), health };
 }
 
-function requireBootstrapped({ isBootstrapped, clusterId }: Coordinator): void {
+export function requireBootstrapped({ isBootstrapped, clusterId }: Coordinator): void {
   if (!isBootstrapped)
     throw new RheaError("NOT_BOOTSTRAPPED", `cluster ${clusterId} has no region yet: its first store creates one`);
 }

@@ -52,6 +52,7 @@ export class SessionTable {
   readonly #scheduler: Scheduler;
   readonly #featureLevel: () => number;
   readonly #learnersOf: (storeId: number) => StoreLearnersInit;
+  #timestampsEndMs = 0;
   #isScheduled = false;
 
   /** `learnersOf`: what goes to a store with the settings. */
@@ -125,13 +126,20 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
+  /** Has every store remember how far timestamps may have come; every message says it. */
+  broadcastTimestampsEnd(endMs: number): void {
+    this.#timestampsEndMs = endMs;
+    for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
+  }
+
   /** Sends what is queued. Runs by itself at the end of the turn in which something was queued. */
   flush(): void {
     for (const session of this.#dirty) {
       const { outbox } = session;
       session.outbox = undefined;
       const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
-      if (outbox !== undefined) session.stream.send({ ...outbox, learners, featureLevel: this.#featureLevel() });
+      const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs };
+      if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always });
     }
     this.#dirty.clear();
   }

@@ -6,6 +6,7 @@ import type { Mutant, TestedMutant } from "./mutant.js";
 import { OPERATOR_MUTANTS } from "./operator-mutants.js";
 import { STORE_MUTANTS } from "./store-mutants.js";
 import { TESTED_MUTANTS as RARE_MUTANTS } from "./tested-mutants.js";
+import { TIMESTAMP_MUTANTS } from "./timestamp-mutants.js";
 import { WATCH_MUTANTS } from "./watch-mutants.js";
 
 export type { Mutant, TestedMutant } from "./mutant.js";
@@ -22,4 +23,4 @@ export const MUTANTS: readonly Mutant[] = [
 ];
 
 /** Every mutant that names its test. */
-export const TESTED_MUTANTS: readonly TestedMutant[] = [...RARE_MUTANTS, ...WATCH_MUTANTS];
+export const TESTED_MUTANTS: readonly TestedMutant[] = [...RARE_MUTANTS, ...WATCH_MUTANTS, ...TIMESTAMP_MUTANTS];

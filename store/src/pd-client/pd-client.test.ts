@@ -53,6 +53,7 @@ describe("PdClient", () => {
       store: { storeId: 1 },
       addresses: { all: () => [] },
       learners: {},
+      timestamps: { endMs: 0, update: () => undefined },
       dataDirectory: "data",
       pd: {
         call: lost,
@@ -110,6 +111,7 @@ describe("PdClient", () => {
       dataDirectory: "data",
       addresses: { all: () => [], hear: () => [] },
       learners: {},
+      timestamps: { endMs: 0, update: () => undefined },
       pd: {
         call: () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test")),
         heartbeats: () => stream,

@@ -28,6 +28,7 @@ import type { PdChannel } from "./pd-channel.js";
 import { RegionReports } from "./region-reports.js";
 import { joinCluster } from "./registration.js";
 import { StepExecutor } from "./step-executor.js";
+import type { TimestampBook } from "./timestamp-book.js";
 
 export interface PdClientOptions {
   readonly env: StoreEnvironment;
@@ -35,6 +36,7 @@ export interface PdClientOptions {
   readonly engine: StoreEngineCore;
   readonly addresses: AddressBook;
   readonly learners: LearnerBook;
+  readonly timestamps: TimestampBook;
   readonly clusterId: number;
   /** This store as PD lists it. */
   readonly store: StoreInit;
@@ -166,7 +168,7 @@ export class PdClient {
 
   /** Runs one stream until it ends; rejects with what ended it. A PD without records also hears which stores are known here. */
   #serve(isRecorded: boolean): Promise<void> {
-    const { pd, store, addresses, learners, engine } = this.#options;
+    const { pd, store, addresses, learners, timestamps, engine } = this.#options;
     const stream = pd.heartbeats();
     this.#stream = stream;
     return new Promise((_resolve, reject) => {
@@ -197,7 +199,7 @@ export class PdClient {
             hasHistory: engine.hasHistory(),
             learners: learners.told ?? null,
           };
-      this.#send({ store, ...this.#fullRound(), ...memories });
+      this.#send({ store, timestampsEndMs: timestamps.endMs, ...this.#fullRound(), ...memories });
       void this.#sendStats();
       this.#nextRound();
     });
@@ -220,6 +222,7 @@ export class PdClient {
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
     if (message.config !== null) this.#takeConfig(message.config);
     if (message.learners !== null) this.#options.learners.update(message.learners);
+    this.#options.timestamps.update(message.timestampsEndMs);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;

@@ -28,6 +28,7 @@ import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient } from "../pd-client/pd-client.js";
 import { enlist, whenPdHasRecords } from "../pd-client/registration.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
+import { TimestampBook } from "../pd-client/timestamp-book.js";
 import { UserBook } from "../pd-client/user-book.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
@@ -155,11 +156,12 @@ interface Claimed {
   readonly isNew: boolean;
 }
 
-/** What PD has told of stores, users and learners, kept on disk for starts without PD. */
+/** What PD has told of stores, users, learners and timestamps, kept on disk for starts without PD. */
 interface Books {
   readonly addresses: AddressBook;
   readonly users: UserBook;
   readonly learners: LearnerBook;
+  readonly timestamps: TimestampBook;
 }
 
 /** Returns the id of the store whose data were set aside here, if any. */
@@ -220,7 +222,9 @@ async function loadBooks({ env: { disk, logger }, fakePd }: StoreDependencies, d
   await users.load();
   const learners = new LearnerBook(disk, dataDirectory, logger);
   await learners.load();
-  return { addresses, users, learners };
+  const timestamps = new TimestampBook(disk, dataDirectory, logger);
+  await timestamps.load();
+  return { addresses, users, learners, timestamps };
 }
 
 function engineOptions(
@@ -307,7 +311,7 @@ async function openPorts(
 
 function createPdClient(
   { env, onLogLevel, onFatal }: StoreDependencies,
-  { addresses, users, learners }: Books,
+  { addresses, users, learners, timestamps }: Books,
   options: { pd: PdChannel; engine: StoreEngineCore; clusterId: number; store: StoreInit; dataDirectory: string },
 ): PdClient {
   const measure = createStoreMeasure({ ...env, engine: options.engine, dataDirectory: options.dataDirectory });
@@ -315,7 +319,7 @@ function createPdClient(
     onLogLevel?.(told.logLevel ?? "");
     if (told.users !== null) users.update(told.users.list);
   };
-  return new PdClient({ ...options, env, addresses, learners, measure, onConfig, onRefused: onFatal });
+  return new PdClient({ ...options, env, addresses, learners, timestamps, measure, onConfig, onRefused: onFatal });
 }
 
 async function prepareDirectory(disk: Disk, directory: string): Promise<void> {

@@ -1,0 +1,142 @@
+/** Gives out timestamps from a window that it has recorded, in rounds that each prove that nobody has recorded a later one. */
+import { RheaError, sleep, type Environment } from "@rhea/common";
+import { PdTimestampWindow, TIMESTAMP_LIMITS } from "@rhea/proto";
+import type { MetadataStore } from "../metadata/index.js";
+import { Timeline, type TimestampRange } from "./timeline.js";
+
+const KEY = "timestamps";
+/** Requests without an answer at most. */
+const MAX_WAITING = 65_536;
+
+export interface OracleOptions extends Pick<Environment, "clock" | "scheduler"> {
+  readonly metadata: Pick<MetadataStore, "confirmLeadership" | "scan" | "compareAndPut">;
+  /** Hears the end of each new window before any timestamp of it is given out. */
+  readonly onWindow: (endMs: number) => void;
+}
+
+interface Request {
+  readonly count: number;
+  readonly isWanted: () => boolean;
+  readonly resolve: (range: TimestampRange) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+const encode = (endMs: number): Uint8Array => PdTimestampWindow.encode({ endMs }).finish();
+
+/** Invariants: the record only rises, by compare-and-put; every timestamp given out lies between two values of it of which this oracle wrote the later. */
+export class TimestampOracle {
+  /** Timestamps given out, and the rounds that confirmed them. */
+  readonly counters = { timestamps: 0, rounds: 0 };
+  /** When it was made, monotonic ms. */
+  readonly sinceMs: number;
+  readonly #options: OracleOptions;
+  readonly #timeline = new Timeline();
+  #waiting: Request[] = [];
+  /** The end of the window that this oracle recorded last; 0: none. */
+  #ownEndMs = 0;
+  #isRunning = false;
+  #isClosed = false;
+
+  constructor(options: OracleOptions) {
+    this.#options = options;
+    this.sinceMs = options.clock.monotonicMs();
+  }
+
+  /**
+   * Takes `count` consecutive timestamps, above all that any oracle gave out before this call. A request that is no longer wanted when its turn comes
+   * takes none and is CANCELLED. Rejects with INVALID_ARGUMENT, SERVER_BUSY, NOT_LEADER, or what the metadata store throws.
+   */
+  async take(count: number, isWanted = (): boolean => true): Promise<TimestampRange> {
+    const most = TIMESTAMP_LIMITS.count;
+    if (!(count >= 1 && count <= most))
+      throw new RheaError("INVALID_ARGUMENT", `timestamps: ${count} asked for, expected 1 to ${most} at once`);
+    if (this.#waiting.length >= MAX_WAITING)
+      throw new RheaError("SERVER_BUSY", `timestamps: ${MAX_WAITING} requests are waiting: retry later`);
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ count, isWanted, resolve, reject });
+      if (!this.#isRunning) this.#runSoon();
+    });
+  }
+
+  /** Makes sure, durably, that no timestamp below `endMs` is given out from now on. For the end of a window that the records may have lost. */
+  async raiseTo(endMs: number): Promise<void> {
+    if (endMs > TIMESTAMP_LIMITS.physicalMs) return; // no window of ours
+    for (let recorded = await this.#read(); recorded < endMs; recorded = await this.#read())
+      if (await this.#replace(recorded, endMs)) return;
+  }
+
+  /** Writes nothing and gives out nothing any more. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #runSoon(): void {
+    this.#isRunning = true;
+    this.#options.scheduler.nextTurn(() => {
+      // Those that come from here on wait for the next round: this one may have read the record before they were sent.
+      const requests = this.#waiting;
+      this.#waiting = [];
+      void this.#round(requests)
+        .catch((error: unknown) => {
+          for (const { reject } of requests) reject(error);
+        })
+        .then(() => {
+          this.#isRunning = false;
+          if (this.#waiting.length > 0) this.#runSoon();
+        });
+    });
+  }
+
+  async #round(requests: readonly Request[]): Promise<void> {
+    const { metadata, scheduler } = this.#options;
+    this.#requireOpen();
+    await metadata.confirmLeadership();
+    // A ReadIndex also succeeds at a member that has just become a follower. The record tells whether anybody has taken over.
+    let recordedMs = await this.#read();
+    this.counters.rounds++;
+    this.#advance();
+    if (recordedMs !== this.#ownEndMs) this.#timeline.skipTo(recordedMs);
+    for (const { count, isWanted, resolve, reject } of requests) {
+      if (!isWanted()) {
+        reject(new RheaError("CANCELLED", "timestamps: the caller has gone"));
+        continue;
+      }
+      while (!this.#timeline.hasRoomFor(count)) {
+        await sleep(scheduler, 1);
+        this.#advance();
+      }
+      if (this.#timeline.lastMsOf(count) >= this.#ownEndMs) recordedMs = await this.#openWindow(recordedMs);
+      this.#requireOpen();
+      this.counters.timestamps += count;
+      resolve(this.#timeline.take(count));
+    }
+  }
+
+  #advance(): void {
+    const { clock } = this.#options;
+    this.#timeline.advance(clock.wallMs(), clock.monotonicMs());
+  }
+
+  async #openWindow(recordedMs: number): Promise<number> {
+    const endMs = this.#timeline.windowEndMs();
+    if (!(await this.#replace(recordedMs, endMs)))
+      throw new RheaError("NOT_LEADER", `the window of timestamps no longer ends at ${recordedMs}: retry`);
+    this.#ownEndMs = endMs;
+    this.#options.onWindow(endMs);
+    return endMs;
+  }
+
+  async #read(): Promise<number> {
+    const entry = (await this.#options.metadata.scan(KEY)).find(({ key }) => key === KEY);
+    return entry === undefined ? 0 : PdTimestampWindow.decode(entry.value).endMs;
+  }
+
+  #replace(fromMs: number, toMs: number): Promise<boolean> {
+    this.#requireOpen();
+    return this.#options.metadata.compareAndPut(KEY, fromMs === 0 ? undefined : encode(fromMs), encode(toMs));
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new RheaError("NOT_LEADER", "PD's leadership changed: retry");
+  }
+}

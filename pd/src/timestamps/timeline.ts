@@ -1,0 +1,65 @@
+/** Which timestamps come next. Pure: the clocks are passed in. */
+import { TIMESTAMP_LIMITS } from "@rhea/proto";
+
+const PER_MS = 2 ** TIMESTAMP_LIMITS.logicalBits;
+/** While it is ahead of the wall clock its time runs at this share of real time, so that the wall clock catches up. */
+const CATCH_UP_RATE = 0.5;
+/** Requests can use up milliseconds only so far ahead of its time. Beyond that they wait. */
+const MAX_BORROWED_MS = 10;
+/** A window ends so far after the wall clock. */
+const WINDOW_MS = 3_000;
+/** Ahead of the wall clock windows are short: each new leader skips the rest of one, and that must not add up. */
+const LEAST_WINDOW_MS = 500;
+
+/** Consecutive timestamps. They may run over into the next millisecond. */
+export interface TimestampRange {
+  readonly physicalMs: number;
+  readonly logical: number;
+}
+
+/** Invariant: neither its time nor the next timestamp ever falls, and no request moves its time. */
+export class Timeline {
+  #timeMs = 0;
+  #wallMs = 0;
+  #monotonicMs: number | undefined;
+  #physicalMs = 0;
+  #logical = 0;
+
+  /** Lets time pass. */
+  advance(wallMs: number, monotonicMs: number): void {
+    const passedMs = monotonicMs - (this.#monotonicMs ?? monotonicMs);
+    this.#monotonicMs = monotonicMs;
+    this.#wallMs = wallMs;
+    this.skipTo(Math.max(wallMs, this.#timeMs + passedMs * CATCH_UP_RATE));
+  }
+
+  /** Nothing below `ms` is given out from now on. */
+  skipTo(ms: number): void {
+    this.#timeMs = Math.max(this.#timeMs, ms);
+    if (this.#timeMs < this.#physicalMs + 1) return;
+    this.#physicalMs = Math.floor(this.#timeMs);
+    this.#logical = 0;
+  }
+
+  /** The millisecond in which the next `count` timestamps would end. */
+  lastMsOf(count: number): number {
+    return this.#physicalMs + Math.floor((this.#logical + count - 1) / PER_MS);
+  }
+
+  /** Whether time has passed for so many more. */
+  hasRoomFor(count: number): boolean {
+    return this.lastMsOf(count) <= this.#timeMs + MAX_BORROWED_MS;
+  }
+
+  /** Where a window that begins now should end. */
+  windowEndMs(): number {
+    return Math.ceil(Math.max(this.#wallMs + WINDOW_MS, this.#physicalMs + LEAST_WINDOW_MS));
+  }
+
+  take(count: number): TimestampRange {
+    const first = { physicalMs: this.#physicalMs, logical: this.#logical };
+    this.#physicalMs += Math.floor((this.#logical + count) / PER_MS);
+    this.#logical = (this.#logical + count) % PER_MS;
+    return first;
+  }
+}

@@ -1,0 +1,38 @@
+/** The server side of a stream of timestamps. */
+import { RheaError, type RpcStream } from "@rhea/common";
+import { TIMESTAMP_LIMITS, type TimestampsRequest, type TimestampsResponseInit } from "@rhea/proto";
+import type { TimestampRange } from "./timeline.js";
+
+/** Some hundred answers. */
+const MAX_UNREAD_BYTES = 4096;
+
+/** Answers requests in order, and one per round, so that a stream gains nothing on others by sending many. The first error ends the stream. */
+export function serveTimestamps(
+  stream: RpcStream<TimestampsRequest, TimestampsResponseInit>,
+  take: (request: TimestampsRequest, isWanted: () => boolean) => Promise<TimestampRange>,
+): void {
+  const open: TimestampsRequest[] = [];
+  let isOpen = true;
+  const isWanted = (): boolean => isOpen;
+  const end = (error: unknown): void => {
+    if (isOpen) stream.close(RheaError.from(error));
+    isOpen = false;
+  };
+  const answerAll = async (): Promise<void> => {
+    for (let request = open[0]; request !== undefined && isOpen; request = open[0]) {
+      const { physicalMs, logical } = await take(request, isWanted);
+      open.shift();
+      stream.send({ physicalMs, logical, count: request.count });
+    }
+  };
+  stream.listen({
+    onMessage(request) {
+      if (!isOpen) return;
+      const most = TIMESTAMP_LIMITS.openRequests;
+      if (open.length >= most || stream.queuedBytes > MAX_UNREAD_BYTES)
+        end(new RheaError("SERVER_BUSY", `timestamps: over ${most} requests are open: read the answers first`));
+      else if (open.push(request) === 1) answerAll().catch(end);
+    },
+    onClose: () => (isOpen = false),
+  });
+}

@@ -1,0 +1,35 @@
+/** `WORLD=n` runs that world alone. */
+import assert from "node:assert/strict";
+import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
+import { runTimestampWorld } from "./timestamp-world.js";
+
+const SEEDS = 5;
+/** A campaign in which one of these never happens tests less than it says. */
+const SOMETIMES = ["kill", "crashAll", "pause", "cutOff", "clockBack", "clockAhead", "recordsLost", "oldCopy"];
+const given = process.env["WORLD"];
+
+describe("timestamp worlds", function () {
+  this.timeout(CAMPAIGN_TIMEOUT_MS);
+
+  it(`world ${given ?? 1} replays exactly`, async () => {
+    const report = await runTimestampWorld(Number(given ?? 1));
+    assert.equal(report.failure, undefined);
+    assert.deepEqual(await runTimestampWorld(report.seed), report, "it depends on something that is not its seed");
+  });
+
+  if (given !== undefined) return;
+
+  it("give every call a timestamp above all that were received before it", async () => {
+    const seen = new Set<string>();
+    for (let seed = 2; seed <= SEEDS; seed++) {
+      const { failure, faults } = await runTimestampWorld(seed);
+      const replay = `WORLD=${seed} npx mocha sim/src/timestamps/timestamp-world.test.ts`;
+      assert.equal(failure, undefined, `${failure ?? ""}; replay: ${replay}`);
+      for (const name of Object.keys(faults)) seen.add(name);
+    }
+    assert.deepEqual(
+      SOMETIMES.filter((name) => !seen.has(name)),
+      [],
+    );
+  });
+});

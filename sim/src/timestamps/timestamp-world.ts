@@ -1,0 +1,141 @@
+/**
+ * One seed, one run: clients take timestamps while PD's leaders die, pause and are cut off, and wall clocks jump. Then PD, an hour ahead of
+ * every clock, loses its records or gets an old copy of them. Timestamps must rise throughout.
+ */
+import type { Admin } from "@rhea/client";
+import { createSimAdmin } from "../world/clients.js";
+import { ConsensusChecker } from "../world/consensus-checker.js";
+import { createUntil } from "../world/progress.js";
+import { SimPd } from "../world/sim-pd.js";
+import { SimStore } from "../world/sim-store.js";
+import type { WorldReport } from "../world/sim-world.js";
+import { createStage, outcomeOf, type Stage } from "../world/stage.js";
+import { Takers } from "./takers.js";
+
+const CHAOS_MS = 20_000;
+const LIMIT_MS = 60_000;
+const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
+
+interface World extends Stage {
+  readonly members: readonly SimPd[];
+  readonly stores: readonly SimStore[];
+  readonly admin: Admin;
+  readonly takers: Takers;
+  readonly until: (what: string, missing: () => string | Promise<string>) => Promise<void>;
+}
+
+const FAULTS: Record<string, (world: World, leader: SimPd) => void> = {
+  kill(_world, leader) {
+    leader.kill();
+    leader.startLater(10, 2_000);
+  },
+  crashAll({ members }) {
+    for (const member of members) {
+      member.crash();
+      member.startLater(10, 500);
+    }
+  },
+  pause: ({ random }, leader) => leader.pause(random.between(300, 7_000)),
+  // Clients still reach it.
+  cutOff({ members, walls, later }, leader) {
+    const others = members.filter((member) => member !== leader);
+    const there = others.map(({ node }): [string, string] => [leader.node, node]);
+    later(300, 3_000, walls.raise([...there, ...there.map(([from, to]): [string, string] => [to, from])]));
+  },
+  transfer({ admin, members, random }) {
+    admin.transferPdLeader(random.pick(members).node).catch(() => undefined); // it may be down, or lead already
+  },
+  clockBack: ({ random }, leader) => leader.jumpWall(-random.between(1, 600_000)),
+  clockAhead: ({ random }, leader) => leader.jumpWall(random.between(1, 600_000)),
+};
+
+/** Runs one world to its end. Never throws for a finding: the report has it. */
+export async function runTimestampWorld(seed: number): Promise<WorldReport> {
+  const world = await startWorld(createStage(seed));
+  const { queue, random, members, stores, takers, violations } = world;
+  const restores = members.map(({ disk }) => disk.image());
+  takers.start();
+  const endMs = queue.nowMs + CHAOS_MS;
+  while (queue.nowMs < endMs && violations.length === 0) {
+    await queue.runUntil(queue.nowMs + random.between(200, 2_000));
+    const name = random.pick(Object.keys(FAULTS));
+    FAULTS[name]?.(world, await leaderOf(world));
+    world.count(name);
+  }
+  world.walls.raze();
+  await untilServed(world, "after healing");
+  await loseRecords(world, seed % 2 === 0 ? restores : undefined);
+  takers.checkDistinct();
+  const report = { ...outcomeOf(world, takers), faults: { ...world.counts } };
+  await takers.close();
+  world.admin.close();
+  for (const one of [...stores, ...members]) one.kill();
+  return report;
+}
+
+async function startWorld(stage: Stage): Promise<World> {
+  const members = [1, 2, 3].map((ordinal) => new SimPd({ ...stage, settings: {}, clusterId: 1 }, ordinal));
+  const pd = members.map(({ address }) => address);
+  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft: RAFT, procedures: () => [], compareMs: 0 };
+  const stores = [new SimStore(setting, "s1")];
+  const until = createUntil(stage.queue, stage.violations).bind(undefined, LIMIT_MS);
+  const world = { ...stage, members, stores, until, admin: createSimAdmin(stage, pd), takers: new Takers(stage, pd) };
+  for (const one of [...members, ...stores]) one.start();
+  await untilWhole(world);
+  return world;
+}
+
+/** Where none says that it leads, any member. */
+async function leaderOf({ admin, members, queue, random }: World): Promise<SimPd> {
+  let leader: SimPd | undefined;
+  admin.members({ timeoutMs: 100 }).then(
+    (list) => (leader = members.find(({ node }) => node === list.find(({ isLeader }) => isLeader)?.name)),
+    () => undefined,
+  );
+  await queue.runUntil(queue.nowMs + 100);
+  return leader ?? random.pick(members);
+}
+
+function untilWhole(world: World): Promise<void> {
+  return world.until("PD has no three voters and a store", async () => {
+    const voters = (await world.admin.members()).filter(({ isVoter, isHealthy }) => isVoter && isHealthy);
+    const { bootstrapped } = await world.admin.clusterInfo();
+    const hasStore = (await world.admin.stores()).some(({ connected }) => connected);
+    return voters.length === 3 && bootstrapped && hasStore ? "" : `${voters.length} voters`;
+  });
+}
+
+function untilServed({ until, takers }: World, when: string): Promise<void> {
+  const wanted = takers.completed + 50;
+  return until(`no timestamps ${when}`, () => (takers.completed < wanted ? "clients wait" : ""));
+}
+
+/** The whole site stops, after the store has had time to write down the last window. Without `restores` PD's disks are empty afterwards. */
+async function loseRecords(world: World, restores: readonly (() => void)[] | undefined): Promise<void> {
+  const { queue, members, stores, takers, admin, until } = world;
+  await queue.runUntil(queue.nowMs + 8_000); // the longest pause is over
+  await untilWhole(world);
+  for (const member of members) member.jumpWall(3_600_000);
+  await untilServed(world, "after the clocks have jumped");
+  takers.stop();
+  await until("calls do not end", () => (takers.running > 0 ? `${takers.running} callers wait` : ""));
+  await queue.runUntil(queue.nowMs + 1_000);
+  for (const one of [...members, ...stores]) one.crash();
+  if (restores === undefined) for (const { disk } of members) disk.wipe();
+  else for (const restore of restores) restore();
+  world.count(restores === undefined ? "recordsLost" : "oldCopy");
+  for (const member of members) member.start();
+  for (const store of stores) store.startLater(1_000, 2_500);
+  takers.start();
+  await until("PD does not get its records back", async () => {
+    const { loss, bootstrapped } = await admin.clusterInfo();
+    if (loss?.rebuiltAt !== 0) return bootstrapped ? "" : "it is empty";
+    const { survey } = await admin.rebuildRecords({ preview: true });
+    // A store that has restarted leads nothing until PD has spoken.
+    if (survey?.stores.some(({ heard }) => heard) === true)
+      await admin.rebuildRecords({ preview: false, incomplete: true });
+    return "they are lost";
+  });
+  await untilServed(world, "after the loss of PD's records");
+  takers.stop();
+}

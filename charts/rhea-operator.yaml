@@ -477,6 +477,30 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              plugins:
+                description: PluginsSpec names modules with your own handlers, checkers
+                  and schedulers for the placement driver. Its members load them when
+                  they start, and on Kubernetes a change here restarts them one at
+                  a time.
+                properties:
+                  configMap:
+                    description: Name of a ConfigMap in the cluster's namespace. Each
+                      of its keys that ends in .mjs is a module. Do not edit it; create
+                      one with a new name. Members cannot start without it.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                  paths:
+                    description: Modules, or folders of them, in the members' own
+                      file system. On Kubernetes, they must be in the image.
+                    items:
+                      maxLength: 1024
+                      pattern: ^[^,$]+$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               procedures:
                 description: ProceduresSpec names the modules of the procedures that
                   clients can execute. Stores load them when they start, and a change
@@ -1779,4 +1803,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428
+# checksum: c9e0972bada1416b77689c287d9254909e8097dfaf3fd6a39f45ccf9aced1476

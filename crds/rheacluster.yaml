@@ -591,6 +591,24 @@ spec:
                               description: Either read or write. Write access includes read access.
                               type: string
                               enum: [read, write]
+                plugins:
+                  description: PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time.
+                  type: object
+                  properties:
+                    configMap:
+                      description: Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs is a module. Do not edit it; create one with a new name. Members cannot start without it.
+                      type: string
+                      maxLength: 253
+                      pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    paths:
+                      description: Modules, or folders of them, in the members' own file system. On Kubernetes, they must be in the image.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 64
+                      items:
+                        type: string
+                        maxLength: 1024
+                        pattern: "^[^,$]+$"
                 procedures:
                   description: ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time.
                   type: object

@@ -91,6 +91,9 @@ spec:
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }
+  plugins:
+    configMap: plugins-1
+    paths: [/opt/plugins] # in an image of your own
   procedures:
     configMap: procedures-1
     paths: [/opt/procedures] # in an image of your own

@@ -21,6 +21,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "deletionPolicy",
   "tls",
   "users",
+  "plugins.configMap",
   "procedures.configMap",
   "networkPolicy",
 ];

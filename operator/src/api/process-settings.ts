@@ -26,7 +26,7 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
   const keyed = Object.entries(known).map(
     ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
   );
-  return { logLevel: desired.logLevel, ...Object.fromEntries(keyed) };
+  return { logLevel: desired.logLevel, ...Object.fromEntries(keyed), plugins: desired.plugins.paths };
 }
 
 export function storeSettings(desired: DesiredCluster): ProcessSettings {

@@ -2,6 +2,7 @@ import type {
   AutoscaleSpec,
   PauseSpec,
   PdSpec,
+  PluginsSpec,
   ProceduresSpec,
   ResourceLimits,
   RheaCluster,
@@ -89,6 +90,7 @@ export interface DesiredCluster {
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
   readonly users: readonly UserSpec[];
   readonly procedures: ProceduresSpec;
+  readonly plugins: PluginsSpec;
   readonly networkPolicy: {
     readonly isEnabled: boolean;
     readonly clientNamespaceLabels?: Readonly<Record<string, string>>;
@@ -162,6 +164,7 @@ export function resolveCluster(
     },
     users: cluster.spec.users ?? [],
     procedures: cluster.spec.procedures ?? {},
+    plugins: cluster.spec.plugins ?? {},
     networkPolicy: {
       isEnabled: networkPolicy.enabled ?? true,
       ...(clientNamespaceLabels === undefined ? {} : { clientNamespaceLabels }),

@@ -16,7 +16,8 @@ export type Intent = Readonly<Record<string, string>>;
 export function intentOf({ spec, metadata }: RheaCluster, component: Component, image: string | undefined): Intent {
   const demand: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
     (component === "pd" ? spec.pd : spec.stores) ?? {};
-  const { config = {}, procedures = {} } = spec;
+  const { config = {}, procedures = {}, plugins = {} } = spec;
+  const ofPd = { plugins: plugins.paths, "plugins.configMap": plugins.configMap };
   const ofStores = { ...restartSettings({ ...config, procedures }), "procedures.configMap": procedures.configMap };
   return {
     ...(image === undefined ? {} : { image }),
@@ -24,7 +25,7 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
     nodeSelector: textOf(demand.nodeSelector),
     tolerations: textOf(demand.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
-    ...(component === "pd" ? {} : asTexts(ofStores)),
+    ...asTexts(component === "pd" ? ofPd : ofStores),
   };
 }
 

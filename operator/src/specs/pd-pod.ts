@@ -1,7 +1,7 @@
 import { pdSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import { memberAddress, serviceAddress } from "./identity.js";
-import { buildPod, type PodInput } from "./pod.js";
+import { PLUGINS_DIRECTORY, buildPod, type PodInput } from "./pod.js";
 
 export interface PdPodInput extends PodInput {
   /** No member has ever served: this one begins the cluster. */
@@ -22,7 +22,9 @@ export function joinsOthers(pod: Pod): boolean {
 export function buildPdPod(input: PdPodInput): Pod {
   const { cluster, desired, isFirst, isInitialised, hasServed, others } = input;
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];
-  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired) };
+  const { configMap, paths = [] } = desired.plugins;
+  const plugins = configMap === undefined ? paths : [...paths, PLUGINS_DIRECTORY];
+  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins };
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";
-  return buildPod({ ...input, component: "pd", hasLogVolume: false, settings, initialState });
+  return buildPod({ ...input, component: "pd", hasLogVolume: false, plugins: configMap, settings, initialState });
 }

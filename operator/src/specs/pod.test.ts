@@ -230,6 +230,20 @@ describe("pods of both kinds", () => {
   });
 });
 
+describe("plugins", () => {
+  it("are mounted and named in PD's pods alone, which restart when they change", () => {
+    const wanted = rheaCluster({ plugins: { configMap: "rules-1", paths: ["/opt/a.mjs"] } });
+    const input = { ...inputOf(wanted), name: "demo-0" };
+    const { spec } = buildPdPod({ ...input, isFirst: true, hasServed: false, isInitialised: false, others: [] });
+    const mount = spec?.containers[0]?.volumeMounts?.find(({ name }) => name === "plugins");
+    assert.deepEqual(spec?.volumes?.find(({ name }) => name === "plugins")?.configMap, { name: "rules-1" });
+    assert.ok(spec.containers[0]?.args?.includes(`--plugins=/opt/a.mjs,${mount?.mountPath ?? ""}`));
+    assert.doesNotMatch(JSON.stringify(buildStorePod(input).spec), /plugins/);
+    assert.equal(intentOf(wanted, "pd", undefined)["plugins.configMap"], "rules-1");
+    assert.equal(intentOf(wanted, "store", undefined)["plugins.configMap"], undefined);
+  });
+});
+
 describe("procedures", () => {
   const input = inputOf(rheaCluster({ procedures: { configMap: "bank-1", paths: ["/opt/a.mjs"] } }));
 

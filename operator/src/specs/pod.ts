@@ -44,6 +44,9 @@ export const LOG_DIRECTORY = `${PATHS.log}/log`;
 /** Where a store finds the ConfigMap of procedures. */
 export const PROCEDURES_DIRECTORY = "/etc/rhea/procedures";
 
+/** Where a PD member finds the ConfigMap of plugins. */
+export const PLUGINS_DIRECTORY = "/etc/rhea/plugins";
+
 /** What the pod of a store or of a PD member is made from. */
 export interface PodInput {
   readonly cluster: ClusterIdentity;
@@ -61,6 +64,8 @@ interface PodRecipe extends PodInput {
   readonly hasLogVolume: boolean;
   /** Of a store: the name of a ConfigMap. */
   readonly procedures?: string | undefined;
+  /** Of a PD member: the name of a ConfigMap. */
+  readonly plugins?: string | undefined;
   /** Of a PD member: the one setting that is no flag. */
   readonly initialState?: "new" | "existing" | "lost";
 }
@@ -123,7 +128,7 @@ function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): re
 }
 
 function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
-  const { desired, component, image, hasLogVolume, procedures, initialState } = recipe;
+  const { desired, component, image, hasLogVolume, procedures, plugins, initialState } = recipe;
   const hasLimits = Object.keys(resources.limits).length > 0;
   return {
     name: component,
@@ -162,6 +167,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       ...(hasLogVolume ? [{ name: "log", mountPath: PATHS.log }] : []),
       ...(desired.tls.isEnabled ? [{ name: "tls", mountPath: PATHS.tls, readOnly: true }] : []),
       ...(procedures === undefined ? [] : [{ name: "procedures", mountPath: PROCEDURES_DIRECTORY, readOnly: true }]),
+      ...(plugins === undefined ? [] : [{ name: "plugins", mountPath: PLUGINS_DIRECTORY, readOnly: true }]),
       { name: "tmp", mountPath: "/tmp" },
     ],
   };
@@ -171,7 +177,7 @@ function fromField(name: string, fieldPath: string): NonNullable<Container["env"
   return { name, valueFrom: { fieldRef: { apiVersion: "v1", fieldPath } } };
 }
 
-function volumesOf({ desired, name, hasLogVolume, procedures }: PodRecipe): NonNullable<PodSpec["volumes"]> {
+function volumesOf({ desired, name, hasLogVolume, procedures, plugins }: PodRecipe): NonNullable<PodSpec["volumes"]> {
   const claim = (volume: "data" | "log") => ({
     name: volume,
     persistentVolumeClaim: { claimName: claimName(name, volume) },
@@ -183,6 +189,7 @@ function volumesOf({ desired, name, hasLogVolume, procedures }: PodRecipe): NonN
       ? [{ name: "tls", secret: { secretName: tlsSecretName(name), defaultMode: 0o440 } }]
       : []),
     ...(procedures === undefined ? [] : [{ name: "procedures", configMap: { name: procedures } }]),
+    ...(plugins === undefined ? [] : [{ name: "plugins", configMap: { name: plugins } }]),
     { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
   ];
 }

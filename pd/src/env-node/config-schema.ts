@@ -47,6 +47,11 @@ export const PD_CONFIG = {
     values: ["error", "warn", "info", "debug"],
     doc: "minimum log level",
   },
+  plugins: {
+    type: "strings",
+    default: [],
+    doc: "modules with handlers, checkers and schedulers of your own, or folders of them",
+  },
   ...MEMBER_CONFIG,
   ...SETTING_KEYS,
   "schedule.locationLabels": {

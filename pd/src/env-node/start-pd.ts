@@ -13,6 +13,7 @@ import {
 } from "../cluster/index.js";
 import { startMember, type MemberConfig, type RunningPd } from "../process/index.js";
 import type { PD_CONFIG } from "./config-schema.js";
+import { loadPlugins } from "./load-plugins.js";
 import { statusPages } from "./status-pages.js";
 
 /** The values of `rhea-pd`'s keys. */
@@ -32,6 +33,7 @@ export async function startPd(
   const { net, refusals, hasDebugPages } = memberNet(config, "pd", logger);
   return startMember(member, {
     env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
+    plugins: await loadPlugins(config.plugins, logger),
     openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
     openStatus: (pd) =>
       startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, refusals) }),

@@ -82,6 +82,7 @@ function leaderMetrics(coordinator: Coordinator): readonly string[] {
     .all()
     .map((store) => (store.lifecycle === "up" ? storeHealth(store, nowMs, cluster.settings) : store.lifecycle));
   const failures = pipeline.counters().map(({ name, failed }) => [{ handler: name }, failed] as const);
+  const skipped = coordinator.plugins.failures().map(({ count, ...labels }) => [labels, count] as const);
   const totals = operations.totals().map(({ kind, state, count }) => [{ kind, state }, count] as const);
   return [
     gauge("rhea_pd_records_lost", "1 while PD has lost its records: run rheactl pd rebuild.", loss.isOpen),
@@ -100,6 +101,7 @@ function leaderMetrics(coordinator: Coordinator): readonly string[] {
     counter("rhea_pd_region_reports_total", "Region reports accepted.", counters.reports),
     counter("rhea_pd_region_reports_refused_total", "Region reports refused as stale or malformed.", counters.refused),
     counter("rhea_pd_heartbeat_handler_failures_total", "Exceptions by heartbeat handler.", failures),
+    counter("rhea_pd_plugin_failures_total", "Times that a part of a plugin was skipped, and why.", skipped),
     gauge("rhea_pd_operations_running", "Running operations.", operations.runningCount),
     counter("rhea_pd_operations_total", "Finished operations by kind and state.", totals),
     gauge("rhea_pd_metadata_writes_pending", "Metadata changes that are not durable yet.", writeBehind.pending),

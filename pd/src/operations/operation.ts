@@ -25,6 +25,7 @@ export type OperationKind =
   | "remove-extra-peer"
   | "better-place"
   | "make-up-learner"
+  | `plugin-${string}`
   | SchedulerKind;
 
 /** Each scheduler names its own kind, such as `balance-leader`. */

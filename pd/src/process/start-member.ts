@@ -27,6 +27,7 @@ import {
   type EngineMetadataStore,
   type MemberIdentity,
 } from "../metadata/index.js";
+import type { Plugins } from "../plugins/index.js";
 import { createPd, type Pd } from "../service/index.js";
 
 export interface MemberConfig extends PortsConfig {
@@ -56,6 +57,8 @@ export interface MemberConfig extends PortsConfig {
 /** What a member needs beside its configuration. */
 export interface MemberDependencies {
   readonly env: StoreEnvironment;
+  /** Default none. */
+  readonly plugins?: Plugins;
   /** Opens the key-value engine in a directory; this also locks it. */
   readonly openKv: (directory: string) => Promise<KvEngine>;
   /** Opens the status pages; `member` gives undefined until the process serves. */
@@ -193,7 +196,7 @@ async function openMetadata(
 /** Makes the service and opens its ports. */
 async function serve(
   config: MemberConfig,
-  { env, onFatal, onLogLevel }: MemberDependencies,
+  { env, plugins, onFatal, onLogLevel }: MemberDependencies,
   { identity, book }: Claimed,
   metadata: EngineMetadataStore,
   closers: Closers,
@@ -223,6 +226,7 @@ async function serve(
     book,
     settings,
     metadata,
+    plugins,
     clock,
     scheduler,
     logger,

@@ -5,7 +5,9 @@
 export { Admission, limitOf } from "./admission.js";
 export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";
 export { drainStatus, emptinessDoubt, voteDoubt } from "./drain-status.js";
+export { isWell } from "./move-steps.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";
+export { neighboursOf, sharedByPeer, sharedDomains } from "./placement.js";
 export { isSameRequest, planRequest } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
 export { checkRegion, proposeBalance } from "./schedule.js";

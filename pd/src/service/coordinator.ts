@@ -27,6 +27,7 @@ import { MemberKeeper, type MemberGroup, type ProvenMember } from "../members/in
 import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
 import { OperationTable, type OperationView } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
+import { PluginRunner, type Plugins } from "../plugins/index.js";
 import { emptinessDoubt, pinChanges, voteDoubt, type PinChange } from "../schedule/index.js";
 import { TimestampOracle } from "../timestamps/index.js";
 import { FeatureLevel } from "./feature-level.js";
@@ -52,6 +53,7 @@ export interface CoordinatorOptions extends Pick<Environment, "clock" | "schedul
   /** PD's group, and this member in it. */
   readonly group: MemberGroup;
   readonly self: () => ProvenMember;
+  readonly plugins?: Plugins | undefined;
   /** Handlers added from outside, in front of the one named. */
   readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
   /** The records say something else now: another coordinator must take over from them. */
@@ -64,6 +66,7 @@ export class Coordinator {
   readonly operations: OperationTable;
   readonly sessions: SessionTable;
   readonly planner: Planner;
+  readonly plugins: PluginRunner;
   readonly pipeline: HeartbeatPipeline;
   readonly ids: IdSource;
   readonly timestamps: TimestampOracle;
@@ -149,7 +152,9 @@ export class Coordinator {
       () => this.featureLevel(),
       (storeId) => this.#learnersOf(storeId),
     );
+    this.plugins = new PluginRunner(options.plugins, this.clusterId, heard);
     this.planner = new Planner({
+      plugins: this.plugins,
       cluster: this.cluster,
       operations: this.operations,
       logger,
@@ -450,6 +455,7 @@ export class Coordinator {
     });
     for (const handler of handlers) this.pipeline.registerHandler(handler);
     for (const { handler, before } of this.#options.extraHandlers) this.pipeline.registerHandler(handler, before);
+    this.plugins.addTo(this.pipeline, (nowMs) => this.planner.context(nowMs));
   }
 
   #restore({ stores, regions, pins, operations, bootstrap }: PersistedState, nowMs: number): void {

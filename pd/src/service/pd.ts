@@ -5,6 +5,7 @@ import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
 import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
+import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
 import { beginAnew } from "./begin-anew.js";
 import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
@@ -37,6 +38,8 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   /** The process's settings; what SetClusterConfig persisted lies over them. */
   readonly settings: ClusterSettings;
   readonly metadata: MetadataStore;
+  /** Default none. */
+  readonly plugins?: Plugins | undefined;
   /** Told the level that SetClusterConfig wrote, "" for the process's own, when it changes. */
   readonly onLogLevel?: (level: string) => void;
   /** Without any records they count as lost. Default false: then this is a first start. */
@@ -325,6 +328,7 @@ class PdMember implements Pd {
         scheduler,
         logger,
         extraHandlers,
+        plugins: this.#options.plugins,
         onRecordsReplaced: () => void this.#reload(),
       });
       logger.log("info", "PD leads", { stores: persisted.stores.length, regions: persisted.regions.length });

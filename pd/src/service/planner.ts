@@ -2,6 +2,7 @@
 import type { Logger } from "@rhea/common";
 import { storeHealth, type Cluster, type RegionView } from "../cluster/index.js";
 import type { OperationTable, OperationView, Proposal } from "../operations/index.js";
+import type { PluginRunner } from "../plugins/index.js";
 import {
   Admission,
   checkRegion,
@@ -27,6 +28,7 @@ const REST_MAX_MS = 10_000;
 export interface PlannerOptions {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
+  readonly plugins: PluginRunner;
   readonly logger: Logger;
   /** Monotonic ms at which this PD began to lead. */
   readonly leadingSinceMs: number;
@@ -57,8 +59,10 @@ export class Planner {
   /** Asks the checkers about one region and starts what they propose. Its first step is the caller's to send. */
   check(region: RegionView, nowMs: number): OperationView | undefined {
     if (this.#isPaused()) return undefined;
-    const proposal = checkRegion(region, this.context(nowMs));
-    return proposal === undefined ? undefined : this.#start(proposal, nowMs);
+    const context = this.context(nowMs);
+    const proposal = checkRegion(region, context);
+    if (proposal !== undefined) return this.#start(proposal, nowMs);
+    return this.#options.plugins.check(region, context, (wished) => this.#start(wished, nowMs));
   }
 
   /** Asks about regions of stores that should be emptied: called when an operation ended and there may be room. */
@@ -87,6 +91,7 @@ export class Planner {
     this.checkUrgent(nowMs);
     this.patrol(nowMs);
     if (this.#isWarm(nowMs)) this.#balance(nowMs);
+    if (this.#isWarm(nowMs)) this.#askPlugins(nowMs);
   }
 
   /** Asks the checkers about the next {@link PATROL} regions in key order, beginning anew at the end. */
@@ -121,6 +126,12 @@ export class Planner {
         if (operation !== undefined) this.#options.dispatch(operation.regionId);
       }
     }
+  }
+
+  #askPlugins(nowMs: number): void {
+    const { plugins, dispatch } = this.#options;
+    const started = plugins.schedule(this.context(nowMs), (wished) => this.#start(wished, nowMs));
+    for (const { regionId } of started) dispatch(regionId);
   }
 
   #checkAndDispatch(region: RegionView | undefined, nowMs: number): void {

@@ -241,6 +241,14 @@ export interface UserSpec {
   readonly grants: readonly GrantSpec[];
 }
 
+/** PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time. */
+export interface PluginsSpec {
+  /** Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs is a module. Do not edit it; create one with a new name. Members cannot start without it. */
+  readonly configMap?: string;
+  /** Modules, or folders of them, in the members' own file system. On Kubernetes, they must be in the image. */
+  readonly paths?: readonly string[];
+}
+
 /** ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time. */
 export interface ProceduresSpec {
   /** Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs or .js is a module. Do not edit it; create one with a new name. Stores cannot start without it. */
@@ -295,6 +303,8 @@ export interface RheaClusterSpec {
   readonly tls?: TlsSpec;
   /** Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart. */
   readonly users?: readonly UserSpec[];
+  /** PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time. */
+  readonly plugins?: PluginsSpec;
   /** ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time. */
   readonly procedures?: ProceduresSpec;
   /** NetworkPolicySpec controls network access to the pods. */
@@ -1584,6 +1594,29 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     }
                   }
                 }
+              }
+            }
+          }
+        },
+        "plugins": {
+          "description": "PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time.",
+          "type": "object",
+          "properties": {
+            "configMap": {
+              "description": "Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs is a module. Do not edit it; create one with a new name. Members cannot start without it.",
+              "type": "string",
+              "maxLength": 253,
+              "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+            },
+            "paths": {
+              "description": "Modules, or folders of them, in the members' own file system. On Kubernetes, they must be in the image.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 64,
+              "items": {
+                "type": "string",
+                "maxLength": 1024,
+                "pattern": "^[^,$]+$"
               }
             }
           }

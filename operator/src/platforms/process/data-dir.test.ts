@@ -199,6 +199,7 @@ describe("settings of a process", () => {
     logLevel: "info",
     raft: { tickMs: 100, electionTicks: 8, heartbeatTicks: 2 },
     procedures: {},
+    plugins: {},
   } as Parameters<typeof startedWith>[1];
 
   it("differ where a user changed them or PD has moved", () => {

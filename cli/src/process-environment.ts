@@ -1,7 +1,17 @@
+import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { CliEnvironment } from "./environment.js";
+import type { CliEnvironment, Target } from "./environment.js";
 import { onInterrupt, openScreen } from "./terminal.js";
+
+/** Where the stores' addresses are kept for times without PD; empty: nowhere. Through a tunnel they come from Kubernetes. */
+function cacheDirOf({ dial }: Target): string {
+  const { RHEA_CACHE_DIR, XDG_CACHE_HOME = "", HOME = "" } = process.env;
+  if (dial !== undefined) return "";
+  if (RHEA_CACHE_DIR !== undefined) return RHEA_CACHE_DIR;
+  if (XDG_CACHE_HOME !== "") return join(XDG_CACHE_HOME, "rhea");
+  return HOME === "" ? "" : join(HOME, ".cache", "rhea");
+}
 
 /** The environment of this process. From now on it ends when nobody reads its output. */
 export function processEnvironment(isTerminal: boolean): CliEnvironment {
@@ -19,7 +29,8 @@ export function processEnvironment(isTerminal: boolean): CliEnvironment {
     stdin: process.stdin,
     stdout: process.stdout,
     stderr: process.stderr,
-    connect: async (target) => (await import("@rhea/client/env-node")).connect(target),
+    connect: async (target) =>
+      (await import("@rhea/client/env-node")).connect({ ...target, cacheDir: cacheDirOf(target) }),
     connectAdmin: async (target) => (await import("@rhea/client/env-node")).connectAdmin(target),
     now: () => performance.now(),
     sleep: (ms, signal) => setTimeout(ms, undefined, { signal }).catch(() => undefined), // only the signal rejects it

@@ -15,6 +15,7 @@ import { createLockCalls, type LockCalls } from "./locks/lock-calls.js";
 import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from "./options.js";
 import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
+import { CachedStores, serviceHint } from "./routing/store-hints.js";
 import { Sender } from "./sending/sender.js";
 import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
 import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
@@ -88,17 +89,20 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const resolved = resolveOptions(options);
   const cluster = new KnownCluster(resolved.clusterId);
   const pd = new PdClient(env, resolved.pd, cluster);
+  const cached = new CachedStores(env.storeCache, cluster);
   const storeRoutes: StoreRoutes = new StoreRoutes({
     net: env.net,
     scheduler: env.scheduler,
     cluster,
     known: () => [...resolved.stores, ...router.addresses().values()],
+    hints: () => [serviceHint(resolved.stores.length > 0 ? [] : resolved.pd), cached.hint()],
   });
   const learn = (stores: readonly Store[]): void => {
     for (const { storeId, address } of stores) router.learnAddress(storeId, address);
   };
   const sources: RouteSource[] = pd.isConfigured ? [pdRoutes(pd, learn), storeRoutes] : [storeRoutes];
-  const router = new Router({ clock: env.clock, scheduler: env.scheduler, sources });
+  const onStores = (): void => cached.keep(router.addresses().values());
+  const router: Router = new Router({ clock: env.clock, scheduler: env.scheduler, sources, onStores });
   const sender = new Sender(resolved, env, router, cluster);
   const kit: Kit = { sender, router, clock: env.clock, options: resolved };
   const singleKey = createSingleKeyCalls(kit);

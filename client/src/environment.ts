@@ -6,6 +6,15 @@ export interface ClientEnvironment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
+  /** Default: nothing is kept. */
+  readonly storeCache?: StoreCache | undefined;
+}
+
+/** Keeps a short text that says where the stores are, for a later client of the same options. Neither call may throw. */
+export interface StoreCache {
+  read(): string | undefined;
+  /** Replaces it as a whole. */
+  write(text: string): void;
 }
 
 /** A new connection may take so long until its first answer; the network itself gives up sooner where nobody is. */

@@ -7,7 +7,7 @@ export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";
 export { RheaError } from "@rhea/common";
 export type { ErrorCode, ErrorDetails, RegionDetail, TlsFiles } from "@rhea/common";
-export type { ClientEnvironment } from "./environment.js";
+export type { ClientEnvironment, StoreCache } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions, WriteOptions } from "./options.js";
 export type { ReadFrom, ReadModeOptions } from "./read-mode.js";
 export type { Key, Value } from "./keys.js";

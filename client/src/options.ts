@@ -8,7 +8,7 @@ import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.
 export interface ConnectOptions {
   /** `host:port` of PD members. */
   readonly pd?: readonly string[];
-  /** `host:port` of some stores: asked for routes when no PD is given or none answers. */
+  /** `host:port` of some stores: asked for routes when no PD is given or none answers. Default on Kubernetes: the stores' Service. */
   readonly stores?: readonly string[];
   /**
    * The cluster to insist on. Default: the one that answers first. Either way an address at which another cluster answers later on is passed
@@ -72,9 +72,14 @@ export interface WriteOptions extends CallOptions {
 
 export interface ReadOptions extends CallOptions, ReadModeOptions {}
 
+/** Whether it is `host:port`. */
+export function isAddress(address: unknown): address is string {
+  return typeof address === "string" && /^[^\s:]+:\d{1,5}$|^\[[^\]\s]+\]:\d{1,5}$/.test(address);
+}
+
 function addresses(list: readonly string[] | undefined, name: string): readonly string[] {
   for (const address of list ?? []) {
-    if (!/^[^\s:]+:\d{1,5}$|^\[[^\]\s]+\]:\d{1,5}$/.test(address)) {
+    if (!isAddress(address)) {
       throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${JSON.stringify(address)} given, expected host:port`);
     }
   }

@@ -38,6 +38,8 @@ const alive = new Map<ChildProcess, Promise<Ended>>();
 /** Starts a program. Nothing of the caller's settings reaches it; a store or PD may serve without TLS and key. */
 export function launch(program: string, args: readonly string[], input?: string | Buffer): Running {
   const env = Object.entries(process.env).filter(([name]) => !name.startsWith("RHEA_") && name !== "NODE_OPTIONS");
+  // No test leaves a cache in the home folder, or finds that of another.
+  if (program === PROGRAMS.rheactl) env.push(["RHEA_CACHE_DIR", process.env["RHEA_CACHE_DIR"] ?? ""]);
   const child = spawn(process.execPath, [program, ...args], {
     stdio: ["pipe", "pipe", "pipe"],
     env: { ...Object.fromEntries(env), ...MEMBER_ENVIRONMENT, RHEA_INSECURE: "true" },

@@ -476,12 +476,14 @@ export interface StoreRoutesResponse {
   stores: Store[];
   clusterId: number;
   unsureRegions: number[];
+  more: boolean;
 }
 export interface StoreRoutesResponseInit {
   readonly routes?: readonly RegionRouteInit[] | undefined;
   readonly stores?: readonly StoreInit[] | undefined;
   readonly clusterId?: number | undefined;
   readonly unsureRegions?: readonly number[] | undefined;
+  readonly more?: boolean | undefined;
 }
 export declare const StoreRoutesResponse: MessageCodec<StoreRoutesResponse, StoreRoutesResponseInit>;
 export interface RegionRoute {

@@ -839,6 +839,7 @@ function readStoreRoutesResponse(r) {
   let $stores = [];
   let $clusterId = 0;
   let $unsureRegions = [];
+  let $more = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -847,16 +848,18 @@ function readStoreRoutesResponse(r) {
       case 24: $clusterId = r.uint64(); break;
       case 32: $unsureRegions.push(r.uint64()); break;
       case 34: { const end = r.enter(); while (r.pos < r.len) $unsureRegions.push(r.uint64()); r.leave(end); break; }
+      case 40: $more = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions };
+  return { routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions, more: $more };
 }
-function writeStoreRoutesResponse({ routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions }, w = new Writer()) {
+function writeStoreRoutesResponse({ routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions, more: $more }, w = new Writer()) {
   if ($routes != null) for (let i = 0; i < $routes.length; i++) writeRegionRoute($routes[i], w.uint32(10).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(18).fork()).ldelim();
   if ($clusterId != null && $clusterId !== 0) w.uint32(24).uint64($clusterId);
   if ($unsureRegions != null && $unsureRegions.length > 0) { w.uint32(34).fork(); for (const v of $unsureRegions) w.uint64(v); w.ldelim(); }
+  if ($more != null && $more !== false) w.uint32(40).bool($more);
   return w;
 }
 export const StoreRoutesResponse = { encode: writeStoreRoutesResponse, decode: (bytes) => readStoreRoutesResponse(readerOf(bytes)) };

@@ -27,6 +27,9 @@ export async function connectCluster(context: PluginContext, name: string): Prom
   const { kube, cli } = context;
   const cluster = await findRheaCluster(kube, name);
   const { pd, stores } = await addressesOf(kube, cluster);
+  const noPd = `cluster ${name}: no placement driver pod is running: see kubectl rhea explain ${name}`;
+  if (pd.length + stores.length === 0) throw new RheaError("UNAVAILABLE", noPd);
+  if (pd.length === 0) warn(context, `${noPd}; only reads and writes work`);
   const tls = await clientCertificate(kube, cluster);
   const tunnel = openTunnel(
     (pod, port, socket) => kube.forward(pod, port, socket),
@@ -41,14 +44,15 @@ export async function connectCluster(context: PluginContext, name: string): Prom
     timeoutMs: context.timeoutMs,
   };
   const kept = keepConnections(cli, target);
-  const flags = ["--pd", pd.join(","), "--timeout", String(context.timeoutMs)];
+  // Only so that no other cluster is looked for: the connections are those above.
+  const flags = ["--pd", [...pd, ...stores].join(","), "--timeout", String(context.timeoutMs)];
   if (target.clusterId !== undefined) flags.push("--cluster-id", String(target.clusterId));
   flags.push("-o", context.output);
   const tunnelled = {
     ...cli,
     connect: () => kept.client(),
     connectAnother: () => cli.connect(target),
-    connectAdmin: () => kept.admin(),
+    connectAdmin: () => (pd.length > 0 ? kept.admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd))),
   };
   return {
     run: (args) => runCli([...flags, ...args], tunnelled),
@@ -97,14 +101,7 @@ async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
       .filter(({ metadata }) => metadata?.labels?.["app.kubernetes.io/component"] === component)
       .filter(({ status }) => status?.phase === "Running")
       .map(({ metadata, spec }) => `${metadata?.name ?? ""}.${spec?.subdomain ?? ""}.${cluster.namespace}.svc:${port}`);
-  const pd = addressesWith("pd", PD_PORT);
-  if (pd.length === 0) {
-    throw new RheaError(
-      "UNAVAILABLE",
-      `cluster ${cluster.name}: no placement driver pod is running: see kubectl rhea explain ${cluster.name}`,
-    );
-  }
-  return { pd, stores: addressesWith("store", STORE_PORT) };
+  return { pd: addressesWith("pd", PD_PORT), stores: addressesWith("store", STORE_PORT) };
 }
 
 /** Writes the client certificate to files that only this user reads; undefined for a cluster without TLS. */

@@ -165,6 +165,15 @@ describe("kubectl rhea", () => {
     return { code, out: read(stdout), err: read(stderr) };
   }
 
+  it("reads and writes through the stores while no pod of PD runs, and says so", async () => {
+    objects["pods"]?.shift();
+    const { code, err } = await plugin(["put", "demo", "a", "1"]);
+    assert.deepEqual([code, values.get("a")], [0, "1"]);
+    assert.match(err, /no placement driver pod is running/);
+    assert.deepEqual([targets[0]?.pd, targets[0]?.stores], [[], ["demo-store-0.demo-stores.ns.svc:7410"]]);
+    assert.equal((await plugin(["ctl", "demo", "stores"])).code, 4);
+  });
+
   it("shows conditions with their age, members, stores and what is held back", async () => {
     const { code, out } = await plugin(["status", "demo"]);
     assert.equal(code, 0);

@@ -5,6 +5,7 @@ import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
 import type { ClientEnvironment } from "../environment.js";
 import type { ConnectOptions } from "../options.js";
+import { fileCache } from "./file-cache.js";
 
 /** Timers that keep the process alive: the client sets them only while a call is outstanding, and a caller awaits it. */
 const callScheduler: Scheduler = {
@@ -28,6 +29,11 @@ export interface Connection {
    * Asked before each connection; default: the same.
    */
   readonly dial?: ((address: string) => string) | undefined;
+  /**
+   * A folder in which `connect` keeps the addresses of the stores, so that a later client with the same options works while PD is down.
+   * It is made if it is missing. Absent or empty: nothing is kept.
+   */
+  readonly cacheDir?: string | undefined;
 }
 
 function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientEnvironment>): ClientEnvironment {
@@ -51,7 +57,9 @@ export async function connect(
   options: ConnectOptions & Connection,
   environment: Partial<ClientEnvironment> = {},
 ): Promise<RheaClient> {
-  const client = createClient(options, nodeEnvironment(options, environment));
+  const { cacheDir = "" } = options;
+  const storeCache = cacheDir === "" ? undefined : fileCache(cacheDir, options);
+  const client = createClient(options, nodeEnvironment(options, { storeCache, ...environment }));
   try {
     await client.ready();
   } catch (error) {

@@ -54,6 +54,7 @@ export class Router {
   readonly #scheduler: Scheduler;
   readonly #sources: readonly RouteSource[];
   readonly #pausedUntilMs: number[];
+  readonly #onStores: (() => void) | undefined;
   readonly #cache = new RangeCache();
   readonly #leaders = new Map<number, number>();
   readonly #addresses = new Map<number, string>();
@@ -68,7 +69,10 @@ export class Router {
     readonly clock: Clock;
     readonly scheduler: Scheduler;
     readonly sources: readonly RouteSource[];
+    /** Told when an answer has brought new addresses. */
+    readonly onStores?: () => void;
   }) {
+    this.#onStores = options.onStores;
     this.#clock = options.clock;
     this.#scheduler = options.scheduler;
     this.#sources = options.sources;
@@ -226,10 +230,12 @@ export class Router {
 
   /** Takes an answer in. Returns whether what it says of the key's region is not older than what is known now. */
   #learn(answer: RouteAnswer, key: string): boolean {
+    const hasNews = answer.stores.some(({ storeId, address }) => this.#addresses.get(storeId) !== address);
     for (const { storeId, address, labels } of answer.stores) {
       this.learnAddress(storeId, address);
       this.#labels.set(storeId, labels);
     }
+    if (hasNews) this.#onStores?.();
     const said: Route[] = [];
     for (const { region, leader } of answer.routes) {
       if (region === null) continue;

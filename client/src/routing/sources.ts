@@ -1,16 +1,16 @@
 /** Where routes come from: PD, or any store. */
-import { RheaError, type Net, type RpcChannel, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, type Net, type RpcChannel, type Scheduler } from "@rhea/common";
 import { KvMethods, PdMethods, type Store } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { RouteAnswer, RouteSource } from "./router.js";
+import type { StoreHint } from "./store-hints.js";
+import { searchStores } from "./store-search.js";
 
 /** Time for a lookup at PD before the stores are asked. */
 const PD_TIMEOUT_MS = 1_500;
 /** Time for one store's answer. */
 const STORE_TIMEOUT_MS = 1_000;
-/** So long the other stores are waited for once one has named the key's region without leading it. */
-const SECOND_OPINION_MS = 150;
 
 /** Routes from PD. One that has lost its records still says where the stores are: `learn` hears it, and they know the routes. */
 export function pdRoutes(pd: PdClient, learn: (stores: readonly Store[]) => void): RouteSource {
@@ -38,66 +38,59 @@ export interface StoreRoutesOptions {
   readonly cluster: KnownCluster;
   /** Addresses of stores at the time of a lookup. */
   readonly known: () => Iterable<string>;
+  /** Where to look, one after the other, if none of those answers. */
+  readonly hints: () => readonly StoreHint[];
 }
 
-/**
- * Routes from stores. Each knows its own regions, but one that was away, or has an older disk, knows them as they were and cannot tell. So the
- * word of a region's leader ends a lookup; without it, all that answer are heard, and the router takes the newest of what they say.
- */
+/** Routes from stores. */
 export class StoreRoutes implements RouteSource {
   readonly name = "stores";
   readonly #options: StoreRoutesOptions;
   readonly #channels = new Map<string, RpcChannel>();
+  #isClosed = false;
 
   constructor(options: StoreRoutesOptions) {
     this.#options = options;
   }
 
-  routes(key: Buffer, count: number): Promise<RouteAnswer> {
-    const addresses = [...new Set(this.#options.known())];
-    return new Promise((resolve, reject) => {
-      const answers: RouteAnswer[] = [];
-      let lastError = new RheaError("UNAVAILABLE", "no store's address is known");
-      let open = addresses.length;
-      let timer: TimerHandle | undefined;
-      const end = (): void => {
-        timer?.cancel();
-        if (answers.length === 0) reject(lastError);
-        else resolve(joined(answers));
-      };
-      if (open === 0) end();
-      for (const address of addresses) {
-        this.#ask(address, key, count).then(
-          (answer) => {
-            answers.push(answer);
-            if (--open === 0 || isLeaders(answer, key, address)) end();
-            else if (holding(answer, key) !== undefined) {
-              timer ??= this.#options.scheduler.setTimer(SECOND_OPINION_MS, end);
-            }
-          },
-          (error: unknown) => {
-            lastError = RheaError.from(error);
-            if (--open === 0) end();
-          },
-        );
+  async routes(key: Buffer, count: number): Promise<RouteAnswer> {
+    const { known, hints, scheduler } = this.#options;
+    const search = (addresses: Iterable<string>, clusterId: number) =>
+      searchStores(key, addresses, (address) => this.#ask(address, key, count, clusterId), scheduler);
+    const first = [...known()];
+    try {
+      return await search(first, 0);
+    } catch (thrown) {
+      let error = thrown;
+      for (const { addresses, clusterId } of hints()) {
+        try {
+          if (addresses.length > 0 && !this.#isClosed) return await search(addresses, clusterId);
+        } catch (cause) {
+          // A hint may be wrong, so its failure hides no other, and is never final.
+          if (first.length === 0) error = new RheaError("UNAVAILABLE", RheaError.from(cause).message, { cause });
+        }
       }
-    });
+      throw error;
+    }
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();
   }
 
-  async #ask(address: string, key: Buffer, count: number): Promise<RouteAnswer> {
+  /** `hinted`: the cluster to insist on while the client knows none. */
+  async #ask(address: string, key: Buffer, count: number, hinted: number): Promise<RouteAnswer> {
     const { net, cluster } = this.#options;
+    if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
     let channel = this.#channels.get(address);
     if (channel === undefined) {
       channel = net.connect(address);
       this.#channels.set(address, channel);
     }
     try {
-      const request = { startKey: key, limit: count, clusterId: cluster.clusterId };
+      const request = { startKey: key, limit: count, clusterId: cluster.clusterId || hinted };
       const answer = await channel.unary(KvMethods.Routes, request, { timeoutMs: STORE_TIMEOUT_MS });
       cluster.meet(answer.clusterId, `the store at ${address}`);
       return answer;
@@ -107,27 +100,4 @@ export class StoreRoutes implements RouteSource {
       throw error;
     }
   }
-}
-
-function holding({ routes }: RouteAnswer, key: Buffer): RouteAnswer["routes"][number] | undefined {
-  return routes.find(
-    ({ region }) =>
-      region !== null &&
-      Buffer.compare(region.startKey, key) <= 0 &&
-      (region.endKey.length === 0 || Buffer.compare(key, region.endKey) < 0),
-  );
-}
-
-/** Whether the store that answered leads the region of the key. */
-function isLeaders(answer: RouteAnswer, key: Buffer, address: string): boolean {
-  const leader = holding(answer, key)?.leader?.storeId ?? 0;
-  return leader !== 0 && answer.stores.some((store) => store.storeId === leader && store.address === address);
-}
-
-/** All answers as one. The last is the leader's if there is one: it says first who leads, and last where the stores are. */
-function joined(answers: readonly RouteAnswer[]): RouteAnswer {
-  return {
-    routes: answers.toReversed().flatMap(({ routes }) => routes),
-    stores: answers.flatMap(({ stores }) => stores),
-  };
 }

@@ -98,6 +98,8 @@ export class OtherStores {
       if ((await connection.storeId) !== storeId) return undefined;
       // 0: an older store does not say.
       if (answer.clusterId !== 0 && answer.clusterId !== clusterId) return undefined;
+      // A list that is cut short does not tell what the store lacks.
+      if (answer.more) return undefined;
       const { routes, unsureRegions } = answer;
       const regions = routes.flatMap(({ region }) => (region === null ? [] : [descriptorFromProto(region)]));
       for (const region of regions) hear(region);

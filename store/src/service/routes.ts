@@ -7,6 +7,8 @@ import type { ServedEngine } from "./served-engine.js";
 
 /** Routes in one answer at most. */
 const MAX_ROUTES = 20_000;
+/** And their bytes: half of the largest message. */
+const MAX_ROUTE_BYTES = 8 << 20;
 
 /** Why a client that names this cluster is refused; undefined for ours, and for 0: who does not know it yet learns it from the answer. */
 export function clusterMismatch(
@@ -35,14 +37,18 @@ export function listRoutes(
   requireCluster(request.clusterId, options);
   const range = { start: toLatin1(request.startKey), end: toLatin1(request.endKey) };
   const limit = request.limit === 0 ? MAX_ROUTES : Math.min(request.limit, MAX_ROUTES);
-  const routes = engine
-    .regions()
-    .filter((region) => region.state === "live" && overlaps(region.descriptor, range))
-    .slice(0, limit)
-    .map(({ descriptor, leader }) => ({
+  const found = engine.regions().filter((region) => region.state === "live" && overlaps(region.descriptor, range));
+  const routes = [];
+  let bytes = 0;
+  for (const { descriptor, leader } of found) {
+    // With room for the numbers of the region, its leader and its peers.
+    bytes += descriptor.start.length + descriptor.end.length + 32 * (descriptor.peers.length + 2);
+    if (routes.length === limit || bytes > MAX_ROUTE_BYTES) break;
+    routes.push({
       region: descriptorToProto(descriptor),
       leader: leader === undefined ? null : { ...leader, role: PeerRole.VOTER },
-    }));
+    });
+  }
   const unsureRegions = engine.host.waitingGroups().map(({ groupId }) => groupId);
   for (const { region } of routes) {
     // Whoever asks may give up its vote or its data on that word.
@@ -50,5 +56,5 @@ export function listRoutes(
   }
   // Every client may ask: what a store proves its identity with stays here.
   const stores = (options.storeBook?.() ?? []).map(({ uuid: _uuid, bootNonce: _bootNonce, ...shown }) => shown);
-  return { routes, stores, clusterId: options.clusterId, unsureRegions };
+  return { routes, stores, clusterId: options.clusterId, unsureRegions, more: routes.length < found.length };
 }

@@ -1,0 +1,59 @@
+/** Where stores may be found when nobody has said so: behind their Service on Kubernetes, and where an earlier client met them. */
+import type { StoreCache } from "../environment.js";
+import type { KnownCluster } from "../known-cluster.js";
+import { isAddress } from "../options.js";
+
+/** One that answers names all the others. */
+const MAX_CACHED = 64;
+/** PD's Service or one of its pods, as the operator names them. */
+const PD_ON_KUBERNETES = /^(?:[^.]+\.)?([^.]+)-pd\.([^.]+\.svc(?:\.[^:]+)?):7400$/;
+
+/** Addresses to try, and the cluster that must answer there; 0: the client's, or any. */
+export interface StoreHint {
+  readonly clusterId: number;
+  readonly addresses: readonly string[];
+}
+
+const NO_HINT: StoreHint = { clusterId: 0, addresses: [] };
+
+/** The stores' Service that belongs to a PD on Kubernetes. It has no address for any other PD. */
+export function serviceHint(pd: readonly string[]): StoreHint {
+  const there = pd.filter((address) => PD_ON_KUBERNETES.test(address));
+  return { clusterId: 0, addresses: there.map((address) => address.replace(PD_ON_KUBERNETES, "$1-stores.$2:7410")) };
+}
+
+/** The addresses of stores, kept for the next client. No routes are kept: they hold users' keys, and one question to the stores brings fresh ones. */
+export class CachedStores {
+  readonly #cache: StoreCache | undefined;
+  readonly #cluster: KnownCluster;
+
+  constructor(cache: StoreCache | undefined, cluster: KnownCluster) {
+    this.#cache = cache;
+    this.#cluster = cluster;
+  }
+
+  /** What is kept, unless it is damaged or of another cluster than the client's. */
+  hint(): StoreHint {
+    const kept = parse(this.#cache?.read() ?? "");
+    return [0, kept.clusterId].includes(this.#cluster.clusterId) ? kept : NO_HINT;
+  }
+
+  /** Keeps these before the earlier ones. Writes only if that adds any. */
+  keep(known: Iterable<string>): void {
+    const { clusterId } = this.#cluster;
+    if (this.#cache === undefined || clusterId === 0) return;
+    const earlier = this.hint().addresses;
+    const stores = [...new Set([...known, ...earlier])].filter(isAddress).slice(0, MAX_CACHED);
+    if (stores.some((address) => !earlier.includes(address))) this.#cache.write(JSON.stringify({ clusterId, stores }));
+  }
+}
+
+function parse(text: string): StoreHint {
+  try {
+    const { clusterId, stores } = JSON.parse(text) as { clusterId: number; stores: unknown[] };
+    if (!Number.isSafeInteger(clusterId) || clusterId < 1) return NO_HINT;
+    return { clusterId, addresses: stores.filter(isAddress).slice(0, MAX_CACHED) };
+  } catch {
+    return NO_HINT; // the next lookup that succeeds writes it anew
+  }
+}

@@ -28,7 +28,7 @@ describe("plugins of a real PD", function () {
     const admin = connectAdmin({ pd: [pd.address], timeoutMs: 30_000 });
     try {
       await startStore("away", "no");
-      await until("the first region", async () => (await admin.regions()).routes[0]?.leader != null, 60_000);
+      await until("the first region", async () => (await admin.regions()).routes[0]?.leader ?? false, 60_000);
       const homes = await Promise.all([startStore("home-1", "yes"), startStore("home-2", "yes")]);
       const leaders = async () => {
         const { routes } = await admin.regions();

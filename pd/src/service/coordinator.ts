@@ -121,18 +121,7 @@ export class Coordinator {
       () => this.#onLevelRaised(),
       logger,
     );
-    this.members = new MemberKeeper({
-      group: options.group,
-      self: options.self,
-      records: persisted.members,
-      clock: options.clock,
-      scheduler,
-      logger,
-      save: (record) => records.saveMember(record),
-      allocateId: () => this.ids.allocate(1),
-      featureLevel: () => this.#level.required,
-      onChanged: () => this.sessions.broadcastMembers(this.members.list()),
-    });
+    this.members = this.#keepMembers();
     this.loss = new RecordsLoss({
       clusterId: this.clusterId,
       cluster: this.cluster,
@@ -430,6 +419,22 @@ export class Coordinator {
     this.members.close();
     this.sessions.closeAll(error);
     this.loss.testimonies.closeAll(error);
+  }
+
+  #keepMembers(): MemberKeeper {
+    const { group, self, persisted, clock, scheduler, logger } = this.#options;
+    return new MemberKeeper({
+      group,
+      self,
+      records: persisted.members,
+      clock,
+      scheduler,
+      logger,
+      save: (record) => this.records.saveMember(record),
+      allocateId: () => this.ids.allocate(1),
+      featureLevel: () => this.#level.required,
+      onChanged: () => this.sessions.broadcastMembers(this.members.list()),
+    });
   }
 
   #registerHandlers(): void {

@@ -477,6 +477,30 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              plugins:
+                description: PluginsSpec names modules with your own handlers, checkers
+                  and schedulers for the placement driver. Its members load them when
+                  they start, and on Kubernetes a change here restarts them one at
+                  a time.
+                properties:
+                  configMap:
+                    description: Name of a ConfigMap in the cluster's namespace. Each
+                      of its keys that ends in .mjs is a module. Do not edit it; create
+                      one with a new name. Members cannot start without it.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                  paths:
+                    description: Modules, or folders of them, in the members' own
+                      file system. On Kubernetes, they must be in the image.
+                    items:
+                      maxLength: 1024
+                      pattern: ^[^,$]+$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               procedures:
                 description: ProceduresSpec names the modules of the procedures that
                   clients can execute. Stores load them when they start, and a change

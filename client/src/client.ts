@@ -15,7 +15,9 @@ import { createLockCalls, type LockCalls } from "./locks/lock-calls.js";
 import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from "./options.js";
 import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
+import { CachedStores, serviceHint } from "./routing/store-hints.js";
 import { Sender } from "./sending/sender.js";
+import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
 import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
 
 /** Counters since the client was made. */
@@ -43,7 +45,7 @@ export interface ClientStats {
  * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
 export interface RheaClient
-  extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, ExecuteCalls, WatchCalls {
+  extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, ExecuteCalls, WatchCalls, TimestampCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
@@ -87,23 +89,28 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const resolved = resolveOptions(options);
   const cluster = new KnownCluster(resolved.clusterId);
   const pd = new PdClient(env, resolved.pd, cluster);
+  const cached = new CachedStores(env.storeCache, cluster);
   const storeRoutes: StoreRoutes = new StoreRoutes({
     net: env.net,
     scheduler: env.scheduler,
     cluster,
     known: () => [...resolved.stores, ...router.addresses().values()],
+    hints: () => [serviceHint(resolved.stores.length > 0 ? [] : resolved.pd), cached.hint()],
   });
   const learn = (stores: readonly Store[]): void => {
     for (const { storeId, address } of stores) router.learnAddress(storeId, address);
   };
   const sources: RouteSource[] = pd.isConfigured ? [pdRoutes(pd, learn), storeRoutes] : [storeRoutes];
-  const router = new Router({ clock: env.clock, scheduler: env.scheduler, sources });
+  const onStores = (): void => cached.keep(router.addresses().values());
+  const router: Router = new Router({ clock: env.clock, scheduler: env.scheduler, sources, onStores });
   const sender = new Sender(resolved, env, router, cluster);
   const kit: Kit = { sender, router, clock: env.clock, options: resolved };
   const singleKey = createSingleKeyCalls(kit);
   const locks = createLockCalls(kit, env);
+  const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
   return {
     ...locks.calls,
+    ...timestamps.calls,
     ...singleKey,
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
@@ -116,6 +123,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     async close() {
       sender.close();
       storeRoutes.close();
+      timestamps.close();
       pd.close();
       locks.close();
     },

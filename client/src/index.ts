@@ -7,7 +7,7 @@ export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";
 export { RheaError } from "@rhea/common";
 export type { ErrorCode, ErrorDetails, RegionDetail, TlsFiles } from "@rhea/common";
-export type { ClientEnvironment } from "./environment.js";
+export type { ClientEnvironment, StoreCache } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions, WriteOptions } from "./options.js";
 export type { ReadFrom, ReadModeOptions } from "./read-mode.js";
 export type { Key, Value } from "./keys.js";
@@ -24,6 +24,8 @@ export type { AcquireOptions, LockOptions } from "./locks/lock-options.js";
 export type { LockOwner } from "./locks/lock-requests.js";
 export type { Election, Leadership } from "./locks/election.js";
 export { CompactedError, type Watch, type WatchEvent, type WatchEventBase } from "./watch/watch.js";
+export type { TimestampCalls } from "./timestamps/timestamp-calls.js";
+export { timestampOf, timestampParts, type TimestampParts } from "./timestamps/timestamp.js";
 export type { WatchCalls } from "./watch/watch-calls.js";
 export type { WatchOptions } from "./watch/watch-options.js";
 export type {

@@ -489,12 +489,14 @@ export interface StoreRoutesResponse {
   stores: Store[];
   clusterId: number;
   unsureRegions: number[];
+  more: boolean;
 }
 export interface StoreRoutesResponseInit {
   readonly routes?: readonly RegionRouteInit[] | undefined;
   readonly stores?: readonly StoreInit[] | undefined;
   readonly clusterId?: number | undefined;
   readonly unsureRegions?: readonly number[] | undefined;
+  readonly more?: boolean | undefined;
 }
 export declare const StoreRoutesResponse: MessageCodec<StoreRoutesResponse, StoreRoutesResponseInit>;
 export interface RegionRoute {
@@ -1206,6 +1208,7 @@ export interface StoreToPd {
   hasHistory: boolean;
   learners: StoreLearners | null;
   hotRanges: HotRange[];
+  timestampsEndMs: number;
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1220,6 +1223,7 @@ export interface StoreToPdInit {
   readonly hasHistory?: boolean | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
   readonly hotRanges?: readonly HotRangeInit[] | undefined;
+  readonly timestampsEndMs?: number | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
 export interface HotRange {
@@ -1290,6 +1294,7 @@ export interface PdToStore {
   config: ClusterConfig | null;
   members: PdMember[];
   learners: StoreLearners | null;
+  timestampsEndMs: number;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1300,6 +1305,7 @@ export interface PdToStoreInit {
   readonly config?: ClusterConfigInit | null | undefined;
   readonly members?: readonly PdMemberInit[] | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
+  readonly timestampsEndMs?: number | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -1351,6 +1357,33 @@ export interface OperationStepInit {
   readonly furtherChildren?: readonly SplitChildInit[] | undefined;
 }
 export declare const OperationStep: MessageCodec<OperationStep, OperationStepInit>;
+export interface TimestampsRequest {
+  header: PdHeader | null;
+  count: number;
+}
+export interface TimestampsRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly count?: number | undefined;
+}
+export declare const TimestampsRequest: MessageCodec<TimestampsRequest, TimestampsRequestInit>;
+export interface TimestampsResponse {
+  physicalMs: number;
+  logical: number;
+  count: number;
+}
+export interface TimestampsResponseInit {
+  readonly physicalMs?: number | undefined;
+  readonly logical?: number | undefined;
+  readonly count?: number | undefined;
+}
+export declare const TimestampsResponse: MessageCodec<TimestampsResponse, TimestampsResponseInit>;
+export interface PdTimestampWindow {
+  endMs: number;
+}
+export interface PdTimestampWindowInit {
+  readonly endMs?: number | undefined;
+}
+export declare const PdTimestampWindow: MessageCodec<PdTimestampWindow, PdTimestampWindowInit>;
 export interface GetRegionRequest {
   header: PdHeader | null;
   key: Uint8Array;

@@ -866,6 +866,7 @@ function readStoreRoutesResponse(r) {
   let $stores = [];
   let $clusterId = 0;
   let $unsureRegions = [];
+  let $more = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -874,16 +875,18 @@ function readStoreRoutesResponse(r) {
       case 24: $clusterId = r.uint64(); break;
       case 32: $unsureRegions.push(r.uint64()); break;
       case 34: { const end = r.enter(); while (r.pos < r.len) $unsureRegions.push(r.uint64()); r.leave(end); break; }
+      case 40: $more = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions };
+  return { routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions, more: $more };
 }
-function writeStoreRoutesResponse({ routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions }, w = new Writer()) {
+function writeStoreRoutesResponse({ routes: $routes, stores: $stores, clusterId: $clusterId, unsureRegions: $unsureRegions, more: $more }, w = new Writer()) {
   if ($routes != null) for (let i = 0; i < $routes.length; i++) writeRegionRoute($routes[i], w.uint32(10).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(18).fork()).ldelim();
   if ($clusterId != null && $clusterId !== 0) w.uint32(24).uint64($clusterId);
   if ($unsureRegions != null && $unsureRegions.length > 0) { w.uint32(34).fork(); for (const v of $unsureRegions) w.uint64(v); w.ldelim(); }
+  if ($more != null && $more !== false) w.uint32(40).bool($more);
   return w;
 }
 export const StoreRoutesResponse = { encode: writeStoreRoutesResponse, decode: (bytes) => readStoreRoutesResponse(readerOf(bytes)) };
@@ -2245,6 +2248,7 @@ function readStoreToPd(r) {
   let $hasHistory = false;
   let $learners = null;
   let $hotRanges = [];
+  let $timestampsEndMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2260,12 +2264,13 @@ function readStoreToPd(r) {
       case 80: $hasHistory = r.bool(); break;
       case 90: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       case 146: { const end = r.enter(); $hotRanges.push(readHotRange(r)); r.leave(end); break; }
+      case 160: $timestampsEndMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -2278,6 +2283,7 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($hasHistory != null && $hasHistory !== false) w.uint32(80).bool($hasHistory);
   if ($learners != null) writeStoreLearners($learners, w.uint32(90).fork()).ldelim();
   if ($hotRanges != null) for (let i = 0; i < $hotRanges.length; i++) writeHotRange($hotRanges[i], w.uint32(146).fork()).ldelim();
+  if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };
@@ -2412,6 +2418,7 @@ function readPdToStore(r) {
   let $config = null;
   let $members = [];
   let $learners = null;
+  let $timestampsEndMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2423,12 +2430,13 @@ function readPdToStore(r) {
       case 50: { const end = r.enter(); $config = readClusterConfig(r); r.leave(end); break; }
       case 58: { const end = r.enter(); $members.push(readPdMember(r)); r.leave(end); break; }
       case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
+      case 160: $timestampsEndMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -2437,6 +2445,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($config != null) writeClusterConfig($config, w.uint32(50).fork()).ldelim();
   if ($members != null) for (let i = 0; i < $members.length; i++) writePdMember($members[i], w.uint32(58).fork()).ldelim();
   if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();
+  if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };
@@ -2510,6 +2519,66 @@ function writeOperationStep({ operationId: $operationId, stepIndex: $stepIndex, 
   return w;
 }
 export const OperationStep = { encode: writeOperationStep, decode: (bytes) => readOperationStep(readerOf(bytes)) };
+
+function readTimestampsRequest(r) {
+  let $header = null;
+  let $count = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 16: $count = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, count: $count };
+}
+function writeTimestampsRequest({ header: $header, count: $count }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($count != null && $count !== 0) w.uint32(16).uint32($count);
+  return w;
+}
+export const TimestampsRequest = { encode: writeTimestampsRequest, decode: (bytes) => readTimestampsRequest(readerOf(bytes)) };
+
+function readTimestampsResponse(r) {
+  let $physicalMs = 0;
+  let $logical = 0;
+  let $count = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $physicalMs = r.uint64(); break;
+      case 16: $logical = r.uint32(); break;
+      case 24: $count = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { physicalMs: $physicalMs, logical: $logical, count: $count };
+}
+function writeTimestampsResponse({ physicalMs: $physicalMs, logical: $logical, count: $count }, w = new Writer()) {
+  if ($physicalMs != null && $physicalMs !== 0) w.uint32(8).uint64($physicalMs);
+  if ($logical != null && $logical !== 0) w.uint32(16).uint32($logical);
+  if ($count != null && $count !== 0) w.uint32(24).uint32($count);
+  return w;
+}
+export const TimestampsResponse = { encode: writeTimestampsResponse, decode: (bytes) => readTimestampsResponse(readerOf(bytes)) };
+
+function readPdTimestampWindow(r) {
+  let $endMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $endMs = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { endMs: $endMs };
+}
+function writePdTimestampWindow({ endMs: $endMs }, w = new Writer()) {
+  if ($endMs != null && $endMs !== 0) w.uint32(8).uint64($endMs);
+  return w;
+}
+export const PdTimestampWindow = { encode: writePdTimestampWindow, decode: (bytes) => readPdTimestampWindow(readerOf(bytes)) };
 
 function readGetRegionRequest(r) {
   let $header = null;

@@ -27,7 +27,9 @@ import { MemberKeeper, type MemberGroup, type ProvenMember } from "../members/in
 import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
 import { OperationTable, type OperationView } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
+import { PluginRunner, type Plugins } from "../plugins/index.js";
 import { emptinessDoubt, pinChanges, voteDoubt, type PinChange } from "../schedule/index.js";
+import { TimestampOracle } from "../timestamps/index.js";
 import { FeatureLevel } from "./feature-level.js";
 import { HeldPeerClaims } from "./held-peer-claims.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
@@ -51,6 +53,7 @@ export interface CoordinatorOptions extends Pick<Environment, "clock" | "schedul
   /** PD's group, and this member in it. */
   readonly group: MemberGroup;
   readonly self: () => ProvenMember;
+  readonly plugins?: Plugins | undefined;
   /** Handlers added from outside, in front of the one named. */
   readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
   /** The records say something else now: another coordinator must take over from them. */
@@ -63,8 +66,10 @@ export class Coordinator {
   readonly operations: OperationTable;
   readonly sessions: SessionTable;
   readonly planner: Planner;
+  readonly plugins: PluginRunner;
   readonly pipeline: HeartbeatPipeline;
   readonly ids: IdSource;
+  readonly timestamps: TimestampOracle;
   readonly records: Records;
   readonly writeBehind: WriteBehind;
   readonly members: MemberKeeper;
@@ -102,6 +107,8 @@ export class Coordinator {
     const nowMs = (this.#leadingSinceMs = this.nowMs());
     this.cluster = createCluster(mergeSettings(options.settings, this.#configUpdate), persisted.featureLevel);
     this.ids = new IdSource(records, persisted.idEnd, logger);
+    const onWindow = (endMs: number) => this.sessions.broadcastTimestampsEnd(endMs);
+    this.timestamps = new TimestampOracle({ metadata: records.metadata, clock: options.clock, scheduler, onWindow });
     this.writeBehind = new WriteBehind(records, scheduler, logger);
     this.operations = new OperationTable(
       this.cluster,
@@ -114,18 +121,7 @@ export class Coordinator {
       () => this.#onLevelRaised(),
       logger,
     );
-    this.members = new MemberKeeper({
-      group: options.group,
-      self: options.self,
-      records: persisted.members,
-      clock: options.clock,
-      scheduler,
-      logger,
-      save: (record) => records.saveMember(record),
-      allocateId: () => this.ids.allocate(1),
-      featureLevel: () => this.#level.required,
-      onChanged: () => this.sessions.broadcastMembers(this.members.list()),
-    });
+    this.members = this.#keepMembers();
     this.loss = new RecordsLoss({
       clusterId: this.clusterId,
       cluster: this.cluster,
@@ -145,7 +141,9 @@ export class Coordinator {
       () => this.featureLevel(),
       (storeId) => this.#learnersOf(storeId),
     );
+    this.plugins = new PluginRunner(options.plugins, this.clusterId, heard);
     this.planner = new Planner({
+      plugins: this.plugins,
       cluster: this.cluster,
       operations: this.operations,
       logger,
@@ -418,9 +416,26 @@ export class Coordinator {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.writeBehind.close();
+    this.timestamps.close();
     this.members.close();
     this.sessions.closeAll(error);
     this.loss.testimonies.closeAll(error);
+  }
+
+  #keepMembers(): MemberKeeper {
+    const { group, self, persisted, clock, scheduler, logger } = this.#options;
+    return new MemberKeeper({
+      group,
+      self,
+      records: persisted.members,
+      clock,
+      scheduler,
+      logger,
+      save: (record) => this.records.saveMember(record),
+      allocateId: () => this.ids.allocate(1),
+      featureLevel: () => this.#level.required,
+      onChanged: () => this.sessions.broadcastMembers(this.members.list()),
+    });
   }
 
   #registerHandlers(): void {
@@ -446,6 +461,7 @@ export class Coordinator {
     });
     for (const handler of handlers) this.pipeline.registerHandler(handler);
     for (const { handler, before } of this.#options.extraHandlers) this.pipeline.registerHandler(handler, before);
+    this.plugins.addTo(this.pipeline, (nowMs) => this.planner.context(nowMs));
   }
 
   #restore({ stores, regions, pins, operations, bootstrap }: PersistedState, nowMs: number): void {

@@ -54,6 +54,7 @@ describe("PdClient", () => {
       store: { storeId: 1 },
       addresses: { all: () => [] },
       learners: {},
+      timestamps: { endMs: 0, update: () => undefined },
       dataDirectory: "data",
       pd: {
         call: lost,
@@ -112,6 +113,7 @@ describe("PdClient", () => {
       dataDirectory: "data",
       addresses: { all: () => [], hear: () => [] },
       learners: {},
+      timestamps: { endMs: 0, update: () => undefined },
       pd: {
         call: () => Promise.reject(new RheaError("PD_RECORDS_LOST", "test")),
         heartbeats: () => stream,

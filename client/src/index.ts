@@ -57,6 +57,7 @@ export type {
 // The parts of those.
 export type {
   AddOperationResponse,
+  FollowerReads,
   Grant,
   GrantInit,
   OperationStep,

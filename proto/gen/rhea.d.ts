@@ -1063,6 +1063,11 @@ export interface StoreStats {
   logFrame: number;
   isEmpty: boolean;
   peers: PeerCount | null;
+  snapshotsSent: number;
+  snapshotsReceived: number;
+  snapshotsApplied: number;
+  busyReasons: string[];
+  followerReads: FollowerReads[];
 }
 export interface StoreStatsInit {
   readonly storeId?: number | undefined;
@@ -1088,8 +1093,28 @@ export interface StoreStatsInit {
   readonly logFrame?: number | undefined;
   readonly isEmpty?: boolean | undefined;
   readonly peers?: PeerCountInit | null | undefined;
+  readonly snapshotsSent?: number | undefined;
+  readonly snapshotsReceived?: number | undefined;
+  readonly snapshotsApplied?: number | undefined;
+  readonly busyReasons?: readonly string[] | undefined;
+  readonly followerReads?: readonly FollowerReadsInit[] | undefined;
 }
 export declare const StoreStats: MessageCodec<StoreStats, StoreStatsInit>;
+export interface FollowerReads {
+  regionId: number;
+  keysRead: number;
+  bytesRead: number;
+  storeId: number;
+  intervalMs: number;
+}
+export interface FollowerReadsInit {
+  readonly regionId?: number | undefined;
+  readonly keysRead?: number | undefined;
+  readonly bytesRead?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly intervalMs?: number | undefined;
+}
+export declare const FollowerReads: MessageCodec<FollowerReads, FollowerReadsInit>;
 export interface PeerCount {
   count: number;
 }
@@ -1373,6 +1398,7 @@ export interface RegionHealth {
   traffic: RegionTraffic | null;
   wantedLearners: number;
   pinnedPeerIds: number[];
+  followerReads: FollowerReads[];
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1386,6 +1412,7 @@ export interface RegionHealthInit {
   readonly traffic?: RegionTrafficInit | null | undefined;
   readonly wantedLearners?: number | undefined;
   readonly pinnedPeerIds?: readonly number[] | undefined;
+  readonly followerReads?: readonly FollowerReadsInit[] | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
 export interface RegionTraffic {

@@ -1972,6 +1972,11 @@ function readStoreStats(r) {
   let $logFrame = 0;
   let $isEmpty = false;
   let $peers = null;
+  let $snapshotsSent = 0;
+  let $snapshotsReceived = 0;
+  let $snapshotsApplied = 0;
+  let $busyReasons = [];
+  let $followerReads = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1998,12 +2003,17 @@ function readStoreStats(r) {
       case 168: $logFrame = r.uint64(); break;
       case 176: $isEmpty = r.bool(); break;
       case 186: { const end = r.enter(); $peers = readPeerCount(r); r.leave(end); break; }
+      case 192: $snapshotsSent = r.uint64(); break;
+      case 200: $snapshotsReceived = r.uint64(); break;
+      case 208: $snapshotsApplied = r.uint64(); break;
+      case 218: $busyReasons.push(r.stringVerify()); break;
+      case 226: { const end = r.enter(); $followerReads.push(readFollowerReads(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers };
+  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads };
 }
-function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers }, w = new Writer()) {
+function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads }, w = new Writer()) {
   if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
   if ($capacity != null && $capacity !== 0) w.uint32(16).uint64($capacity);
   if ($available != null && $available !== 0) w.uint32(24).uint64($available);
@@ -2027,9 +2037,43 @@ function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $a
   if ($logFrame != null && $logFrame !== 0) w.uint32(168).uint64($logFrame);
   if ($isEmpty != null && $isEmpty !== false) w.uint32(176).bool($isEmpty);
   if ($peers != null) writePeerCount($peers, w.uint32(186).fork()).ldelim();
+  if ($snapshotsSent != null && $snapshotsSent !== 0) w.uint32(192).uint64($snapshotsSent);
+  if ($snapshotsReceived != null && $snapshotsReceived !== 0) w.uint32(200).uint64($snapshotsReceived);
+  if ($snapshotsApplied != null && $snapshotsApplied !== 0) w.uint32(208).uint64($snapshotsApplied);
+  if ($busyReasons != null) for (let i = 0; i < $busyReasons.length; i++) w.uint32(218).string($busyReasons[i]);
+  if ($followerReads != null) for (let i = 0; i < $followerReads.length; i++) writeFollowerReads($followerReads[i], w.uint32(226).fork()).ldelim();
   return w;
 }
 export const StoreStats = { encode: writeStoreStats, decode: (bytes) => readStoreStats(readerOf(bytes)) };
+
+function readFollowerReads(r) {
+  let $regionId = 0;
+  let $keysRead = 0;
+  let $bytesRead = 0;
+  let $storeId = 0;
+  let $intervalMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $regionId = r.uint64(); break;
+      case 16: $keysRead = r.uint64(); break;
+      case 24: $bytesRead = r.uint64(); break;
+      case 32: $storeId = r.uint64(); break;
+      case 40: $intervalMs = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { regionId: $regionId, keysRead: $keysRead, bytesRead: $bytesRead, storeId: $storeId, intervalMs: $intervalMs };
+}
+function writeFollowerReads({ regionId: $regionId, keysRead: $keysRead, bytesRead: $bytesRead, storeId: $storeId, intervalMs: $intervalMs }, w = new Writer()) {
+  if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
+  if ($keysRead != null && $keysRead !== 0) w.uint32(16).uint64($keysRead);
+  if ($bytesRead != null && $bytesRead !== 0) w.uint32(24).uint64($bytesRead);
+  if ($storeId != null && $storeId !== 0) w.uint32(32).uint64($storeId);
+  if ($intervalMs != null && $intervalMs !== 0) w.uint32(40).uint64($intervalMs);
+  return w;
+}
+export const FollowerReads = { encode: writeFollowerReads, decode: (bytes) => readFollowerReads(readerOf(bytes)) };
 
 function readPeerCount(r) {
   let $count = 0;
@@ -2550,6 +2594,7 @@ function readRegionHealth(r) {
   let $traffic = null;
   let $wantedLearners = 0;
   let $pinnedPeerIds = [];
+  let $followerReads = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2567,12 +2612,13 @@ function readRegionHealth(r) {
       case 80: $wantedLearners = r.uint32(); break;
       case 88: $pinnedPeerIds.push(r.uint64()); break;
       case 90: { const end = r.enter(); while (r.pos < r.len) $pinnedPeerIds.push(r.uint64()); r.leave(end); break; }
+      case 106: { const end = r.enter(); $followerReads.push(readFollowerReads(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, followerReads: $followerReads };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, followerReads: $followerReads }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -2584,6 +2630,7 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($traffic != null) writeRegionTraffic($traffic, w.uint32(74).fork()).ldelim();
   if ($wantedLearners != null && $wantedLearners !== 0) w.uint32(80).uint32($wantedLearners);
   if ($pinnedPeerIds != null && $pinnedPeerIds.length > 0) { w.uint32(90).fork(); for (const v of $pinnedPeerIds) w.uint64(v); w.ldelim(); }
+  if ($followerReads != null) for (let i = 0; i < $followerReads.length; i++) writeFollowerReads($followerReads[i], w.uint32(106).fork()).ldelim();
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };

@@ -20,6 +20,8 @@ export interface LogOptions {
   readonly incarnation?: number;
   /** Told while the log is opened, before each segment file is read. */
   readonly onRecovering?: ((segment: number, segments: number) => void) | undefined;
+  /** Told after each fdatasync how long it took, in ms. */
+  readonly onSynced?: ((ms: number) => void) | undefined;
   /**
    * Whether an append waits for fdatasync before it resolves; default true. False trades safety for speed: a process that dies loses nothing, but a
    * machine that dies loses what its system had not written yet (votes too, so a peer may vote twice in a term): its peers are to

@@ -33,6 +33,7 @@ export interface PipelineOptions {
   planSegment(firstFrame: number): { segment: Segment; head: Buffer };
   /** Called when `durableSequence` or the set of usable segments grew. */
   onProgress(): void;
+  readonly onSynced?: ((ms: number) => void) | undefined;
   /** Called once, when a write or fsync failed. */
   onFailed(error: RheaError): void;
 }
@@ -249,11 +250,13 @@ export class FramePipeline {
   }
 
   async #sync<T>(run: () => Promise<T>): Promise<T> {
-    const { clock } = this.#options;
+    const { clock, onSynced } = this.#options;
     const start = clock.monotonicMs();
     const result = await run();
+    const tookMs = clock.monotonicMs() - start;
     this.syncs++;
-    this.syncSeconds += (clock.monotonicMs() - start) / 1000;
+    this.syncSeconds += tookMs / 1000;
+    onSynced?.(tookMs);
     return result;
   }
 

@@ -67,6 +67,7 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
       nextFrame: recovered.nextFrame,
       planSegment,
       onProgress: () => purger.check(),
+      onSynced: options.onSynced,
       onFailed: options.onFailed,
     }));
     const purger: Purger = new Purger({

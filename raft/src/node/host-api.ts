@@ -183,6 +183,12 @@ export interface HostStats {
   readonly receivingSnapshots: number;
   /** Snapshots being loaded by state machines. */
   readonly applyingSnapshots: number;
+  /** Snapshots that their receivers have taken, since the start. */
+  readonly snapshotsSent: number;
+  /** Those that were begun and did not arrive. */
+  readonly snapshotsFailed: number;
+  /** Snapshots that came in whole and were taken, since the start. */
+  readonly snapshotsReceived: number;
   /** Groups held back until it is sure that this process's disk is no older image. */
   readonly waitingGroups: number;
   /** Groups that rest: without ticks and heartbeats of their own, as nothing happens in them. */

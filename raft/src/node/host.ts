@@ -244,6 +244,8 @@ class Host implements RaftHost, GroupHost<Group> {
       readIndexRounds: this.#readRounds,
       sendingSnapshots: this.#sender.count,
       receivingSnapshots: this.#receiver.count,
+      ...this.#sender.totals,
+      ...this.#receiver.totals,
       waitingGroups: this.#admission.waitingCount,
       quietGroups: this.#groups.size - this.#quiet.awake.size,
       isDiskStalled: this.isDiskStalled,

@@ -1,6 +1,14 @@
 /** Answers a watcher with the changes from its mark on, or has it wait for one. */
 import { InvariantError, RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, KeepChanges, LIMITS, WATCH_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
+import {
+  CommandKind,
+  KeepChanges,
+  LIMITS,
+  WATCH_LIMITS,
+  type ChangesPageInit,
+  type Read,
+  type ReadResultInit,
+} from "@rhea/proto";
 import { createPacer } from "../engine/pacer.js";
 import { isBefore, sizeOf, type Mark } from "../format/changes.js";
 import { checkRange } from "../region/commands/checks.js";
@@ -45,7 +53,7 @@ export function readChanges(
   const page = new ChangePage(query, from, until);
   log.inMemory(from).every((list) => page.add(list));
   sink.onValuesRead?.(page.seenBytes);
-  const answer = page.finish(head);
+  const answer = counted(region, page.finish(head));
   const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true;
   return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: answer };
 }
@@ -126,5 +134,12 @@ async function readFromDisk(
     await pace();
   }
   sink.onValuesRead?.(fetchedBytes);
-  return { changes: page.finish(head) };
+  return { changes: counted(region, page.finish(head)) };
+}
+
+/** Each change that a watcher is given counts as a key that was read. */
+function counted({ load }: RegionView, page: ChangesPageInit): ChangesPageInit {
+  for (const { key, value, previous } of page.changes ?? [])
+    load.read(1, (key?.length ?? 0) + (value?.length ?? 0) + (previous?.length ?? 0));
+  return page;
 }

@@ -1,4 +1,9 @@
 import type { ErrorCode } from "@rhea/common";
+import { Durations } from "./durations.js";
+import { READ_NAMES, WRITE_NAMES } from "./operation-names.js";
+
+const byKind = (names: ReadonlyMap<number, string>): ReadonlyMap<number, Durations> =>
+  new Map([...names.keys()].map((kind) => [kind, new Durations()]));
 
 /** What the engine counts for metrics, since the start. */
 export class EngineCounters {
@@ -6,6 +11,12 @@ export class EngineCounters {
   commandsApplied = 0;
   readsServed = 0;
   clientStreams = 0;
+  electionsWon = 0;
+  snapshotsApplied = 0;
+  /** Times of clients' operations, by kind. Kinds that no client sends have none. */
+  readonly writeTimes = byKind(WRITE_NAMES);
+  readonly readTimes = byKind(READ_NAMES);
+  readonly logSyncTimes = new Durations();
   /** Answers that were errors, by code. */
   readonly errors = new Map<ErrorCode, number>();
 

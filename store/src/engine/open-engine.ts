@@ -5,6 +5,7 @@ import { LifeBook, createRaftHost, openLog, type LogOptions, type RaftLog } from
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import type { StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
+import { EngineCounters } from "./counters.js";
 import { LevelInForce, readFeatureLevel } from "./feature-level.js";
 import { loadRegions } from "./load-regions.js";
 import { planRecovery } from "./recovery.js";
@@ -54,7 +55,8 @@ export async function openEngine(
   const keptLevel = readFeatureLevel(kv);
   const { markers, check } = await openTurnMarkers(kv);
   const stored = await loadRegions(kv);
-  const { log, durableFrame, admission } = await openOwnLog(options, raft, fatal);
+  const counters = new EngineCounters();
+  const { log, durableFrame, admission } = await openOwnLog(options, raft, counters, fatal);
   const overlay = new Overlay({
     kv,
     markers,
@@ -66,7 +68,7 @@ export async function openEngine(
   });
   const replies = new TurnQueue(env.scheduler);
   const level = new LevelInForce(keptLevel, overlay);
-  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, replies, fatal });
+  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
   const host = raft.createRaftHost({
     clusterId: options.clusterId,
     storeId: options.storeId,
@@ -107,12 +109,19 @@ export async function openEngine(
 }
 
 /** Opens the log, which must belong with the data, and says how new this disk may claim to be. */
-async function openOwnLog(options: StoreEngineOptions, raft: RaftConstructors, onFailed: (error: RheaError) => void) {
+async function openOwnLog(
+  options: StoreEngineOptions,
+  raft: RaftConstructors,
+  counters: EngineCounters,
+  onFailed: (error: RheaError) => void,
+) {
   const { env, incarnation, onRecovering } = options;
   const place = { disk: env.disk, directory: options.logDirectory, onFailed };
   const { admission: authority, noteTakingPart, isPdAway } = options;
   const book = authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
-  const log = await raft.openLog({ ...place, clock: env.clock, logger: env.logger, incarnation, onRecovering });
+  const onSynced = (ms: number): void => counters.logSyncTimes.add(ms);
+  const { clock, logger } = env;
+  const log = await raft.openLog({ ...place, clock, logger, incarnation, onRecovering, onSynced });
   const { newestLogIncarnation } = options;
   if (newestLogIncarnation !== undefined && log.newestIncarnation > newestLogIncarnation) {
     await log.close();

@@ -11,6 +11,7 @@ import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { Procedures } from "../procedures/procedures.js";
+import type { LoadCounts } from "../region/load.js";
 import { createRegionMachine } from "../region/region-machine.js";
 import { Region, type ChildPlan, type RegionContext, type StoredRegion } from "../region/region.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
@@ -23,7 +24,7 @@ import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
 import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
-import { EngineCounters } from "./counters.js";
+import type { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
 import type { LevelInForce } from "./feature-level.js";
@@ -33,7 +34,7 @@ import { RangeIndex } from "./range-index.js";
 import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle, execute } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
-import { listHeldPeers, sumLoads, type HeldPeer, type LoadTotals } from "./summaries.js";
+import { BUSY_REASONS, NO_LOAD, listHeldPeers, sumLoads, type BusyReason, type HeldPeer } from "./summaries.js";
 import type { TurnQueue } from "./turn-queue.js";
 import { Waves } from "../region/waves.js";
 
@@ -46,6 +47,7 @@ export interface EngineParts {
   readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
   readonly level: LevelInForce;
+  readonly counters: EngineCounters;
   /** Replies leave once per turn through this queue. */
   readonly replies: TurnQueue;
   readonly fatal: (error: RheaError) => void;
@@ -68,7 +70,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #space: SpaceWatch;
   readonly #givenUp: GivenUp;
   readonly #ends: PeerEnds;
-  readonly counters = new EngineCounters();
+  readonly counters: EngineCounters;
   readonly meter: SizeMeter;
   readonly #sweeper: Sweeper;
   readonly changeLogs: ChangeLogs;
@@ -80,10 +82,13 @@ export class StoreEngineCore implements StoreEngine {
   readonly logEnd: number;
   #host: RaftHost | undefined;
   #isClosing = false;
+  /** What the peers that have ended read and wrote. */
+  #formerLoad = NO_LOAD;
 
   constructor(parts: EngineParts) {
     const { options, overlay, limits, fatal } = parts;
     this.#parts = parts;
+    this.counters = parts.counters;
     this.logEnd = this.durableFrame() + 1;
     this.#room = new DiskRoom(options.env.disk);
     this.#givenUp = new GivenUp({
@@ -112,7 +117,7 @@ export class StoreEngineCore implements StoreEngine {
       givenUp: this.#givenUp,
       host: () => this.host,
       isClosing: () => this.#isClosing,
-      onGone: (regionId) => this.#regions.delete(regionId),
+      onGone: (regionId) => this.#forget(regionId),
     });
     this.#space = new SpaceWatch({
       env: options.env,
@@ -136,7 +141,7 @@ export class StoreEngineCore implements StoreEngine {
       resolveStore: (storeId) => options.resolveStore(storeId),
       region: (regionId) => this.#regions.get(regionId),
       regions: () => this.#regions.values(),
-      isBusy: () => this.isBusy || this.host.stats().isDiskStalled,
+      isBusy: () => this.busyReasons().length > 0,
     });
   }
 
@@ -233,8 +238,8 @@ export class StoreEngineCore implements StoreEngine {
     );
   }
 
-  get overlayBatches(): number {
-    return this.#parts.overlay.batches;
+  get overlayCounts(): Pick<Overlay, "batches" | "fullTurns"> {
+    return this.#parts.overlay;
   }
 
   get pendingClears(): number {
@@ -246,14 +251,22 @@ export class StoreEngineCore implements StoreEngine {
     return this.#givenUp.kept;
   }
 
-  /** Whether writes are refused: the key-value engine is behind, or the disk is full. */
-  get isBusy(): boolean {
-    return this.#space.space !== "enough" || this.#parts.overlay.isFull;
+  /** Why writes are refused or stand still at this moment. */
+  busyReasons(): BusyReason[] {
+    const { isDiskStalled } = this.host.stats();
+    const [isShort, isBehind] = [this.#space.space !== "enough", this.#parts.overlay.isFull];
+    const holds = { disk_space: isShort, disk_stalled: isDiskStalled, engine_behind: isBehind };
+    return BUSY_REASONS.filter((reason) => holds[reason]);
   }
 
-  /** Sums over all regions since the start; the size is of now. */
-  totals(): LoadTotals {
-    return sumLoads(this.#regions.values());
+  /** Sums over all regions since the start, also those that have left. They never fall. */
+  totals(): LoadCounts {
+    return sumLoads(this.#formerLoad, this.#regions.values());
+  }
+
+  #forget(regionId: number): void {
+    this.#formerLoad = sumLoads(this.#formerLoad, [this.#regions.get(regionId)]);
+    this.#regions.delete(regionId);
   }
 
   faults(): RegionFault[] {
@@ -495,7 +508,9 @@ export class StoreEngineCore implements StoreEngine {
       keep: (stored, reason) => this.kept.keep(stored, reason),
       vacate: (range) => this.kept.vacate(range),
       destroyRemoved: (region) => this.#ends.leave(region),
+      onSnapshotApplied: () => this.counters.snapshotsApplied++,
       onLeadership: (region, isLeader, term) => {
+        if (isLeader) this.counters.electionsWon++;
         options.onRegionLeadership?.(region.regionId, isLeader, term);
         options.onRegionChanged?.(region.regionId);
       },

@@ -3,25 +3,24 @@ import type { LoadCounts } from "../region/load.js";
 import type { Region } from "../region/region.js";
 import type { RegionFault } from "./api.js";
 
-/** Sums since the start; the size, in bytes, is of now. */
-export interface LoadTotals extends LoadCounts {
-  readonly approximateSize: number;
-}
+export const NO_LOAD: LoadCounts = { bytesRead: 0, keysRead: 0, bytesWritten: 0, keysWritten: 0 };
 
-/** Sums over the live regions among these. */
-export function sumLoads(regions: Iterable<Region>): LoadTotals {
-  const sum = { bytesRead: 0, keysRead: 0, bytesWritten: 0, keysWritten: 0, approximateSize: 0 };
-  for (const { load, state } of regions) {
-    if (state !== "live") continue;
-    const { bytesRead, keysRead, bytesWritten, keysWritten } = load.total;
+/** Adds what these regions have read and written since they were opened to `base`. */
+export function sumLoads(base: LoadCounts, regions: Iterable<Region | undefined>): LoadCounts {
+  const sum = { ...base };
+  for (const region of regions) {
+    const { bytesRead, keysRead, bytesWritten, keysWritten } = region?.load.total ?? NO_LOAD;
     sum.bytesRead += bytesRead;
     sum.keysRead += keysRead;
     sum.bytesWritten += bytesWritten;
     sum.keysWritten += keysWritten;
-    sum.approximateSize += load.approximateSize;
   }
   return sum;
 }
+
+/** Why a store is busy: it is short of disk space, its log's disk does not answer, or its key-value engine cannot keep up. */
+export const BUSY_REASONS = ["disk_space", "disk_stalled", "engine_behind"] as const;
+export type BusyReason = (typeof BUSY_REASONS)[number];
 
 /** A peer that a store's log knows; confVer 0: what it knows of its region counts for nothing. */
 export interface HeldPeer {

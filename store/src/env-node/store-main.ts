@@ -18,6 +18,7 @@ import { beginAnew } from "../process/begin-anew.js";
 import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
 import { parseFakePd } from "../process/fake-pd.js";
 import { startStore, type RunningStore } from "../process/start-store.js";
+import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { keepHeapSmall } from "./small-heap.js";
 import { openStoreKv } from "./open-kv.js";
@@ -44,12 +45,10 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
   const served: { store?: RunningStore } = {};
   let phase = "begins";
-  const routes = createPages(
-    () => served.store,
-    env,
-    () => phase,
-    refusals,
-  );
+  const lag = watchLoopLag(env);
+  const figures = { refusals, loopLag: lag.times, cpuSeconds, residentBytes: () => process.memoryUsage.rss() };
+  const [storeNow, phaseNow] = [() => served.store, () => phase];
+  const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   keepHeapSmall();
   let isStopped = false;
@@ -106,6 +105,12 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   }
   await ballast.close();
   await status.close();
+  lag.close();
+}
+
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1e6;
 }
 
 async function abandon(config: StoreConfig, store: RunningStore, refusal: RheaError): Promise<Refused> {

@@ -56,6 +56,12 @@ const KEY_BYTES = 1_024;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
 
+/** What was deleted of a range. */
+interface Cleared {
+  readonly keys: number;
+  readonly keyBytes: number;
+}
+
 /** The writes that are applied and not yet durable in the engine, over the engine. */
 export class Overlay {
   readonly #kv: KvEngine;
@@ -76,6 +82,7 @@ export class Overlay {
   #flushWaiters: { resolve: () => void; reject: (error: RheaError) => void }[] = [];
   #waitingApplies: (() => void)[] = [];
   #batches = 0;
+  #fullTurns = 0;
   /** The next batch does not wait to grow. */
   #isDue = false;
   #timer: TimerHandle | undefined;
@@ -105,6 +112,11 @@ export class Overlay {
   /** Batches written so far. */
   get batches(): number {
     return this.#batches;
+  }
+
+  /** Turns since the start at whose end it was full: it is so for moments, which a look now and then would miss. */
+  get fullTurns(): number {
+    return this.#fullTurns;
   }
 
   /** Reads a key as applied. */
@@ -139,11 +151,16 @@ export class Overlay {
   }
 
   /** Deletes a region's rows in a range, a slice at a time; durable when resolved. What `onSlice` puts goes into the batch of those deletions. */
-  async clearRange(regionId: number, range: KvRange, onSlice?: (rows: readonly KvEntry[]) => void): Promise<void> {
+  async clearRange(regionId: number, range: KvRange, onSlice?: (rows: readonly KvEntry[]) => void): Promise<Cleared> {
+    const cleared = { keys: 0, keyBytes: 0 };
     let deleted = 0;
     for await (const rows of inSlices(this.iterate(range), CLEAR_SLICE)) {
       onSlice?.(rows);
-      for (const { key } of rows) this.put(key, undefined);
+      for (const { key } of rows) {
+        this.put(key, undefined);
+        cleared.keyBytes += key.length;
+      }
+      cleared.keys += rows.length;
       this.blame(regionId);
       deleted += rows.length;
       if (deleted < CLEAR_SLICE && (onSlice === undefined || this.bytes < BATCH.bytes)) continue;
@@ -151,6 +168,7 @@ export class Overlay {
       deleted = 0;
     }
     await this.flush();
+    return cleared;
   }
 
   /** Forgets a participant that is gone: its records are not written any more. */
@@ -179,6 +197,7 @@ export class Overlay {
 
   /** Starts a batch if one is due and none is being written, else sees to it that one will be. */
   endTurn(): void {
+    if (this.isFull) this.#fullTurns++;
     const isLarge = this.#current.writes.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
     if (this.#isDue || isLarge || this.#batchMs === 0) this.#startBatch();
     else if (this.#timer === undefined && this.#hasWork()) {

@@ -4,6 +4,7 @@ import { PeerRole, type RegionStatsInit } from "@rhea/proto";
 import type { PeerStatus } from "@rhea/raft";
 import type { RegionHandle } from "../engine/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
+import { NO_LOAD } from "../engine/summaries.js";
 import { descriptorToProto } from "../format/descriptor.js";
 
 /** A peer that was silent for this long is reported as down. */
@@ -16,9 +17,10 @@ const LOOKS_PER_ROUND = 200;
 interface Reported {
   /** What of the report is news when it changes. */
   fingerprint: string;
-  /** When the counters were taken last; Unix ms for PD, monotonic for us. */
-  sinceWallMs: number;
+  /** When the counters were taken last; monotonic ms. */
   sinceMs: number;
+  /** They were not zero: PD takes them for the present until it hears others. */
+  hadTraffic: boolean;
   /** A peer is down or behind: look again each round. */
   isUnsettled: boolean;
 }
@@ -74,15 +76,18 @@ export class RegionReports {
     const { progress } = internal.node.status();
     const nowMs = this.#clock.monotonicMs();
     // A new leader, or one with a new peer, has not had the time to hear of everyone.
-    const state = peersOf(progress, region.peerId, nowMs - internal.membersSinceMs);
+    const heedingMs = nowMs - internal.membersSinceMs;
+    const state = peersOf(progress, region.peerId, heedingMs);
     const { epoch, peers, start, end } = region.descriptor;
     const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state]);
     const before = this.#reported.get(region.regionId);
     const nowWallMs = Math.floor(this.#clock.wallMs());
     const isLoadDue = before === undefined || nowMs - before.sinceMs >= LOAD_INTERVAL_MS;
     const isNews = isForced || before?.fingerprint !== fingerprint;
-    if (!isNews && !(isLoadDue && internal.load.hasTraffic)) return undefined;
-    const counts = internal.load.take();
+    if (!isNews && !(isLoadDue && (internal.load.hasTraffic || before.hadTraffic))) return undefined;
+    const taken = internal.load.take();
+    // A new leader's counts are of all its time as a follower, which is in no interval.
+    const counts = before === undefined ? NO_LOAD : taken;
     const peer = (peerId: number) => {
       const found = peers.find((member) => member.peerId === peerId);
       return { peerId, storeId: found?.storeId ?? 0, role: found?.role ?? PeerRole.VOTER };
@@ -92,8 +97,8 @@ export class RegionReports {
       role === PeerRole.LEARNER ? !state.caughtUp.includes(peerId) : role !== PeerRole.VOTER;
     this.#reported.set(region.regionId, {
       fingerprint,
-      sinceWallMs: nowWallMs,
       sinceMs: nowMs,
+      hadTraffic: counts.keysRead + counts.keysWritten > 0,
       isUnsettled: state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay),
     });
     return {
@@ -102,11 +107,14 @@ export class RegionReports {
       term: region.term,
       downPeers: progress
         .filter(({ peerId }) => state.down.includes(peerId))
-        .map(({ peerId, lastActiveMs }) => ({ peer: peer(peerId), downSeconds: Math.floor(lastActiveMs / 1_000) })),
+        .map(({ peerId, lastActiveMs }) => ({
+          peer: peer(peerId),
+          downSeconds: Math.floor(Math.min(lastActiveMs, heedingMs) / 1_000),
+        })),
       pendingPeers: state.pending.map(peer),
       ...counts,
       ...internal.load.reported(this.#engine.meter.limit),
-      intervalStart: before?.sinceWallMs ?? nowWallMs,
+      intervalStart: Math.max(0, nowWallMs - Math.round(nowMs - (before?.sinceMs ?? nowMs))),
       intervalEnd: nowWallMs,
       progress: progress.map(({ peerId, match, isCaughtUp }) => ({ peerId, match, caughtUp: isCaughtUp })),
     };

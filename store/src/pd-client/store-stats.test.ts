@@ -8,7 +8,7 @@ async function leaving() {
   const { env, engine, region, answers } = subject;
   await put(subject, "a", "1");
   await leave(subject);
-  const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data" });
+  const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data", usedSize: () => 0 });
   const look = async () => {
     const { peers, isEmpty } = await settled(env, measure());
     return { peers: peers?.count, isEmpty };
@@ -29,16 +29,18 @@ describe("what a store says that it holds", () => {
     assert.deepEqual(await look(), { peers: 0, isEmpty: true });
   });
 
-  it("reports no negative traffic when a replica has left", async () => {
+  it("reports the last traffic of a replica that has left, once", async () => {
     const subject = await openBeside({ stores: [1, 2] });
     const { env, engine, region, answers } = subject;
     await put(subject, "a", "1");
-    const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data" });
+    const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data", usedSize: () => 0 });
+    await put(subject, "b", "2");
     await leave(subject);
     answers.set(2, [region.descriptor]);
     await env.time.advance(15_000);
     const { keysWritten, bytesWritten } = await settled(env, measure());
-    assert.deepEqual([engine.region(REGION), keysWritten, bytesWritten], [undefined, 0, 0]);
+    assert.deepEqual([engine.region(REGION), keysWritten, bytesWritten], [undefined, 1, 17]);
+    assert.equal((await settled(env, measure())).keysWritten, 0);
   });
 
   it("has a peer whose end is not on disk yet: its data are not among those that are kept", async () => {

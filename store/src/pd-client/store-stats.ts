@@ -1,7 +1,11 @@
-/** A store's figures for PD, all measured. */
+/** A store's figures for PD, all measured. docs/monitoring.md says what each means. */
 import type { Clock, Disk } from "@rhea/common";
-import type { StoreStatsInit } from "@rhea/proto";
+import type { FollowerReadsInit, StoreStatsInit } from "@rhea/proto";
 import type { StoreEngineCore } from "../engine/store-engine.js";
+import type { Region } from "../region/region.js";
+
+/** So many regions at most are named with the reads that were served here as a follower. */
+const FOLLOWER_READS = 256;
 
 /** Makes the function that measures a store; its counters cover the time since the call before. */
 export function createStoreMeasure(options: {
@@ -9,19 +13,27 @@ export function createStoreMeasure(options: {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly dataDirectory: string;
+  readonly usedSize: () => number;
 }): () => Promise<StoreStatsInit> {
   const { engine, disk, clock, dataDirectory } = options;
   const startTime = Math.floor(clock.wallMs());
-  let intervalStart = startTime;
-  let last = engine.totals();
+  const look = () => ({
+    ...engine.totals(),
+    fullTurns: engine.overlayCounts.fullTurns,
+    atMs: Math.floor(clock.monotonicMs()),
+  });
+  const takeFollowerReads = countFollowerReads(engine);
+  let last = look();
   return async () => {
     const space = await disk.space(dataDirectory);
     const host = engine.host.stats();
-    const totals = engine.totals();
-    // A replica that leaves takes its counts out of the totals, and a negative number would arrive as nearly 2^64.
-    const growth = (name: keyof typeof totals): number => Math.max(0, totals[name] - last[name]);
+    const [before, now] = [last, look()];
+    last = now;
+    const growth = (name: keyof typeof now): number => now[name] - before[name];
+    const busyReasons = new Set(engine.busyReasons());
+    if (growth("fullTurns") > 0) busyReasons.add("engine_behind");
     const intervalEnd = Math.floor(clock.wallMs());
-    const stats: StoreStatsInit = {
+    return {
       storeId: engine.storeId,
       capacity: space.totalBytes,
       available: space.freeBytes,
@@ -30,14 +42,20 @@ export function createStoreMeasure(options: {
       sendingSnapCount: host.sendingSnapshots,
       receivingSnapCount: host.receivingSnapshots,
       applyingSnapCount: host.applyingSnapshots,
+      snapshotsSent: host.snapshotsSent,
+      snapshotsReceived: host.snapshotsReceived,
+      snapshotsApplied: engine.counters.snapshotsApplied,
       startTime,
-      isBusy: engine.isBusy,
-      usedSize: totals.approximateSize + engine.kept.bytes + engine.logStats().fileBytes,
+      isBusy: busyReasons.size > 0,
+      busyReasons: [...busyReasons],
+      usedSize: options.usedSize(),
       bytesWritten: growth("bytesWritten"),
       bytesRead: growth("bytesRead"),
       keysWritten: growth("keysWritten"),
       keysRead: growth("keysRead"),
-      intervalStart,
+      followerReads: takeFollowerReads(),
+      // Rates are made from its length, so a step of the wall clock must not be in it.
+      intervalStart: Math.max(0, intervalEnd - growth("atMs")),
       intervalEnd,
       faults: engine
         .faults()
@@ -47,8 +65,23 @@ export function createStoreMeasure(options: {
       isEmpty: engine.peerCount === 0 && engine.kept.list().length === 0,
       peers: { count: engine.peerCount },
     };
-    last = totals;
-    intervalStart = intervalEnd;
-    return stats;
+  };
+}
+
+/** Only leaders report regions, and they do not know what the others serve. The result gives the reads since its last call, the most first. */
+function countFollowerReads(engine: StoreEngineCore): () => FollowerReadsInit[] {
+  const told = new WeakMap<Region, { readonly keysRead: number; readonly bytesRead: number }>();
+  return () => {
+    const found: { regionId: number; keysRead: number; bytesRead: number }[] = [];
+    for (const region of engine.internals()) {
+      const { keysRead, bytesRead } = region.load.total;
+      const before = told.get(region);
+      const keys = keysRead - (before?.keysRead ?? 0);
+      if (keys === 0) continue;
+      told.set(region, { keysRead, bytesRead });
+      if (region.isLeader) continue;
+      found.push({ regionId: region.regionId, keysRead: keys, bytesRead: bytesRead - (before?.bytesRead ?? 0) });
+    }
+    return found.sort((a, b) => b.keysRead - a.keysRead).slice(0, FOLLOWER_READS);
   };
 }

@@ -25,9 +25,10 @@ import type { KvEngine } from "../kv/engine.js";
 import { AddressBook } from "../pd-client/address-book.js";
 import { LearnerBook } from "../pd-client/learner-book.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
-import { PdClient } from "../pd-client/pd-client.js";
+import { PdClient, type PdClientOptions } from "../pd-client/pd-client.js";
 import { enlist, whenPdHasRecords } from "../pd-client/registration.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
+import { watchUsedSize } from "../pd-client/used-size.js";
 import { UserBook } from "../pd-client/user-book.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
@@ -65,6 +66,8 @@ export interface RunningStore {
   readonly address: string;
   readonly engine: StoreEngineCore;
   readonly dataDirectory: string;
+  /** Bytes of its files, as found lately. */
+  readonly usedSize: () => number;
   /** Where its identity is. */
   readonly places: IdentityDirectories;
   /** Whether PD (or the fake) has accepted the store. */
@@ -109,12 +112,13 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     });
     closers.keep(engine);
     if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
+    const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const { ports, store } = await openPorts(config, dependencies, claimed, engine);
     books.addresses.update([fullStore(store)]);
 
     onPhase?.("registering with PD");
     const { clusterId, storeId } = identity;
-    client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, dataDirectory });
+    client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, ...files });
     closers.add(() => client?.close());
     const joined = client?.start();
     if (claimed.isNew) await joined;
@@ -132,7 +136,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       registered: store,
       address: ports.bound,
       engine,
-      dataDirectory,
+      ...files,
       places,
       hasJoined: () => client?.hasJoined ?? true,
       abandon: () => stop(0),
@@ -308,9 +312,10 @@ async function openPorts(
 function createPdClient(
   { env, onLogLevel, onFatal }: StoreDependencies,
   { addresses, users, learners }: Books,
-  options: { pd: PdChannel; engine: StoreEngineCore; clusterId: number; store: StoreInit; dataDirectory: string },
+  options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
+    Pick<RunningStore, "dataDirectory" | "usedSize">,
 ): PdClient {
-  const measure = createStoreMeasure({ ...env, engine: options.engine, dataDirectory: options.dataDirectory });
+  const measure = createStoreMeasure({ ...env, ...options });
   const onConfig = (told: ClusterConfig): void => {
     onLogLevel?.(told.logLevel ?? "");
     if (told.users !== null) users.update(told.users.list);

@@ -41,7 +41,10 @@ export async function deleteRange(
     };
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
-  await region.runExclusive(() => walk(() => overlay.clearRange(region.regionId, range, onSlice)));
+  await region.runExclusive(async () => {
+    const { keys, keyBytes } = await walk(() => overlay.clearRange(region.regionId, range, onSlice));
+    region.load.wrote(keys, keyBytes);
+  });
   return () => {
     region.revision++;
     region.load.invalidate();

@@ -90,6 +90,12 @@ export class RegionLoad {
     this.#changedBytes += keyBytes;
   }
 
+  /** Counts writes whose effect on the size is found out otherwise. */
+  wrote(keys: number, bytes: number): void {
+    this.#total.keysWritten += keys;
+    this.#total.bytesWritten += bytes;
+  }
+
   /** Takes the bytes of deleted rows, where they are known. */
   freed(bytes: number): void {
     this.#size -= bytes;

@@ -4,7 +4,7 @@ import type { Read, ReadResultInit } from "@rhea/proto";
 import type { Sight } from "../expiry/sight.js";
 import { LOCKS } from "../format/keys.js";
 import { decodeLock, ownerOf } from "../format/lock-record.js";
-import { decodeEnvelope } from "../format/value-envelope.js";
+import { decodeEnvelope, valueIn } from "../format/value-envelope.js";
 import { notLeaderError } from "./epoch-errors.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
@@ -21,6 +21,7 @@ export function readLock(
   if (!region.isLeader) throw notLeaderError(region);
   const engineKey = prefixedLatin1(LOCKS, key);
   const envelope = region.context.overlay.get(engineKey);
+  region.load.read(1, envelope === undefined ? 0 : key.length + valueIn(envelope).length);
   if (lockWait === null) {
     // As with any row that expires, only the log ends a lease: this leader's own time may be lost, or it may have been deposed while it stood still.
     const value = envelope && sight.open(engineKey, envelope);

@@ -168,13 +168,14 @@ function executeRead(
     case ReadKind.READ_GET: {
       const value = readValue(region, DATA, read.key, sight);
       sink.onValuesRead?.(value?.length ?? 0);
-      region.load.read(1, value?.length ?? 0);
+      countRead(region, read.key, value);
       return { value: value ?? null, exists: value !== undefined };
     }
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_TTL: {
       const value = readValue(region, DATA, read.key, sight);
       sink.onValuesRead?.(value?.length ?? 0);
+      countRead(region, read.key, value);
       return { exists: value !== undefined, ttlMs: sight.ttlMs };
     }
     case ReadKind.READ_LOCK:
@@ -184,6 +185,7 @@ function executeRead(
       return multiGet(region, read, sink, sight);
     case ReadKind.READ_LATEST_SEQUENCE: {
       const value = readValue(region, SEQUENCES, read.key);
+      countRead(region, read.key, value);
       return { exists: value !== undefined, sequence: decodeSequence(value) };
     }
     case ReadKind.READ_SCAN:
@@ -195,6 +197,11 @@ function executeRead(
       break;
   }
   throw new RheaError("VERSION_UNSUPPORTED", `read kind ${read.kind} is not known to this store`);
+}
+
+/** Every read counts the keys that it looks at, and the keys and values that it finds, whatever of them its answer has. */
+function countRead({ load }: RegionView, key: Uint8Array, value: Buffer | undefined): void {
+  load.read(1, value === undefined ? 0 : key.length + value.length);
 }
 
 /** Reads one value as applied here. Throws KEY_NOT_IN_REGION, CORRUPTION. */
@@ -305,7 +312,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
   const rows: Page["rows"] = [];
   /** The row looked at last, if it had expired. */
   let expired: string | undefined;
-  let [bytes, workBytes] = [0, 0];
+  let [bytes, workBytes, foundBytes] = [0, 0, 0];
   try {
     for (;;) {
       const wanted = expired === undefined ? request.maxRows - rows.length + 1 : SLICE_ROWS;
@@ -329,12 +336,13 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
         const isSmall = user.length <= SMALL_VALUE.bytes;
         const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
         bytes += rowBytes;
+        foundBytes += key.length - DATA.length + user.length;
         workBytes += rowBytes * (isSmall ? SMALL_VALUE.ofWork : 1);
       }
       await pace();
     }
   } finally {
-    region.load.read(rows.length, bytes);
+    region.load.read(rows.length, foundBytes);
     await iterator.close();
   }
 }

@@ -67,6 +67,7 @@ export interface RegionContext extends StoreView {
   condemn(region: Region, reason: string): RheaError;
   /** Commands applied, errors answered: for metrics. */
   onApplied(commands: number): void;
+  onSnapshotApplied(): void;
   /** An entry of a user is applied that was not proposed here. */
   onWriteElsewhere(user: number): void;
 }

@@ -53,6 +53,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   } finally {
     await file.close();
   }
+  context.onSnapshotApplied();
   context.onChanged(region);
 }
 

@@ -13,6 +13,7 @@ import { Answers } from "./answers.js";
 import { admitCopy } from "./copies.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
 import { ParkedReads } from "./parked-reads.js";
+import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
 import type { UserShare, UserShares } from "./user-share.js";
 
@@ -44,7 +45,7 @@ interface Store {
 }
 
 /** Where the operations of a message are answered. `count` hears of each that begins (1) and ends (-1). */
-interface CountingSink extends ReplySink {
+interface CountingSink extends Required<ReplySink> {
   count(change: 1 | -1): void;
   /** The message holds so many bytes more. */
   readonly grow: ((bytes: number) => void) | undefined;
@@ -57,7 +58,11 @@ export class ClientStream implements Worker {
   readonly #answers: Answers;
   readonly #parked: ParkedReads;
   readonly #sink: CountingSink;
+  readonly #times: RequestTimes;
   #messages: Uint8Array[] = [];
+  /** When each of them came, and the current one; monotonic ms. */
+  readonly #arrivalsMs: number[] = [];
+  #arrivedMs = 0;
   /** The message that is being taken. It counts as an operation of its sink. */
   #current: { readonly parts: Iterator<RequestPart, undefined>; readonly sink: CountingSink } | undefined;
   /** Reads that may be served, from {@link ClientStream.#served} on. */
@@ -87,6 +92,7 @@ export class ClientStream implements Worker {
     this.#store = store;
     this.#share = store.shares.of(stream.caller);
     this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
+    this.#times = new RequestTimes(store.options.env.clock, store.replies);
     this.#parked = new ParkedReads(
       { read: (id, result) => this.#answers.read(id, result), resume: (id, read) => this.#resume(id, read) },
       this.#share,
@@ -105,6 +111,7 @@ export class ClientStream implements Worker {
     if (bytes.length > LARGE_BYTES) this.#turnHeavy();
     else if (nowMs - (this.#heavyAtMs ?? nowMs) > HEAVY.forMs) this.#heavyAtMs = undefined;
     this.#messages.push(bytes);
+    this.#arrivalsMs.push(nowMs);
     this.#wake();
     if (this.#current !== undefined || this.#messages.length > 0) this.#stream.hold?.(true);
   }
@@ -197,6 +204,7 @@ export class ClientStream implements Worker {
     const isLarge = bytes.length > LARGE_BYTES;
     if (isLarge && !this.#share.largeMessages.take(bytes.length, this.#wake)) return undefined;
     this.#messages.shift();
+    this.#arrivedMs = this.#arrivalsMs.shift() ?? 0;
     const sink =
       bytes.length > SHORT_BYTES || this.#open > FEW_OPEN ? this.#sinkOfMessage(bytes.length, isLarge) : this.#sink;
     sink.count(1);
@@ -235,11 +243,18 @@ export class ClientStream implements Worker {
     const region = this.#regionOf(asked.regionId);
     if (region instanceof RheaError) return region;
     const epoch = { confVer: asked.confVer, version: asked.version };
+    const { readTimes, writeTimes } = this.#store.engine.counters;
     if (read !== null) {
       sink.grow?.(KEY_BYTES * read.keys.length);
       const refusal = refusalOfRead(read, this.#stream.caller, this.#store.options);
-      if (refusal === undefined) region.reads.submit({ id, sink, read, epoch });
-      return refusal;
+      if (refusal !== undefined) return refusal;
+      region.reads.submit({
+        id,
+        sink: this.#times.timed(readTimes.get(read.kind), this.#arrivedMs, sink),
+        read,
+        epoch,
+      });
+      return undefined;
     }
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
@@ -248,7 +263,8 @@ export class ClientStream implements Worker {
     if (this.#open + keys > HEAVY.open) this.#charge(LATER_MS.command + keys * LATER_MS.key);
     const counted = admitCopy(region, command, this.#share, sink);
     if (counted instanceof RheaError) return counted;
-    region.proposals.submit({ id, sink: counted, command, bytes: asBuffer(bytes), user: this.#share.user }, epoch);
+    const timed = this.#times.timed(writeTimes.get(command.kind), this.#arrivedMs, counted);
+    region.proposals.submit({ id, sink: timed, command, bytes: asBuffer(bytes), user: this.#share.user }, epoch);
     return undefined;
   }
 

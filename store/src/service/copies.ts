@@ -16,7 +16,12 @@ const LINGER_MS_PER_BYTE = 16 / 2 ** 20;
 const RETRY_MS = 25;
 
 /** Counts what the command will copy. Returns the sink for its answer, or SERVER_BUSY. */
-export function admitCopy(region: Region, command: Command, share: UserShare, sink: ReplySink): ReplySink | RheaError {
+export function admitCopy<S extends ReplySink>(
+  region: Region,
+  command: Command,
+  share: UserShare,
+  sink: S,
+): S | RheaError {
   if (ruleOf(command).copies !== true || !region.isLeader) return sink;
   const stored = storedBytes(region, command);
   sink.onValuesRead?.(stored);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Durations } from "../engine/durations.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { createPages } from "./pages.js";
 
@@ -9,6 +10,7 @@ describe("status pages of a store that starts", () => {
       () => undefined,
       createVirtualEnv(),
       () => phase,
+      { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 },
     );
     const page = (path: string) => pages[path]?.("");
     assert.equal((await page("/livez"))?.status, 200);

@@ -2,7 +2,7 @@
 import type { Clock, Disk } from "@rhea/common";
 import { raftPeersOf } from "../format/descriptor.js";
 import type { RunningStore } from "../process/start-store.js";
-import { createStoreMetrics } from "./metrics.js";
+import { createStoreMetrics, type ProcessFigures } from "./metrics.js";
 
 /** A page, as the status server of common takes it. */
 export interface Page {
@@ -19,7 +19,7 @@ export function createPages(
   store: () => RunningStore | undefined,
   env: { readonly clock: Clock; readonly disk: Disk },
   phase: () => string,
-  refusals: ReadonlyMap<string, number> = new Map(),
+  figures: ProcessFigures,
 ): Pages {
   const json = (value: unknown): Page => ({
     status: 200,
@@ -47,14 +47,9 @@ export function createPages(
       };
     },
     "/metrics": onceServing(async (running) => {
-      if (measured?.store !== running) {
-        const metrics = createStoreMetrics(running.engine, env.clock, startedMs, refusals, () =>
-          env.disk.space(running.dataDirectory),
-        );
-        measured = { store: running, metrics };
-      }
-      const { metrics } = measured;
-      return { status: 200, contentType: metrics.contentType, body: await metrics.metrics() };
+      if (measured?.store !== running)
+        measured = { store: running, metrics: createStoreMetrics(running, env, startedMs, figures) };
+      return { status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8", body: await measured.metrics() };
     }),
     "/debug/regions": onceServing((running) => json(describeRegions(running))),
     "/debug/describe": onceServing((running) => json(describeStore(running))),

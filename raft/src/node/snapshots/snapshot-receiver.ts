@@ -37,6 +37,7 @@ type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
 
 /** Receives a limited number of snapshots at once. */
 export class SnapshotReceiver {
+  readonly totals = { snapshotsReceived: 0 };
   readonly #options: SnapshotReceiveOptions;
   readonly #streams = new Set<ChunkStream>();
   #count = 0;
@@ -79,6 +80,7 @@ export class SnapshotReceiver {
       }
       stream.close();
       if (isCounted) this.#count--;
+      if (error === undefined) this.totals.snapshotsReceived++;
     };
     const take = async (chunk: SnapshotChunk): Promise<void> => {
       if (isOver) return;

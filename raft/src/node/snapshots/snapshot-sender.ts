@@ -51,6 +51,7 @@ export interface SnapshotSendOptions extends Pick<Environment, "clock" | "net" |
 
 /** Sends a limited number of snapshots at once. */
 export class SnapshotSender {
+  readonly totals = { snapshotsSent: 0, snapshotsFailed: 0 };
   readonly #options: SnapshotSendOptions;
   readonly #transfers = new Set<Transfer>();
   readonly #pace: SendingPace;
@@ -96,6 +97,7 @@ export class SnapshotSender {
 
   #end(job: SnapshotJob, status: "finish" | "failure"): void {
     this.#count--;
+    this.totals[status === "finish" ? "snapshotsSent" : "snapshotsFailed"]++;
     if (!this.#isClosed) this.#options.onDone(job, status);
   }
 

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EMPTY_BYTES, silentLogger, type RheaError, type RpcServer } from "@rhea/common";
+import { EMPTY_BYTES, silentLogger, type Environment, type RheaError, type RpcServer } from "@rhea/common";
 import { grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
 import { polling } from "@rhea/testkit";
-import type { RegionHandle } from "../../engine/api.js";
+import type { RegionHandle, StoreLimits } from "../../engine/api.js";
 import { openEngine } from "../../engine/open-engine.js";
 import type { StoreEngineCore } from "../../engine/store-engine.js";
 import type { KvEngine } from "../../kv/engine.js";
@@ -20,13 +20,19 @@ interface Member {
   readonly kv: KvEngine;
 }
 
-/** Over the whole keyspace, on stores 1 to 3. */
-const FIRST_REGION = {
+/** Over the whole keyspace, on the first `count` stores. */
+const firstRegion = (count: number) => ({
   regionId: 2,
   startKey: EMPTY_BYTES,
   endKey: EMPTY_BYTES,
-  voters: [1, 2, 3].map((storeId) => ({ storeId, peerId: 10 + storeId })),
-};
+  voters: [1, 2, 3].slice(0, count).map((storeId) => ({ storeId, peerId: 10 + storeId })),
+});
+
+interface Options extends Partial<Pick<Environment, "clock" | "disk">> {
+  /** Of the first region, 1 to 3; default 3. */
+  readonly voters?: number;
+  readonly limits?: Partial<StoreLimits>;
+}
 
 /** Stores 1..n by id; started and stopped one by one. */
 export class TestCluster {
@@ -36,10 +42,17 @@ export class TestCluster {
   readonly #members = new Map<number, Member>();
   readonly #addresses = new Map<number, string>();
   readonly #kind: "leveldb" | "memory";
+  readonly #options: Options;
   #incarnation = 0;
 
-  constructor(kind: "leveldb" | "memory") {
+  constructor(kind: "leveldb" | "memory", options: Options = {}) {
     this.#kind = kind;
+    this.#options = options;
+  }
+
+  /** Has a store's `kv`, `log` and `snapshots`. */
+  directoryOf(storeId: number): string {
+    return join(this.#root, String(storeId));
   }
 
   engine(storeId: number): StoreEngineCore {
@@ -56,8 +69,9 @@ export class TestCluster {
   }
 
   async start(storeId: number): Promise<void> {
-    const directory = join(this.#root, String(storeId));
-    await nodeDisk.mkdir(directory);
+    const { clock = nodeClock, disk = nodeDisk, voters = 3, limits = {} } = this.#options;
+    const directory = this.directoryOf(storeId);
+    await nodeDisk.mkdir(join(directory, "snapshots"));
     const kvDirectory = join(directory, "kv");
     const kv =
       this.#kind === "leveldb"
@@ -65,7 +79,7 @@ export class TestCluster {
         : await openMemoryKv({ disk: nodeDisk, directory: kvDirectory });
     const net = grpcNet();
     const engine = await openEngine({
-      env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger: silentLogger },
+      env: { clock, scheduler: nodeScheduler, rng: nodeRng, disk, net, logger: silentLogger },
       clusterId: 1,
       storeId,
       incarnation: ++this.#incarnation,
@@ -73,7 +87,8 @@ export class TestCluster {
       kv,
       logDirectory: join(directory, "log"),
       snapshotDirectory: join(directory, "snapshots"),
-      initialRegions: storeId <= 3 ? [FIRST_REGION] : [],
+      initialRegions: storeId <= voters ? [firstRegion(voters)] : [],
+      limits,
       raft: { tickMs: 20 },
       resolveStore: (id) => this.#addresses.get(id),
       storeBook: () => [...this.#addresses.keys()].map((id) => ({ storeId: id })),

@@ -1,0 +1,16 @@
+/** What metrics call the operations of clients. */
+import { CommandKind, ReadKind } from "@rhea/proto";
+
+const lower = (name: string): string => name.replace(/^[A-Z]+_/, "").toLowerCase();
+/** Kinds from here on are the store's own. */
+const FIRST_OWN_COMMAND: number = CommandKind.CMD_SPLIT;
+
+function named(kinds: Readonly<Record<string, number>>, end = Infinity): ReadonlyMap<number, string> {
+  const wanted = Object.entries(kinds).filter(([, kind]) => kind > 0 && kind < end);
+  return new Map(wanted.map(([name, kind]) => [kind, lower(name)]));
+}
+
+/** By kind: `put`, `compare_and_put`. */
+export const WRITE_NAMES = named(CommandKind, FIRST_OWN_COMMAND);
+/** By kind: `get`, `reverse_scan`. */
+export const READ_NAMES = named(ReadKind);

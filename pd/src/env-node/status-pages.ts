@@ -2,6 +2,7 @@
 import type { StatusPage } from "@rhea/common/env-node";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd, Readiness } from "../service/index.js";
+import { heartbeatMetrics } from "./heartbeat-metrics.js";
 import { countStates, counter, gauge } from "./metrics-text.js";
 
 /** Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. */
@@ -101,5 +102,6 @@ function leaderMetrics(coordinator: Coordinator): readonly string[] {
     gauge("rhea_pd_operations_running", "Running operations.", operations.runningCount),
     counter("rhea_pd_operations_total", "Finished operations by kind and state.", totals),
     gauge("rhea_pd_metadata_writes_pending", "Metadata changes that are not durable yet.", writeBehind.pending),
+    ...heartbeatMetrics(cluster, nowMs),
   ];
 }

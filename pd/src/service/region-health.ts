@@ -1,5 +1,5 @@
 /** How a region is doing, for those who must not make it worse. Pure. */
-import type { RegionHealthInit } from "@rhea/proto";
+import type { FollowerReads, FollowerReadsInit, RegionHealthInit, StoreStats } from "@rhea/proto";
 import {
   pinnedLearners,
   spareLearners,
@@ -40,7 +40,22 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     wantedLearners: wantedLearners(region, view),
     pinnedPeerIds: pinnedLearners(region, view).map(({ peerId }) => peerId),
     traffic: keysWritten + keysRead === 0 ? null : { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead },
+    followerReads: region.peers.flatMap(({ storeId }) => followerReads(region.regionId, storeId, view, nowMs)),
   };
+}
+
+/** Made when somebody asks, so that a heartbeat pays nothing for it. */
+const READS_BY_REGION = new WeakMap<StoreStats, ReadonlyMap<number, FollowerReads>>();
+
+function followerReads(regionId: number, storeId: number, view: ClusterView, nowMs: number): FollowerReadsInit[] {
+  const stats = view.stores.get(storeId)?.stats;
+  if (stats === undefined || stats.followerReads.length === 0 || isDown(storeId, view, nowMs)) return [];
+  const byRegion = READS_BY_REGION.get(stats) ?? new Map(stats.followerReads.map((reads) => [reads.regionId, reads]));
+  READS_BY_REGION.set(stats, byRegion);
+  const reads = byRegion.get(regionId);
+  if (reads === undefined) return [];
+  const intervalMs = Math.max(0, stats.intervalEnd - stats.intervalStart);
+  return [{ regionId, storeId, intervalMs, keysRead: reads.keysRead, bytesRead: reads.bytesRead }];
 }
 
 function isDown(storeId: number, view: ClusterView, nowMs: number): boolean {

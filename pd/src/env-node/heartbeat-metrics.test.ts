@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { NOW, addSampleRegion, addSampleStore, sampleCluster, sampleDescriptor } from "../testing/samples.js";
+import { heartbeatMetrics } from "./heartbeat-metrics.js";
+
+describe("PD's metrics of heartbeats", () => {
+  const cluster = sampleCluster(1);
+  const stats = { usedSize: 77, isBusy: true, keysRead: 30, intervalStart: 1_000, intervalEnd: 3_000 };
+  addSampleStore(cluster, 2, { stats });
+  const report = { downPeerIds: [702], pendingPeerIds: [701, 702], approximateSize: 500 };
+  addSampleRegion(cluster, sampleDescriptor(7, [1, 2]), report);
+  const linesAt = (nowMs: number) => heartbeatMetrics(cluster, nowMs).join("").split("\n");
+  const STORE = '{store_id="2",store="s2"}';
+
+  it("give each store's figures, its counts as rates, and sums over the regions", () => {
+    const ofStore = [`used_bytes${STORE} 77`, `busy${STORE} 1`, `read_keys_per_second${STORE} 15`];
+    const wanted = [...ofStore.map((line) => `store_${line}`), "down_peers 1", "pending_peers 2", "data_bytes 500"];
+    for (const line of wanted) assert.ok(linesAt(NOW).includes(`rhea_pd_${line}`), line);
+  });
+
+  it("give only the silence of a store that is away", () => {
+    const lines = linesAt(NOW + 90_000).filter((line) => line.includes(STORE));
+    assert.deepEqual(lines, [`rhea_pd_store_silent_seconds${STORE} 90`]);
+  });
+});

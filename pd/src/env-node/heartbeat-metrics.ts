@@ -1,0 +1,79 @@
+/** What stores and regions say in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
+import type { StoreStats } from "@rhea/proto";
+import { isLiveStore, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
+import { gauge } from "./metrics-text.js";
+
+type Figure = readonly [name: string, help: string, read: (stats: StoreStats) => number];
+
+function perSecond(name: "keysWritten" | "keysRead" | "bytesWritten" | "bytesRead"): Figure[2] {
+  return (stats) => {
+    const intervalMs = stats.intervalEnd - stats.intervalStart;
+    return intervalMs > 0 ? (1_000 * stats[name]) / intervalMs : 0;
+  };
+}
+
+const FIGURES: readonly Figure[] = [
+  ["capacity_bytes", "Size of its data volume.", (stats) => stats.capacity],
+  ["available_bytes", "Bytes free on its data volume.", (stats) => stats.available],
+  ["used_bytes", "Bytes of its files.", (stats) => stats.usedSize],
+  ["regions", "Its replicas.", (stats) => stats.regionCount],
+  ["leaders", "Regions that it leads.", (stats) => stats.leaderRegionCount],
+  ["snapshots_sending", "Snapshots that it sends.", (stats) => stats.sendingSnapCount],
+  ["snapshots_receiving", "Snapshots that it receives.", (stats) => stats.receivingSnapCount],
+  ["snapshots_applying", "Snapshots that it loads.", (stats) => stats.applyingSnapCount],
+  ["start_time_seconds", "When it started, in Unix time.", (stats) => stats.startTime / 1_000],
+  ["busy", "1 while it is busy, and gets no replicas or leaders.", (stats) => Number(stats.isBusy)],
+  ["written_keys_per_second", "Keys written in its last interval.", perSecond("keysWritten")],
+  ["read_keys_per_second", "Keys read in its last interval.", perSecond("keysRead")],
+  ["written_bytes_per_second", "Bytes written in its last interval.", perSecond("bytesWritten")],
+  ["read_bytes_per_second", "Bytes read in its last interval.", perSecond("bytesRead")],
+];
+
+/** Prometheus knows fewer escapes than JSON. */
+const labelsOf = ({ storeId, name }: StoreView) => ({ store_id: String(storeId), store: name.replace(/[^ -~]/g, "?") });
+
+/** A store that is away has only its silence: its last figures are not the present. */
+export function heartbeatMetrics(view: ClusterView, nowMs: number): string[] {
+  const stores = view.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");
+  const heard = stores.flatMap((store) =>
+    store.stats !== undefined && isLiveStore(store, nowMs, view.settings)
+      ? [{ labels: labelsOf(store), stats: store.stats }]
+      : [],
+  );
+  const regions = view.regions.scan("", "", view.regions.size);
+  const sum = (figure: (region: RegionView) => number) => regions.reduce((total, region) => total + figure(region), 0);
+  return [
+    gauge(
+      "rhea_pd_store_silent_seconds",
+      "Time since a store's last heartbeat.",
+      stores.map((store) => [labelsOf(store), Math.max(0, nowMs - store.lastHeartbeatMs) / 1_000]),
+    ),
+    ...FIGURES.map(([name, help, read]) =>
+      gauge(
+        `rhea_pd_store_${name}`,
+        `By a store's last heartbeat: ${help}`,
+        heard.map(({ labels, stats }) => [labels, read(stats)]),
+      ),
+    ),
+    gauge(
+      "rhea_pd_down_peers",
+      "Replicas that their leaders do not hear.",
+      sum((region) => region.downPeerIds.length),
+    ),
+    gauge(
+      "rhea_pd_pending_peers",
+      "Replicas that lag far behind.",
+      sum((region) => region.pendingPeerIds.length),
+    ),
+    gauge(
+      "rhea_pd_data_bytes",
+      "Approximate size of all regions, one replica each.",
+      sum((region) => region.approximateSize),
+    ),
+    gauge(
+      "rhea_pd_data_keys",
+      "Approximate keys of all regions.",
+      sum((region) => region.approximateKeys),
+    ),
+  ];
+}

@@ -156,6 +156,55 @@ describe("rheactl offline log", function () {
   });
 
   for (const engine of ["leveldb", "memory"]) {
+    it(`verifies the data of a stopped store and lists its regions, sound and damaged, and changes nothing (${engine})`, async () => {
+      const dataDir = at("one");
+      const { store, kv: client } = await startLoneStore(dataDir, at("pd.json"), "--engine", engine);
+      await client.put("a", "the first value");
+      await client.put("b", "the second value");
+      await client.close();
+      const verify = (...more: string[]) => rheactl("offline", "data", "verify", dataDir, ...more);
+      const list = (...more: string[]) => rheactl("offline", "region", "list", dataDir, ...more);
+      assert.deepEqual([(await verify()).code, (await list()).code], [3, 3]);
+      await store.stop("SIGTERM");
+      const files = join(dataDir, "data", engine);
+      // An open moves LevelDB's log into a table.
+      if (engine === "leveldb") await (await openLevelKv({ directory: files, compression: false })).close();
+      const everything = () =>
+        readdirSync(dataDir, { recursive: true, encoding: "utf8" }).map((name) => {
+          const stat = statSync(join(dataDir, name));
+          return [
+            name,
+            stat.mtimeMs,
+            stat.isFile() && stat.size < 1 << 20 ? readFileSync(join(dataDir, name), "hex") : stat.size,
+          ];
+        });
+      const before = everything();
+      const sound = "Checked: regions 1, kept 0, rows 2, changelog chunks 0. No damage was found.\n";
+      assert.deepEqual(await verify(), { code: 0, out: sound, err: "" });
+      assert.match((await list()).out, /^ 3 +4 +1\.1 +2 +\d+ +(\d+) +\1 .* live$/m);
+      assert.deepEqual(everything(), before);
+
+      const name = readdirSync(files).find((each) => /\.ldb$|^journal/.test(each)) ?? "";
+      const bytes = readFileSync(join(files, name));
+      bytes.write("T", engine === "leveldb" ? bytes.indexOf("the second value") : 20);
+      writeFileSync(join(files, name), bytes);
+      const damaged = await verify();
+      assert.equal(damaged.code, 6);
+      if (engine === "leveldb") assert.match(damaged.out, /^region 3: a value is damaged: "b"\n.*remove-peer 3 /);
+      else
+        assert.ok(
+          damaged.out.startsWith(`store: its engine does not open (${join(files, name)}: bad frame`),
+          damaged.out,
+        );
+
+      for (const each of readdirSync(files)) if (each !== "LOCK") rmSync(join(files, each));
+      const { findings } = JSON.parse((await verify("-o", "json")).out) as { findings: { id: number; what: string }[] };
+      assert.match(findings.map(({ id, what }) => `${id}: ${what}`).join(), /^3: .* its data is gone$/);
+      assert.match((await list("-o", "yaml")).out, /state: "damaged"/);
+      rmSync(join(dataDir, "log"), { recursive: true });
+      assert.match((await verify()).err, /not compared with the log/);
+    });
+
     it(`lists and exports the data of a stopped store, and changes nothing (${engine})`, async () => {
       const dataDir = at("one");
       const { store, kv: client } = await startLoneStore(dataDir, at("pd.json"), "--engine", engine);

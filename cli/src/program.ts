@@ -6,7 +6,7 @@ import { findCluster } from "./cluster-file.js";
 import { createProgram, fail, outputOption, runProgram } from "./command-line.js";
 import { cancelDrain, cancelOperation, drain, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
-import { optionalNumber, wholeNumber, type CommandContext } from "./commands/context.js";
+import { optionalNumber, type CommandContext } from "./commands/context.js";
 import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { endWait } from "./commands/end-wait.js";
@@ -18,6 +18,7 @@ import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
+import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
 
 interface GlobalOptions {
@@ -194,13 +195,19 @@ function addClusterCommands(program: Command, run: Runner): void {
     .description("show the cluster's id, PD members and configuration")
     .option("--set <key=value>", "change the configuration, repeatable", collect)
     .action(run(cluster));
-  program.command("stores").description("list the stores").option("--all", "with tombstones").action(run(stores));
+  program
+    .command("stores")
+    .description("list the stores")
+    .option("--all", "with tombstones")
+    .option("--stats", "show their heartbeats: space, traffic, snapshots, why they are busy")
+    .action(run(stores));
   program
     .command("regions")
     .description("list the regions in key order, with their health")
     .option("--start <key>", "from the region that holds this key")
     .option("--end <key>", "up to here (exclusive)")
     .option("--limit <n>", "maximum number of regions")
+    .option("--stats", "show their reports: size, traffic, replicas that are down or behind")
     .action(run(regions));
   program
     .command("operations")
@@ -286,63 +293,6 @@ function addKeptCommands(program: Command, run: Runner): void {
     .option("--hours <n>", "only for this many hours from now")
     .action(run(keptKeep));
   kept.command("drop <store> <id>").description("delete the data now").action(run(keptDrop));
-}
-
-function addOfflineCommands(program: Command, cli: CliEnvironment): void {
-  const offline = program
-    .command("offline")
-    .description("inspect the directory of a stopped store or PD member, read-only");
-  const log = offline.command("log").description("its write-ahead log");
-  const where = "log directory; default: DIR/log";
-  const commands = async () => {
-    if (cli.offline === undefined) throw new RheaError("INVALID_ARGUMENT", "there are no offline commands here");
-    return cli.offline();
-  };
-  const context = (isJson = false) => {
-    const { output, progress } = program.opts<GlobalOptions>();
-    return { cli, progress, output: isJson ? "json" : output };
-  };
-  offline
-    .command("procedures <path...>")
-    .description("check modules of procedures, or folders of them, before a store is told to load them")
-    .action(async (paths: string[]) => (await commands()).proceduresCheck(context(), paths));
-  const data = offline.command("data").description("the data of its replicas, and of former ones that it keeps");
-  data
-    .command("list <dir>")
-    .description("list the regions that have data here")
-    .action(async (dir: string) => (await commands()).dataList(context(), dir));
-  data
-    .command("export <dir> <kind> <id>")
-    .description("print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list")
-    .action(async (dir: string, kind: string, id: string) =>
-      (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID")),
-    );
-  log
-    .command("verify <dir>")
-    .description(
-      "check each segment and show what opening the log would cut or refuse; exit code 6 if anything is refused",
-    )
-    .option("--log-dir <dir>", where)
-    .action(async (dir: string, options: object) => (await commands()).logVerify(context(), dir, options));
-  log
-    .command("dump <dir>")
-    .description(
-      "print every readable frame and record; exit code 6 if some are not readable; with -o json one document per line",
-    )
-    .option("--log-dir <dir>", where)
-    .option("--group <id>", "records of one group")
-    .option("--from <index>", "no entries before this index")
-    .option("--to <index>", "no entries after this index")
-    .option("--json", "same as -o json")
-    .action(
-      async (dir: string, options: Partial<Record<"logDir" | "group" | "from" | "to", string> & { json: true }>) =>
-        (await commands()).logDump(context(options.json), dir, {
-          logDir: options.logDir,
-          group: optionalNumber(options.group, "--group"),
-          from: optionalNumber(options.from, "--from"),
-          to: optionalNumber(options.to, "--to"),
-        }),
-    );
 }
 
 /** A command whose code is loaded only when it runs, so that the others start no slower. */

@@ -14,6 +14,14 @@ import {
 } from "@rhea/client";
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
+import {
+  REGION_STATS_HEADERS,
+  STORE_STATS_HEADERS,
+  regionStatsJson,
+  regionStatsRow,
+  storeStatsJson,
+  storeStatsRow,
+} from "./stats.js";
 
 const SETTINGS: Readonly<Record<string, { readonly type: string }>> = CLUSTER_SETTINGS;
 
@@ -74,7 +82,7 @@ function recordsText(loss: ClusterInfoResponse["loss"]): [string, string][] {
   ];
 }
 
-function storeJson(info: StoreInfo): unknown {
+function storeJson(info: StoreInfo): object {
   const { store, stats, ...rest } = info;
   return {
     storeId: store?.storeId,
@@ -94,9 +102,16 @@ function storeJson(info: StoreInfo): unknown {
   };
 }
 
-export async function stores(context: CommandContext, options: { readonly all?: boolean }): Promise<void> {
+export async function stores(
+  context: CommandContext,
+  options: { readonly all?: boolean; readonly stats?: boolean },
+): Promise<void> {
   const admin = await context.admin();
   const list = await admin.stores({ includeTombstones: options.all === true });
+  if (options.stats === true) {
+    const json = list.map((info) => ({ ...storeJson(info), ...storeStatsJson(info) }));
+    return print(context, json, STORE_STATS_HEADERS, list.map(storeStatsRow));
+  }
   const rows = list.map((info) => [
     info.store?.storeId ?? 0,
     info.store?.name ?? "",
@@ -123,6 +138,7 @@ function drainText(info: StoreInfo): string {
 export interface RegionsOptions {
   readonly start?: string;
   readonly end?: string;
+  readonly stats?: boolean;
   readonly limit?: string;
 }
 
@@ -137,6 +153,16 @@ export async function regions(context: CommandContext, options: RegionsOptions):
   });
   const health = new Map(answer.health.map((each) => [each.regionId, each]));
   const found = answer.routes.flatMap(({ region, leader }) => (region === null ? [] : [{ region, leader }]));
+  if (options.stats === true) {
+    const both = found.map((route) => [route, health.get(route.region.regionId)] as const);
+    const json = both.map(([route, state]) => ({ ...regionJson(route, state), ...regionStatsJson(state) }));
+    return print(
+      context,
+      json,
+      REGION_STATS_HEADERS,
+      both.map(([route, state]) => regionStatsRow(route, state)),
+    );
+  }
   const rows = found.map(({ region, leader }) => {
     const state = health.get(region.regionId);
     return [
@@ -177,7 +203,7 @@ export function healthText(health: RegionHealth | undefined, region: RegionRoute
   return health.fullyReplicated && learners >= health.wantedLearners ? "healthy" : "under-replicated";
 }
 
-function regionJson(route: RegionRoute, health: RegionHealth | undefined): unknown {
+function regionJson(route: RegionRoute, health: RegionHealth | undefined): object {
   const { region, leader } = route;
   return {
     regionId: region?.regionId,

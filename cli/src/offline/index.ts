@@ -4,4 +4,5 @@
  */
 export { logDump, logVerify } from "./log-commands.js";
 export { dataExport, dataList } from "./data-commands.js";
+export { dataVerify, regionList } from "./check-commands.js";
 export { proceduresCheck } from "./procedures.js";

@@ -1,7 +1,8 @@
 /** One frame of `top` as lines of text. Pure. */
 import { OPERATION_HEADERS, operationRow } from "../commands/cluster.js";
 import { bytesText, renderTable } from "../output.js";
-import type { Rates, TopView } from "./view.js";
+import type { Rates } from "../rates.js";
+import type { TopView } from "./view.js";
 
 interface Size {
   readonly columns: number;

@@ -2,9 +2,7 @@
 import { storeStateName, type Operation, type ScanRegionsResponse, type StoreInfo } from "@rhea/client";
 import { healthText } from "../commands/cluster.js";
 import { keyText } from "../output.js";
-
-/** A region with traffic is reported about every 5 s, an idle one seldom: the counts of an older report are not the present. */
-const FRESH_MS = 8_000;
+import { ratesBy, regionRates, storeRates } from "../rates.js";
 
 /** PD's answers to one look. */
 export interface Look extends Pick<ScanRegionsResponse, "routes" | "health"> {
@@ -12,19 +10,8 @@ export interface Look extends Pick<ScanRegionsResponse, "routes" | "health"> {
   readonly operations: readonly Operation[];
 }
 
-const COUNTS = ["keysWritten", "keysRead", "bytesWritten", "bytesRead"] as const;
-export type Rates = Readonly<Record<(typeof COUNTS)[number], number>>;
-
-function ratesBy(rate: (name: keyof Rates) => number): Rates {
-  return Object.fromEntries(COUNTS.map((name) => [name, Math.round(rate(name) * 10) / 10])) as Rates;
-}
-
-function ratesOf(counts: Rates | null | undefined, intervalMs: number, ageMs: number): Rates {
-  return ratesBy((name) => (intervalMs > 0 && ageMs <= FRESH_MS ? ((counts?.[name] ?? 0) * 1_000) / intervalMs : 0));
-}
-
-function storeView({ store, stats, ...info }: StoreInfo) {
-  const intervalMs = stats === null || !info.connected ? 0 : stats.intervalEnd - stats.intervalStart;
+function storeView(info: StoreInfo) {
+  const { store, stats } = info;
   return {
     storeId: store?.storeId ?? 0,
     name: store?.name ?? "",
@@ -38,7 +25,7 @@ function storeView({ store, stats, ...info }: StoreInfo) {
     regions: info.regionCount,
     usedBytes: stats?.usedSize ?? 0,
     freeBytes: stats?.available ?? 0,
-    perSecond: ratesOf(stats, intervalMs, info.lastHeartbeatMsAgo),
+    perSecond: storeRates(info),
   };
 }
 
@@ -55,7 +42,7 @@ export function viewOf({ stores, routes, health, operations }: Look, limit: numb
       health: healthText(state, region),
       bytes: state?.approximateSize ?? 0,
       keys: state?.approximateKeys ?? 0,
-      perSecond: ratesOf(state?.traffic, state?.traffic?.intervalMs ?? 0, state?.reportedMsAgo ?? 0),
+      perSecond: regionRates(state),
     };
   });
   type Region = (typeof regions)[number];

@@ -23,7 +23,8 @@ export async function loadRegions(kv: KvEngine): Promise<StoredRegion[]> {
   return regions;
 }
 
-async function loadSessions(kv: KvEngine, regionId: number): Promise<SessionTable> {
+/** Throws CORRUPTION, VERSION_UNSUPPORTED. */
+export async function loadSessions(kv: KvEngine, regionId: number): Promise<SessionTable> {
   const sessions = new SessionTable();
   for await (const rows of inSlices(kv.iterate(sessionRange(regionId)), 500)) {
     for (const { key, value } of rows) sessions.load(clientIdOfKey(key), decodeSession(value));

@@ -1,11 +1,17 @@
 /** Judges at open, from the engine's records and the log, what becomes of each group. Pure. */
 import { RheaError } from "@rhea/common";
 import { Command, CommandKind } from "@rhea/proto";
-import type { GroupLog } from "@rhea/raft";
+import type { GroupLog as WholeLog } from "@rhea/raft";
 import { decodeEntry } from "../format/entry.js";
 import type { MarkerCheck } from "../overlay/turn-markers.js";
 import type { Region, StoredRegion } from "../region/region.js";
 import type { RegionFault } from "./api.js";
+
+/** What is looked at of a group's log. */
+export type GroupLog = Pick<
+  WholeLog,
+  "groupId" | "lifecycle" | "hardState" | "pendingInstall" | "truncatedIndex" | "lastIndex" | "entries"
+>;
 
 /** What to do with one group. */
 export type Recovery =

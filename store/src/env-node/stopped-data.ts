@@ -11,6 +11,9 @@ import { loadKept } from "../kept/kept-record.js";
 import { rowsInEngine, rowsInFiles, type KeptRow } from "../kept/kept-rows.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
+import { checkData, type DataCheck } from "../offline/check-data.js";
+import { Findings, reasonOf } from "../offline/findings.js";
+import { readRegions, type LoggedGroup } from "../offline/stopped-regions.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import { openLevelKv } from "./leveldb-engine.js";
 import { lockStoppedStore } from "./stopped-store.js";
@@ -34,16 +37,53 @@ export interface StoppedReplica {
  * Runs something on the replicas of the store in `storeDirectory`, with its lock held.
  * @throws RheaError LOCKED while a store process runs on it; NOT_FOUND where no store's data are; CORRUPTION where they cannot be read.
  */
-export async function withStoppedData<T>(
+export function withStoppedData<T>(
   storeDirectory: string,
   run: (replicas: readonly StoppedReplica[]) => Promise<T>,
 ): Promise<T> {
+  return withStoppedEngine(storeDirectory, async (kv) => run(await listReplicas(kv, `${storeDirectory}/data/kept`)));
+}
+
+/** Reads the groups of the store's log, while the store's lock is held; undefined: the log is not at hand. */
+export type ReadGroups = () => Promise<readonly LoggedGroup[] | undefined>;
+
+/**
+ * Checks all data of a stopped store. An engine that does not open is a finding.
+ * @throws RheaError LOCKED, NOT_FOUND; VERSION_UNSUPPORTED where a newer build has written them.
+ */
+export async function checkStoppedData(storeDirectory: string, readGroups: ReadGroups): Promise<DataCheck> {
+  const keptDirectory = `${storeDirectory}/data/kept`;
+  const findings = new Findings();
+  try {
+    return await withStoppedEngine(storeDirectory, async (kv) =>
+      checkData({ kv, disk: nodeDisk, keptDirectory, groups: await readGroups() }),
+    );
+  } catch (error) {
+    if (RheaError.from(error).code !== "CORRUPTION") throw error;
+    findings.add({ kind: "store" }, `its engine does not open (${reasonOf(error)})`);
+    return { checked: { regions: 0, kept: 0, rows: 0, chunks: 0 }, findings: findings.list() };
+  }
+}
+
+/**
+ * Lists the regions of a stopped store, also those whose records are damaged. `findings` has what is wrong with records and log; no row is read.
+ * @throws RheaError LOCKED, NOT_FOUND; CORRUPTION where the engine does not open.
+ */
+export function listStoppedRegions(storeDirectory: string, readGroups: ReadGroups) {
+  const findings = new Findings();
+  return withStoppedEngine(storeDirectory, async (kv) => ({
+    regions: await readRegions(kv, await readGroups(), findings),
+    findings: findings.list(),
+  }));
+}
+
+async function withStoppedEngine<T>(storeDirectory: string, run: (kv: KvEngine) => Promise<T>): Promise<T> {
   const lock = await lockStoppedStore(storeDirectory);
   const scratch = await mkdtemp(join(tmpdir(), "rhea-offline-"));
   let kv: KvEngine | undefined;
   try {
     kv = await openCopy(storeDirectory, scratch);
-    return await run(await listReplicas(kv, `${storeDirectory}/data/kept`));
+    return await run(kv);
   } finally {
     await kv?.close();
     await rm(scratch, { recursive: true, force: true });
@@ -60,8 +100,13 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
       if (/\.(ldb|sst)$/.test(name)) symlinkSync(join(directory, name), join(scratch, name));
       else if (!/^(LOCK|LOG.*)$/.test(name)) copyFileSync(join(directory, name), join(scratch, name));
     }
-    if (engine === "memory") return openMemoryKv({ disk: nodeDisk, directory: scratch });
-    return openLevelKv({ directory: scratch });
+    const opening =
+      engine === "memory" ? openMemoryKv({ disk: nodeDisk, directory: scratch }) : openLevelKv({ directory: scratch });
+    return opening.catch((cause: unknown) => {
+      // The copy is gone when somebody reads this.
+      const { code, message } = RheaError.from(cause);
+      throw new RheaError(code, message.replaceAll(scratch, directory), { cause });
+    });
   }
   throw new RheaError("NOT_FOUND", `${storeDirectory}: no store data found`);
 }

@@ -89,6 +89,22 @@ export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDIN
 export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;
 /** All records of kept data. */
 export const KEPT_RANGE = { start: KEPT, end: prefixEnd(KEPT) } as const;
+/** All of the store's own records. Each is sealed. */
+export const LOCAL_RANGE = { start: LOCAL, end: prefixEnd(LOCAL) } as const;
+/** The rows that `rheactl offline data verify` knows by their kind. Of any other record it checks the seal. */
+export const KNOWN_RANGES: readonly KeyRange[] = [
+  ...USER_NAMESPACES,
+  REGION,
+  APPLY_STATE,
+  SESSION,
+  TURN_MARKER,
+  PENDING_CLEAR,
+  KEPT,
+  KEPT_SESSION,
+  CHANGE_LOG,
+  CHANGE_CHUNK,
+  FEATURE_LEVEL_KEY,
+].map((prefix) => ({ start: prefix, end: prefixEnd(prefix) }));
 /** All sessions that are kept with data number `id`. */
 export function keptSessionRange(id: number): KeyRange {
   return { start: KEPT_SESSION + bigEndian(id), end: KEPT_SESSION + bigEndian(id + 1) };
@@ -99,7 +115,7 @@ export function sessionRange(regionId: number): KeyRange {
 
 /** The client id (Latin-1) in a session's key. */
 export const clientIdOfKey = (key: string): string => key.slice(SESSION.length + 8 + FIRST_TABLE.length);
-/** The number in the key of a turn marker, a pending clear, kept data or a log of changes. */
+/** The number in the key of a region's record, a turn marker, a pending clear, kept data or a log of changes. */
 export const sequenceOfKey = (key: string): number => idAt(key, 2);
 /** Where the chunk under this key ends. */
 export const markOfChunkKey = (key: string): { step: number; key: string } => ({

@@ -27,7 +27,8 @@ export function encodeKeptRecord(record: KeptRecord): Buffer {
   return sealedJson({ ...record, descriptor: descriptorToBase64(record.descriptor) });
 }
 
-function decodeKeptRecord(bytes: Buffer): KeptRecord {
+/** Throws CORRUPTION, VERSION_UNSUPPORTED. */
+export function decodeKeptRecord(bytes: Buffer): KeptRecord {
   const json = unsealedJson(bytes, "record of kept data") as Omit<KeptRecord, "descriptor"> & { descriptor: string };
   return { ...json, descriptor: descriptorFromBase64(json.descriptor) };
 }

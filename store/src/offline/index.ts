@@ -3,5 +3,7 @@
  */
 export { readProcedures } from "../env-node/read-procedures.js";
 export { lockStoppedStore } from "../env-node/stopped-store.js";
-export { withStoppedData } from "../env-node/stopped-data.js";
-export type { StoppedReplica } from "../env-node/stopped-data.js";
+export { checkStoppedData, listStoppedRegions, withStoppedData } from "../env-node/stopped-data.js";
+export type { ReadGroups, StoppedReplica } from "../env-node/stopped-data.js";
+export type { Finding } from "./findings.js";
+export type { StoppedRegion } from "./stopped-regions.js";

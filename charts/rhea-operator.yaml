@@ -1779,4 +1779,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428
+# checksum: be5e0f2dcb40f6d351fb4e742276813121008e16699fb8f02dbc689428abe564

@@ -92,3 +92,11 @@ metrics:
   prometheusRule:
     enabled: false
     labels: {}
+  # A ConfigMap with the Grafana dashboard, for Grafana's sidecar. It needs no CRDs.
+  dashboard:
+    enabled: false
+    # Defaults to the release namespace.
+    namespace: ""
+    # What the sidecar looks for. Defaults to grafana_dashboard: "1".
+    labels: {}
+    annotations: {}

@@ -69,4 +69,80 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "The CA of RheaCluster {{ $labels.namespace }}/{{ $labels.name }} expires in {{ $value | humanizeDuration }}." | quote }}
+    - name: rhea-stores
+      rules:
+        - alert: RheaWritesSlow
+          expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_request_seconds_bucket{type="write",operation!="delete_range"}[5m]))) > 0.5
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} takes {{ $value | humanizeDuration }} for the slowest 1 % of writes. Look at fsync time and event loop lag, on its peers too." | quote }}
+        - alert: RheaReadsSlow
+          expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_request_seconds_bucket{operation=~"get|contains_key|ttl"}[5m]))) > 0.25
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} takes {{ $value | humanizeDuration }} for the slowest 1 % of reads of one key." | quote }}
+        - alert: RheaDiskSlow
+          expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_log_sync_seconds_bucket[5m]))) > 0.25
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} takes {{ $value | humanizeDuration }} for the slowest 1 % of fsyncs. Every write waits for one." | quote }}
+        - alert: RheaEventLoopLags
+          expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_event_loop_lag_seconds_bucket[5m]))) > 0.25
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} stands still for {{ $value | humanizeDuration }} at times. Give it more CPU, or add stores." | quote }}
+        - alert: RheaDiskFilling
+          expr: rhea_store_data_free_bytes / rhea_store_data_capacity_bytes < 0.15
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} has {{ $value | humanizePercentage }} of its volume left. Raise stores.storage.size, or add stores." | quote }}
+        - alert: RheaDiskFull
+          expr: rhea_store_busy{reason="disk_space"} == 1
+          for: 1m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} is out of disk space and takes only deletes." | quote }}
+        - alert: RheaReplicaFailed
+          expr: rhea_store_regions{state="error"} > 0
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} has {{ $value }} failed replicas that were not replaced. Its /readyz?verbose says why they failed." | quote }}
+        - alert: RheaSnapshotsFail
+          expr: increase(rhea_store_snapshots_total{event="failed"}[10m]) > 3
+          for: 20m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} keeps failing to send snapshots. Check its log." | quote }}
+    - name: rhea-pd
+      rules:
+        - alert: RheaPdNoLeader
+          expr: max by (namespace, rheakv_io_cluster) (rhea_pd_is_leader) == 0
+          for: 2m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "The PD of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has no leader. Reads and writes go on, but nothing is repaired." | quote }}
+        - alert: RheaPdRecordsLost
+          expr: rhea_pd_records_lost == 1
+          for: 2m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "The PD of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has lost its records. Run rheactl pd rebuild." | quote }}
+        - alert: RheaStoreSilent
+          expr: rhea_pd_store_silent_seconds > 60
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has sent no heartbeat for {{ $value | humanizeDuration }}." | quote }}
+        - alert: RheaStoreBusy
+          expr: avg_over_time(rhea_pd_store_busy[10m]) > 0.5
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} is busy most of the time. rheactl stores --stats says why." | quote }}
 {{- end }}

@@ -97,6 +97,11 @@ describe("chart", () => {
     assert.ok(groups.flatMap(({ rules }) => rules).some(({ alert }) => alert === "RheaRegionsWithoutQuorum"));
   });
 
+  it("hands the dashboard to Grafana's sidecar where that is wanted", async () => {
+    const [map] = ofKind(await template(["metrics.dashboard.enabled=true"]), "ConfigMap");
+    assert.match(JSON.stringify(map), /"grafana_dashboard":"1".*rhea_store_request_seconds_bucket/);
+  });
+
   it("leaves out what is switched off", async () => {
     const off = [
       "crds.install",

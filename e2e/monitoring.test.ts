@@ -1,0 +1,134 @@
+/** What the chart's alerts and dashboard ask for is served by the real programs, and heartbeats reach `rheactl`. Runs the built programs. */
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { launchMember, ready, type Member } from "./harness/members.js";
+import { inClone } from "./harness/page.js";
+import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
+
+const page = async (address: string): Promise<string> => (await fetch(`http://${address}/metrics`)).text();
+const chartFile = (path: string): string => readFileSync(inClone(`charts/rhea/${path}`), "utf8");
+
+function queries(): string[] {
+  const { panels } = JSON.parse(chartFile("files/dashboard.json")) as { panels: { targets?: { expr: string }[] }[] };
+  const alerts = [...chartFile("templates/prometheusrule.yaml").matchAll(/^ +expr: (.+)$/gm)];
+  return [
+    ...panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr)),
+    ...alerts.map(([, expr = ""]) => expr),
+  ];
+}
+
+/** The metrics of a query, each with the values that it wants of labels which processes set. */
+function selectorsOf(query: string): { name: string; labels: string[] }[] {
+  const bare = query.replace(/\{\{.*?\}\}/g, "").replace(/\b(by|on) \([^)]*\)/g, "");
+  return [...bare.matchAll(/\b([a-z]+_[a-z_]+)\b(?!\()(?:\{([^}]*)\})?/g)].map(([, name = "", inner = ""]) => ({
+    name,
+    labels: [...inner.matchAll(/\b(type|operation|reason|event)[!=]~?"([^"]+)"/g)].flatMap(([, label, values = ""]) =>
+      values.split("|").map((value) => `${label ?? ""}="${value}"`),
+    ),
+  }));
+}
+
+describe("monitoring a cluster", function () {
+  this.timeout(240_000);
+  let folder: string;
+  let pd: Member;
+  let store: Member;
+  let kv: RheaClient | undefined;
+
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), "rhea-monitoring-"));
+    pd = await ready(launchMember("pd", join(folder, "pd"), []), 60_000);
+    store = await ready(launchMember("store", join(folder, "one"), ["--pd", pd.address]), 60_000);
+    kv = await connect({ pd: [pd.address], timeoutMs: 60_000 });
+    await kv.put("k", "v");
+  });
+  after(async () => {
+    await kv?.close();
+    await killAll();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  /** Without an API server it has no clusters to tell of, but it declares its metrics. */
+  async function operatorPage(): Promise<string> {
+    const kubeconfig = join(folder, "kubeconfig");
+    const config = {
+      "current-context": "a",
+      contexts: [{ name: "a", context: { cluster: "a", user: "a" } }],
+      clusters: [{ name: "a", cluster: { server: "https://127.0.0.1:1" } }],
+      users: [{ name: "a", user: { token: "a" } }],
+    };
+    writeFileSync(kubeconfig, JSON.stringify(config));
+    const flags = ["--kubeconfig", kubeconfig, "--health-address", "127.0.0.1:0", "--default-image", "rhea:1"];
+    const [, address = ""] = await launch(inClone("operator/dist/bin/rhea-operator.js"), flags).says(
+      /health (\S+),/,
+      60_000,
+    );
+    return page(address);
+  }
+
+  it("every metric that an alert or a panel names is served, with the label values that it asks for", async () => {
+    const text = [await page(store.status), await page(pd.status), await operatorPage()].join("\n");
+    const selectors = queries().flatMap(selectorsOf);
+    assert.ok(selectors.length > 60 && selectors.some(({ labels }) => labels.length > 0), `${selectors.length} found`);
+    const has = (pattern: string): boolean => new RegExp(pattern, "m").test(text);
+    const missing = selectors.flatMap(({ name, labels }) => [
+      ...(has(`^(# TYPE )?${name}[ {]`) ? [] : [name]),
+      ...labels.filter((label) => !has(`^${name}\\{.*${label}`)).map((label) => `${name}{${label}}`),
+    ]);
+    assert.deepEqual(missing, []);
+  });
+
+  it("a store's histograms count each operation under its name", async () => {
+    for (let i = 0; i < 5; i++) await kv?.getAndPut("other", "v");
+    await Promise.all(Array.from({ length: 7 }, async () => kv?.containsKey("k")));
+    const text = await page(store.status);
+    const figure = (name: string) =>
+      Number(
+        text
+          .split("\n")
+          .find((line) => line.startsWith(`rhea_store_${name} `))
+          ?.split(" ")[1],
+      );
+    assert.equal(figure('request_seconds_count{type="write",operation="get_and_put"}'), 5);
+    assert.equal(figure('request_seconds_bucket{type="read",operation="contains_key",le="+Inf"}'), 7);
+    assert.equal(figure('request_seconds_count{type="write",operation="delete"}'), 0);
+    const moved = [
+      "log_sync_seconds_sum",
+      "cpu_seconds_total",
+      "resident_memory_bytes",
+      "used_bytes",
+      "elections_won_total",
+    ];
+    for (const name of [...moved, "keys_read_total", "written_bytes_total"]) assert.ok(figure(name) > 0, name);
+  });
+
+  it("traffic shows in rheactl's --stats and in PD's metrics", async () => {
+    const rheactl = async (...args: string[]) =>
+      (await run(PROGRAMS.rheactl, ["--pd", pd.address, ...args, "--stats"], { timeoutMs: 60_000 })).out;
+    const load = { isOver: false };
+    const work = () => Promise.all([kv?.put("k", "v"), kv?.get("k")]).then(() => load.isOver);
+    const working = until("the load ends", work, 240_000);
+    try {
+      const rate = new RegExp(`^rhea_pd_store_read_keys_per_second\\{store_id="${store.id}",store="one"\\} [1-9]`, "m");
+      await until("PD's metrics show reads", async () => rate.test(await page(pd.status)), 60_000);
+      const hasTraffic = async () => (await kv?.admin.regions({ withHealth: true }))?.health[0]?.traffic !== null;
+      await until("the region is reported", hasTraffic, 60_000);
+      for (const command of ["stores", "regions"]) {
+        const shows = async () => {
+          const [first] = JSON.parse(await rheactl(command, "-o", "json")) as { perSecond: Record<string, number> }[];
+          return Object.values(first?.perSecond ?? {}).filter((figure) => figure > 0).length === 4;
+        };
+        await until(`${command} --stats shows all four rates`, shows, 60_000);
+      }
+    } finally {
+      load.isOver = true;
+      await working;
+    }
+    assert.match(await rheactl("stores"), /^ID +NAME +UP +CAPACITY .* BUSY\n *\d+ +one /);
+    assert.match(await rheactl("regions", "-o", "yaml"), /^ {2}followersPerSecond:$/m);
+  });
+});

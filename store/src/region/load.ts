@@ -102,6 +102,12 @@ export class RegionLoad {
     this.#deletes++;
   }
 
+  /** Counts writes whose effect on the size is found out otherwise. */
+  wrote(keys: number, bytes: number): void {
+    this.#total.keysWritten += keys;
+    this.#total.bytesWritten += bytes;
+  }
+
   /** Says that rows were deleted which nobody counted: it may be all of them. */
   deleteUncounted(): void {
     this.#deletes += this.#keys + this.#puts;

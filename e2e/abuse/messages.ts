@@ -4,6 +4,7 @@ import {
   Command,
   CommandKind,
   KvMethods,
+  MergeMethods,
   PdMethods,
   RaftMethods,
   ReadKind,
@@ -17,8 +18,8 @@ import { CLUSTER_ID } from "../harness/tls-cluster.js";
 export type AnyMethod = Method<object, never, object, object>;
 
 /** All there are: a new one is tried without a line here. */
-export const METHODS = [KvMethods, VerifyMethods, PdMethods, RaftMethods, CliMethods].flatMap((service): AnyMethod[] =>
-  Object.values<AnyMethod>(service),
+export const METHODS = [KvMethods, MergeMethods, VerifyMethods, PdMethods, RaftMethods, CliMethods].flatMap(
+  (service): AnyMethod[] => Object.values<AnyMethod>(service),
 );
 
 export type Choose = <T>(list: readonly T[]) => T;

@@ -34,6 +34,9 @@ export declare const CommandKind: {
   readonly CMD_EXPIRE_SESSIONS: 39;
   readonly CMD_SWEEP: 40;
   readonly CMD_KEEP_CHANGES: 41;
+  readonly CMD_MERGE_RESERVE: 42;
+  readonly CMD_MERGE_REFUSE: 43;
+  readonly CMD_MERGE_RELEASE: 44;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -2058,6 +2061,72 @@ export interface CliResponseInit {
   readonly snapshotIndex?: number | undefined;
 }
 export declare const CliResponse: MessageCodec<CliResponse, CliResponseInit>;
+export interface MergeAttempt {
+  target: Region | null;
+  source: Region | null;
+  attempt: number;
+}
+export interface MergeAttemptInit {
+  readonly target?: RegionInit | null | undefined;
+  readonly source?: RegionInit | null | undefined;
+  readonly attempt?: number | undefined;
+}
+export declare const MergeAttempt: MessageCodec<MergeAttempt, MergeAttemptInit>;
+export declare const MergeOrder: { readonly MERGE_LOOK: 0; readonly MERGE_FREEZE: 1; readonly MERGE_THAW: 2 };
+export type MergeOrder = (typeof MergeOrder)[keyof typeof MergeOrder];
+export interface MergeStepRequest {
+  clusterId: number;
+  storeId: number;
+  merge: MergeAttempt | null;
+  order: MergeOrder;
+}
+export interface MergeStepRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly merge?: MergeAttemptInit | null | undefined;
+  readonly order?: MergeOrder | undefined;
+}
+export declare const MergeStepRequest: MessageCodec<MergeStepRequest, MergeStepRequestInit>;
+export interface MergeStepResponse {
+  reserved: boolean;
+  frozen: boolean;
+  movedOn: boolean;
+  objection: string;
+}
+export interface MergeStepResponseInit {
+  readonly reserved?: boolean | undefined;
+  readonly frozen?: boolean | undefined;
+  readonly movedOn?: boolean | undefined;
+  readonly objection?: string | undefined;
+}
+export declare const MergeStepResponse: MessageCodec<MergeStepResponse, MergeStepResponseInit>;
+export interface RegionFatesRequest {
+  clusterId: number;
+  regionIds: number[];
+}
+export interface RegionFatesRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly regionIds?: readonly number[] | undefined;
+}
+export declare const RegionFatesRequest: MessageCodec<RegionFatesRequest, RegionFatesRequestInit>;
+export interface RegionFatesResponse {
+  merged: MergedRegion[];
+  live: Region[];
+}
+export interface RegionFatesResponseInit {
+  readonly merged?: readonly MergedRegionInit[] | undefined;
+  readonly live?: readonly RegionInit[] | undefined;
+}
+export declare const RegionFatesResponse: MessageCodec<RegionFatesResponse, RegionFatesResponseInit>;
+export interface MergedRegion {
+  source: Region | null;
+  into: number;
+}
+export interface MergedRegionInit {
+  readonly source?: RegionInit | null | undefined;
+  readonly into?: number | undefined;
+}
+export declare const MergedRegion: MessageCodec<MergedRegion, MergedRegionInit>;
 export interface RegionDigest {
   format: number;
   index: number;

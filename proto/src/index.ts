@@ -2,7 +2,7 @@
  * proto: the wire contracts. `rhea/*.proto` are the source; `gen/` is generated and committed (`npm run proto`). Imports
  * nothing of ours. `X` is a decoded message (all fields present), `XInit` what the encoder of `X` accepts.
  */
-export { CliMethods, KvMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
+export { CliMethods, KvMethods, MergeMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export { FEATURE_LEVEL } from "./feature-level.js";

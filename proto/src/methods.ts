@@ -66,6 +66,12 @@ export const KvMethods = {
   KeptRows: method("/rhea.Kv/KeptRows", "stream", pb.KeptRowsRequest, pb.KeptRows, ADMINS),
 };
 
+/** Region merges: the target's leader to the other stores, and any store about what a merge may have left behind. */
+export const MergeMethods = {
+  Step: method("/rhea.Merge/Step", "unary", pb.MergeStepRequest, pb.MergeStepResponse, EQUALS),
+  Fates: method("/rhea.Merge/Fates", "unary", pb.RegionFatesRequest, pb.RegionFatesResponse, EQUALS),
+};
+
 /** Comparing replicas: stores to each other, and rheactl to the leader's store. */
 export const VerifyMethods = {
   Digest: method("/rhea.Verify/Digest", "unary", pb.DigestRequest, pb.DigestResponse, EQUALS),

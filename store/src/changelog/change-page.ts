@@ -32,7 +32,8 @@ export class ChangePage {
   seenBytes = 0;
   readonly #query: Query;
   readonly #from: Mark;
-  readonly #changes: KeyChangeInit[] = [];
+  /** The changes that it holds. */
+  readonly taken: KeyChange[] = [];
   #bytes = 0;
   /** It holds all changes of its range before this mark, once it has been given them. */
   #until: Mark;
@@ -72,21 +73,29 @@ export class ChangePage {
 
   #take(change: KeyChange): void {
     const { step, kind, key, value } = change;
-    const wanted = this.#query.withPrevious ? change.previous : undefined;
-    const [previous, previousOmitted] = wanted === "omitted" ? [undefined, true] : [wanted, false];
-    this.#bytes += sizeOf({ step, kind, key, value, previous });
-    this.#changes.push({ step, kind, key: fromLatin1(key), value, previous, previousOmitted });
+    const wanted = { step, kind, key, value, previous: this.#query.withPrevious ? change.previous : undefined };
+    this.#bytes += sizeOf(wanted);
+    this.taken.push(wanted);
+  }
+
+  get until(): Mark {
+    return this.#until;
   }
 
   get isEmpty(): boolean {
-    return this.#changes.length === 0;
+    return this.taken.length === 0;
   }
 
   /** `head`: after the region's newest change. */
   finish(head: Mark): ChangesPageInit {
     const next = isBefore(this.#until, this.#from) ? this.#from : this.#until;
-    return { changes: this.#changes, next: markToWire(this.#query, next), more: isBefore(next, head) };
+    return { changes: this.taken.map(changeToWire), next: markToWire(this.#query, next), more: isBefore(next, head) };
   }
+}
+
+function changeToWire({ step, kind, key, value, previous: wanted }: KeyChange): KeyChangeInit {
+  const [previous, previousOmitted] = wanted === "omitted" ? [undefined, true] : [wanted, false];
+  return { step, kind, key: fromLatin1(key), value, previous, previousOmitted };
 }
 
 function firstFrom(changes: readonly Mark[], from: Mark): number {

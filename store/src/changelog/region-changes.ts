@@ -2,9 +2,11 @@
  * What one region records for its watchers. It begins when a `keepChanges` is applied and ends when that lease has run out, at the same place of the
  * log on every replica. Invariant: while it records, its logs hold every change of its values from {@link RegionChanges.oldest} on.
  */
+import { InvariantError } from "@rhea/common";
 import type { KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
 import { isBefore, markAt, type Mark } from "../format/changes.js";
+import type { KeyRange } from "../format/descriptor.js";
 import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { ChangeLog } from "./change-log.js";
@@ -12,6 +14,7 @@ import type { ChangeLogs } from "./change-logs.js";
 import { describeChanges, type Replacement } from "./describe-changes.js";
 import { RowsBefore } from "./rows-before.js";
 import { leaseOf, oldestOf, withLogs } from "./segments.js";
+import { joinRecordings, strandsOf, type Side } from "./strands.js";
 import type { WatchWaits } from "./watch-waits.js";
 
 /** What the recording needs of its region. */
@@ -23,6 +26,12 @@ interface Owner {
   readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay };
   readonly watchWaits: Pick<WatchWaits, "onChange" | "dismiss">;
   markRecordDirty(): void;
+}
+
+/** A log that has the changes of some keys from a mark on, and up to where it counts. */
+export interface ChangeSource extends KeyRange {
+  readonly log: ChangeLog;
+  readonly until: Mark;
 }
 
 export class RegionChanges {
@@ -61,24 +70,30 @@ export class RegionChanges {
 
   /** For the region's record. */
   stored(): Recording | undefined {
-    const segments = this.#segments.map(({ logId, fromStep, fromStamp }) => ({ logId, fromStep, fromStamp }));
+    const segments = this.#segments.map(({ log: _log, ...segment }) => segment);
     return this.#lease && { ...this.#lease, segments };
   }
 
-  /** The mark from which all changes are here, with their previous values if that is asked. */
-  oldest(withPrevious: boolean): Mark {
+  /** The mark from which all changes of a range are here, with their previous values if that is asked. */
+  oldest(range: KeyRange, withPrevious: boolean): Mark {
     const { head } = this;
-    const previous = withPrevious ? markAt(this.#lease?.previous?.fromStep ?? head.step) : markAt(0);
-    const kept = oldestOf(this.#segments);
-    const oldest = isBefore(kept, previous) ? previous : kept;
+    let oldest = markAt(withPrevious ? (this.#lease?.previous?.fromStep ?? head.step) : 0);
+    for (const { segments, previousFrom } of strandsOf(this.#segments, range)) {
+      for (const mark of [oldestOf(segments), markAt(withPrevious ? previousFrom : 0)])
+        if (isBefore(oldest, mark)) oldest = mark;
+    }
     return isBefore(oldest, head) ? oldest : head;
   }
 
-  /** The log that has the changes at a mark which is not before {@link RegionChanges.oldest}, and up to where it counts. */
-  sourceAt({ step }: Mark): { readonly log: ChangeLog; readonly until: Mark } | undefined {
-    const at = this.#segments.findLastIndex(({ fromStep }) => fromStep <= step);
-    const [own, next] = [this.#segments[at], this.#segments[at + 1]];
-    return own && { log: own.log, until: next === undefined ? this.head : markAt(next.fromStep) };
+  /** Where a range's changes are at a mark which is not before {@link RegionChanges.oldest}: in one log, or before a merge in several. */
+  sourcesAt(range: KeyRange, { step }: Mark): ChangeSource[] {
+    const common = this.#segments.findLastIndex(({ keys, fromStep }) => keys === undefined && fromStep <= step);
+    return strandsOf(this.#segments.slice(Math.max(0, common)), range).map(({ start, end, segments }) => {
+      const at = segments.findLastIndex(({ fromStep }) => fromStep <= step);
+      const [own, next] = [segments[at], segments[at + 1]];
+      if (own === undefined) throw new InvariantError(`region ${this.#region.regionId}: no changelog at step ${step}`);
+      return { start, end, log: own.log, until: next === undefined ? this.head : markAt(next.fromStep) };
+    });
   }
 
   /** Applies a `keepChanges`. */
@@ -88,13 +103,14 @@ export class RegionChanges {
     const until = Math.max(lease?.until ?? 0, stamp + forMs);
     const fromStep = lease?.previous?.fromStep ?? this.head.step;
     this.#lease = {
+      ...lease,
       since: lease?.since ?? stamp,
       until,
       previous: withPrevious ? { until, fromStep } : lease?.previous,
     };
     if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
     // All that an ancestor's log has of this region is too old when the next one began so long ago.
-    const oldestNeeded = this.#segments.findLastIndex(({ fromStamp }) => fromStamp + forMs < stamp);
+    const oldestNeeded = this.#segments.findLastIndex(({ keys, fromStamp }) => !keys && fromStamp + forMs < stamp);
     this.#segments.splice(0, Math.max(0, oldestNeeded));
     this.#region.markRecordDirty();
   }
@@ -105,6 +121,18 @@ export class RegionChanges {
     if (own === undefined) return undefined;
     const { logId, fromStep, fromStamp } = this.#newSegment(childId);
     return { ...own, segments: [...own.segments, { logId, fromStep, fromStamp }] };
+  }
+
+  /** Takes over what a neighbour has recorded; call it when the region has the revision of the merge. `range`: its own, before. */
+  absorb(range: KeyRange, other: Side): void {
+    const { regionId, time, context } = this.#region;
+    const { step } = this.head;
+    const joined = joinRecordings([{ range, recording: this.stored(), shiftMs: 0 }, other], step);
+    if (joined === undefined) return;
+    const { log } = this.#segments.at(-1) ?? this.#newSegment(regionId);
+    const before = withLogs(joined.segments, (logId) => context.changeLogs.get(logId));
+    this.#lease = leaseOf(joined);
+    this.#segments = [...before, { log, logId: log.id, fromStep: step, fromStamp: time.stamp }];
   }
 
   #newSegment(regionId: number): Segment & { readonly log: ChangeLog } {

@@ -3,7 +3,7 @@ import { isBefore, markAt, type Mark } from "../format/changes.js";
 import type { Recording, RecordingLease } from "../format/region-record.js";
 
 /** What of a recording is the same on every replica. */
-export const leaseOf = ({ since, until, previous }: Recording): RecordingLease => ({ since, until, previous });
+export const leaseOf = ({ segments: _segments, ...lease }: Recording): RecordingLease => lease;
 
 /** A log, and the step from which it counts for the region. It does so until the next one begins. */
 export interface Stretch {

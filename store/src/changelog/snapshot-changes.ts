@@ -1,23 +1,39 @@
 /** A region's changelog in its snapshot: a replica that is made from one serves the same positions as the leader. */
 import { isInRange } from "@rhea/common";
-import { decodeChangeLog, decodeChunk, encodeChunk, isBefore, markAt, type Mark } from "../format/changes.js";
+import {
+  decodeChangeLog,
+  decodeChunk,
+  encodeChunk,
+  isBefore,
+  markAt,
+  type ChangeLogRecord,
+  type Mark,
+} from "../format/changes.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { changeLogKey } from "../format/keys.js";
-import type { Recording, RecordingLease } from "../format/region-record.js";
+import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { readChunks, type ChangeLog } from "./change-log.js";
 import type { ChangeLogs } from "./change-logs.js";
 import { leaseOf, oldestOf, withLogs } from "./segments.js";
+import { strandsOf } from "./strands.js";
 
 /** What a snapshot's manifest says of the changes in it. */
 export interface SentChanges extends RecordingLease {
   readonly from: Mark;
+  /** Of a merged region: the ranges that have changes before `from`, which is the merge. */
+  readonly before?: readonly SentStrand[];
+}
+
+interface SentStrand extends KeyRange {
+  readonly from: Mark;
+  readonly previousFrom: number;
 }
 
 /** The changes of a region's range that an engine snapshot holds, as rows for {@link LandingChanges}. The rows throw CORRUPTION. */
 export function changesToSend(
   snapshot: KvSnapshot,
-  { start, end }: KeyRange,
+  range: KeyRange,
   recording: Recording | undefined,
 ): { readonly sent: SentChanges; readonly rows: AsyncGenerator<Buffer> } | undefined {
   const segments = withLogs(recording?.segments ?? [], (logId) => {
@@ -25,22 +41,38 @@ export function changesToSend(
     return row && decodeChangeLog(row);
   });
   if (recording === undefined || segments.length === 0) return undefined;
-  const oldest = oldestOf(segments);
+  const common = segments.filter(({ keys }) => keys === undefined);
+  const from = oldestOf(common);
+  // What a merged region has from before the merge is sent range by range.
+  const strands = strandsOf(segments, range)
+    .map((strand) => ({ ...strand, from: oldestOf(strand.segments) }))
+    .filter((strand) => isBefore(strand.from, from));
   async function* rows(): AsyncGenerator<Buffer> {
-    for (const [at, { logId, log, fromStep }] of segments.entries()) {
-      const from = isBefore(oldest, markAt(fromStep)) ? markAt(fromStep) : oldest;
-      const until = markAt(segments[at + 1]?.fromStep ?? Infinity);
-      if (!isBefore(from, until)) continue;
-      for await (const chunk of readChunks(snapshot, logId, from, log.end)) {
-        const changes = chunk.changes.filter(
-          (change) => isInRange(change.key, start, end) && !isBefore(change, from) && isBefore(change, until),
-        );
-        yield encodeChunk({ ...chunk, changes });
-        if (!isBefore(chunk.to, until)) break;
-      }
+    for (const strand of strands) yield* rowsOf(snapshot, strand, strand.from, from);
+    yield* rowsOf(snapshot, { start: range.start, end: range.end, segments: common }, from, markAt(Infinity));
+  }
+  const before = strands.map(({ segments: _segments, ...strand }) => strand);
+  return { sent: { ...leaseOf(recording), from, ...(before.length > 0 && { before }) }, rows: rows() };
+}
+
+async function* rowsOf(
+  snapshot: KvSnapshot,
+  { start, end, segments }: KeyRange & { readonly segments: readonly (Segment & { readonly log: ChangeLogRecord })[] },
+  oldest: Mark,
+  last: Mark,
+): AsyncGenerator<Buffer> {
+  for (const [at, { logId, log, fromStep }] of segments.entries()) {
+    const from = isBefore(oldest, markAt(fromStep)) ? markAt(fromStep) : oldest;
+    const until = markAt(segments[at + 1]?.fromStep ?? Infinity);
+    if (!isBefore(from, until) || !isBefore(from, last)) continue;
+    for await (const chunk of readChunks(snapshot, logId, from, log.end)) {
+      const changes = chunk.changes.filter(
+        (change) => isInRange(change.key, start, end) && !isBefore(change, from) && isBefore(change, until),
+      );
+      yield encodeChunk({ ...chunk, changes });
+      if (!isBefore(chunk.to, until)) break;
     }
   }
-  return { sent: { ...leaseOf(recording), from: oldest }, rows: rows() };
 }
 
 /** Fills a new log from a snapshot. Until the region's record names that log, a crash leaves only rows that nobody reads, which are swept. */
@@ -50,16 +82,36 @@ export class LandingChanges {
   /** Call it when the region has taken {@link LandingChanges.recording}, or never will. */
   readonly release: () => void;
   readonly #log: ChangeLog;
+  readonly #before: readonly (SentStrand & { readonly log: ChangeLog })[];
+  readonly #from: Mark;
 
   /** `stamp`: region time at the snapshot. */
-  constructor(logs: ChangeLogs, regionId: number, { from, ...lease }: SentChanges, stamp: number) {
+  constructor(logs: ChangeLogs, regionId: number, { from, before = [], ...lease }: SentChanges, stamp: number) {
+    this.#from = from;
     this.#log = logs.create(regionId, from);
-    this.release = logs.hold(this.#log);
-    this.recording = { ...lease, segments: [{ logId: this.#log.id, fromStep: from.step, fromStamp: stamp }] };
+    this.#before = before.map((strand) => ({ ...strand, log: logs.create(regionId, strand.from) }));
+    const holds = [this.#log, ...this.#before.map(({ log }) => log)].map((log) => logs.hold(log));
+    this.release = () => holds.forEach((release) => release());
+    const segments = this.#before.map(({ log, start, end, previousFrom }): Segment => ({
+      logId: log.id,
+      fromStep: log.start.step,
+      fromStamp: stamp,
+      keys: { start, end },
+      previousFrom,
+    }));
+    this.recording = {
+      ...lease,
+      segments: [...segments, { logId: this.#log.id, fromStep: from.step, fromStamp: stamp }],
+    };
   }
 
   /** Throws CORRUPTION. */
   add(row: Buffer): void {
-    for (const change of decodeChunk(row).changes) this.#log.append(change);
+    for (const change of decodeChunk(row).changes) {
+      const strand = isBefore(change, this.#from)
+        ? this.#before.find(({ start, end }) => isInRange(change.key, start, end))
+        : undefined;
+      (strand?.log ?? this.#log).append(change);
+    }
   }
 }

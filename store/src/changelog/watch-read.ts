@@ -1,5 +1,5 @@
 /** Answers a watcher with the changes from its mark on, or has it wait for one. */
-import { InvariantError, RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, KeepChanges, LIMITS, WATCH_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
 import { createPacer } from "../engine/pacer.js";
 import { isBefore, sizeOf, type Mark } from "../format/changes.js";
@@ -8,8 +8,8 @@ import { strayBound } from "../region/commands/command-range.js";
 import { keyError, notLeaderError, peerError } from "../region/epoch-errors.js";
 import type { PendingRead } from "../region/reply-sink.js";
 import type { RegionView } from "../region/view.js";
-import type { ChangeLog } from "./change-log.js";
 import { ChangePage, SEEN_BYTES, markToWire, within, type Query } from "./change-page.js";
+import type { ChangeSource } from "./region-changes.js";
 
 /** A lease is renewed when less of it is left than changes are kept, and then lasts so many times as long. */
 const LEASE_FACTOR = 1.25;
@@ -32,19 +32,15 @@ export function readChanges(
   }
   const { head } = changes;
   const from = within(query, asked ?? head);
-  const isForeign = ![0, query.history].includes(read.changes?.from?.history ?? 0);
+  const isForeign = ![0, query.history, ...(changes.lease?.former ?? [])].includes(read.changes?.from?.history ?? 0);
   if (from.step > head.step && !isForeign) throw aheadError(region, read, from);
-  const oldest = changes.oldest(query.withPrevious);
+  const oldest = changes.oldest(query, query.withPrevious);
   if (isForeign || isBefore(from, oldest))
     return { changes: { next: read.changes?.from, oldest: markToWire(query, oldest) } };
-  const source = changes.sourceAt(from);
-  if (source === undefined) throw new InvariantError(`region ${region.regionId}: no changelog at step ${from.step}`);
-  const { log, until } = source;
-  if (isBefore(from, log.memoryStart) && isBefore(from, until))
-    return readFromDisk(region, pending, query, from, source);
-  const page = new ChangePage(query, from, until);
-  log.inMemory(from).every((list) => page.add(list));
-  sink.onValuesRead?.(page.seenBytes);
+  const [source, ...others] = changes.sourcesAt(query, from);
+  if (source === undefined || others.length > 0 || isOnDisk(source, from))
+    return readLater(region, pending, query, from);
+  const page = readFromMemory(pending, query, from, source);
   const answer = page.finish(head);
   const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true;
   return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: answer };
@@ -104,16 +100,43 @@ function aheadError({ regionId, changes }: RegionView, read: Read, from: Mark): 
     : new RheaError("INVALID_ARGUMENT", `${what}: its position is not of this data; watch without it`);
 }
 
+const isOnDisk = ({ log, until }: ChangeSource, from: Mark): boolean =>
+  isBefore(from, log.memoryStart) && isBefore(from, until);
+
+/** Reads all logs as they are at the call. Where there are several, the page ends where the first of them has more to give. */
+async function readLater(region: RegionView, pending: PendingRead, query: Query, from: Mark): Promise<ReadResultInit> {
+  const { head } = region.changes;
+  const sources = region.changes.sourcesAt(query, from);
+  const pages = await Promise.all(
+    sources.map(async (source) => {
+      const own = { ...query, start: source.start, end: source.end, maxBytes: query.maxBytes / sources.length };
+      return isOnDisk(source, from)
+        ? readFromDisk(region, pending, own, from, source)
+        : readFromMemory(pending, own, from, source);
+    }),
+  );
+  const page = new ChangePage(query, from, head);
+  for (const { until } of pages) page.endAt(until);
+  page.add(pages.flatMap(({ taken }) => taken).sort((a, b) => (isBefore(a, b) ? -1 : 1)));
+  return { changes: page.finish(head) };
+}
+
+function readFromMemory({ sink }: PendingRead, query: Query, from: Mark, { log, until }: ChangeSource): ChangePage {
+  const page = new ChangePage(query, from, until);
+  log.inMemory(from).every((list) => page.add(list));
+  sink.onValuesRead?.(page.seenBytes);
+  return page;
+}
+
 async function readFromDisk(
   region: RegionView,
   { sink }: PendingRead,
   query: Query,
   from: Mark,
-  { log, until }: { readonly log: ChangeLog; readonly until: Mark },
-): Promise<ReadResultInit> {
+  { log, until }: ChangeSource,
+): Promise<ChangePage> {
   const { clock, scheduler } = region.context.env;
   const pace = createPacer(clock, scheduler);
-  const { head } = region.changes;
   const page = new ChangePage(query, from, isBefore(log.memoryStart, until) ? log.memoryStart : until);
   let [fetchedBytes, givenBytes] = [0, 0];
   for await (const { changes, to } of log.onDisk(from, (bytes) => (fetchedBytes += bytes))) {
@@ -126,5 +149,5 @@ async function readFromDisk(
     await pace();
   }
   sink.onValuesRead?.(fetchedBytes);
-  return { changes: page.finish(head) };
+  return page;
 }

@@ -162,6 +162,12 @@ export interface RegionHandle {
    * order; default: now. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED.
    */
   split(splitKey: Uint8Array, childRegionId: number, childPeerIds: readonly number[], epoch?: Epoch): Promise<void>;
+  /**
+   * Takes over a neighbour, left or right, that has peers on the same stores with the same roles; or joins that merge, if it is under way. Resolves when it
+   * is applied here. `epoch`: this region's, as the caller saw it; default: now. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED (also for a merge that was taken
+   * back), and NOT_LEADER, after which the next leader finishes the merge or takes it back.
+   */
+  merge(source: RegionDescriptor, epoch?: Epoch): Promise<void>;
 }
 
 /** Peers of this store that do not run, and why. */

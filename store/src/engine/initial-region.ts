@@ -4,7 +4,7 @@ import { PeerRole } from "@rhea/proto";
 import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import type { StoredRegion } from "../region/region.js";
-import { SessionTable } from "../sessions/session-table.js";
+import { RegionSessions } from "../sessions/region-sessions.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import type { InitialRegion } from "./api.js";
 
@@ -31,7 +31,7 @@ export function initialState(initial: InitialRegion, storeId: number): StoredReg
       awaitingSnapshot: false,
     },
     applied: { index: FIRST_INDEX, term: FIRST_TERM, revision: 0, stamp: 0, approximateSize: 0, approximateKeys: 0 },
-    sessions: new SessionTable(),
+    sessions: new RegionSessions(),
   };
 }
 
@@ -40,6 +40,6 @@ export function awaitingState(descriptor: RegionDescriptor, peerId: number): Sto
   return {
     record: { descriptor, peerId, confState: EMPTY_CONF_STATE, logStarted: true, awaitingSnapshot: true },
     applied: { index: 0, term: 0, revision: 0, stamp: 0, approximateSize: 0, approximateKeys: 0 },
-    sessions: new SessionTable(),
+    sessions: new RegionSessions(),
   };
 }

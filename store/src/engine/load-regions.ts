@@ -5,7 +5,7 @@ import { decodeApplyState, decodeRegionRecord } from "../format/region-record.js
 import { decodeSession } from "../format/session-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { StoredRegion } from "../region/region.js";
-import { SessionTable } from "../sessions/session-table.js";
+import { RegionSessions } from "../sessions/region-sessions.js";
 
 /** Loads every region. Throws CORRUPTION where a record is damaged or has no apply state. */
 export async function loadRegions(kv: KvEngine): Promise<StoredRegion[]> {
@@ -23,8 +23,8 @@ export async function loadRegions(kv: KvEngine): Promise<StoredRegion[]> {
   return regions;
 }
 
-async function loadSessions(kv: KvEngine, regionId: number): Promise<SessionTable> {
-  const sessions = new SessionTable();
+async function loadSessions(kv: KvEngine, regionId: number): Promise<RegionSessions> {
+  const sessions = new RegionSessions();
   for await (const rows of inSlices(kv.iterate(sessionRange(regionId)), 500)) {
     for (const { key, value } of rows) sessions.load(clientIdOfKey(key), decodeSession(value));
   }

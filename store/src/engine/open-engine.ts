@@ -2,6 +2,7 @@
 import { RheaError, fromLatin1, ownTurn } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { LifeBook, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
+import { finishMerges } from "../merge/merges.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import type { StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
@@ -100,6 +101,7 @@ export async function openEngine(
     onFatal: fatal,
     observer: options.observer,
   });
+  await finishMerges(kv, log);
   await engine.recover(host, planRecovery(stored, log.groups(), check));
   markers.settle(check); // by now the log has what it proves, for good
   host.start();

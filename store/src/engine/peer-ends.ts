@@ -1,8 +1,10 @@
 /** How peers of this store end: who is asked before, and in which order their traces go (docs/design/0010-giving-up-data.md). */
 import { RheaError, sleep } from "@rhea/common";
 import type { RaftHost, RaftLog } from "@rhea/raft";
-import type { Epoch } from "../format/descriptor.js";
-import { applyStateKey, regionKey, sessionRange } from "../format/keys.js";
+import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
+import { applyStateKey, mergedKey, regionKey, sessionRange } from "../format/keys.js";
+import type { MergeTombstone } from "../format/merge-record.js";
+import { sealedJson } from "../format/region-record.js";
 import type { GivenUp } from "../kept/given-up.js";
 import { untilItMayEnd } from "../kept/idle-peer.js";
 import type { Overlay } from "../overlay/overlay.js";
@@ -12,6 +14,7 @@ import type { RangeIndex } from "./range-index.js";
 
 /** Why a peer ended whose data are kept. */
 const REMOVED = "it was removed from the region";
+const MERGED = "its region was merged into another without this replica";
 const FORKED = "it has acknowledged writes that the region went on without";
 const REMOVED_HALFWAY = `${REMOVED} while its data was being replaced or deleted: some may be missing`;
 
@@ -62,6 +65,32 @@ export class PeerEnds {
     if (confirmed === undefined) return false;
     await this.#destroy(region, confirmed);
     return true;
+  }
+
+  /** Ends a peer if a quorum confirms its removal. `now`: its region as another store has it, with other keys than it knows of. */
+  async endIfRemovedFrom(region: Region, { start, end, peers }: RegionDescriptor): Promise<void> {
+    const { regionId, peerId, hasLeft, state } = region;
+    const descriptor = { ...region.descriptor, start, end, peers };
+    const { verdict } = await this.#store.givenUp.askOnce({ regionId, peerId, hasLeft, state, descriptor });
+    if (verdict.kind === "removed") await this.#destroy(region, verdict.by.epoch);
+  }
+
+  /** Ends a peer whose region was merged away, and that no target here will take over. */
+  async endMerged(region: Region, tombstone: MergeTombstone): Promise<void> {
+    this.#store.overlay.put(mergedKey(region.regionId), sealedJson(tombstone));
+    await this.#destroy(region, tombstone.source.epoch);
+  }
+
+  /** Ends the group of a source that its target has taken over, once that is durable: until then a restart needs it. `finishMerges` does it after a crash. */
+  async endAbsorbed({ regionId, descriptor }: Region): Promise<void> {
+    const { overlay, options } = this.#store;
+    const sessions = sessionRange(regionId);
+    await overlay.flush();
+    if (!this.#store.isClosing()) await options.kv.clearRange(sessions.start, sessions.end);
+    if (this.#store.isClosing()) return;
+    await this.#store.host().destroyGroup(regionId, descriptor.epoch);
+    this.#store.onGone(regionId);
+    options.onRegionChanged?.(regionId);
   }
 
   /** A peer whose snapshot is in its log, and will land, has acknowledged what is in it: it may vote by then. */
@@ -139,14 +168,19 @@ export class PeerEnds {
     const { overlay, options } = this.#store;
     const { regionId } = region;
     region.state = "destroyed";
+    const whole = overlay.get(mergedKey(regionId)) === undefined ? REMOVED : MERGED;
     overlay.forget(region);
     overlay.put(regionKey(regionId), undefined);
     overlay.put(applyStateKey(regionId), undefined);
     if (data === "own" && region.fault?.details.isOnlyCopy === true)
       this.#store.givenUp.kept.keep(region.stored(), FORKED, true);
     else if (data === "own" && region.revision > 0)
-      this.#store.givenUp.kept.keep(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : REMOVED);
+      this.#store.givenUp.kept.keep(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : whole);
     else if (data === "landed" || region.isIncomplete) this.#store.givenUp.clears.add(region.descriptor);
+    // A snapshot from after a merge may have begun to land where the source was.
+    const grown =
+      region.unfinished === "snapshot" && region.bond?.state === "reserved" ? region.bond.source : undefined;
+    if (grown && this.#store.ranges.overlapping(grown).length === 0) this.#store.givenUp.clears.add(grown);
     this.#store.ranges.delete(region);
     await overlay.flush();
     const sessions = sessionRange(regionId);

@@ -55,6 +55,7 @@ export function createRegionHandle(region: Region): RegionHandle {
     addPeer: (peer) => onNode(region, (node) => node.addPeer(peer, { withoutCatchUp: true })),
     removePeer: (peerId) => onNode(region, (node) => node.removePeer(peerId)),
     transferLeadershipTo: (peerId) => onNode(region, (node) => node.transferLeadershipTo(peerId)),
+    merge: (source, epoch = region.descriptor.epoch) => region.context.merges.merge(region, source, epoch),
     split: async (splitKey, childRegionId, childPeerIds, epoch) => {
       await execute(region, { kind: CommandKind.CMD_SPLIT, split: { splitKey, childRegionId, childPeerIds } }, epoch);
     },

@@ -115,7 +115,7 @@ describe("store engine", () => {
     await refused(execute(subject, { kind, key: bytes(""), value: bytes("") }), "KEY_TOO_LARGE");
     await refused(execute(subject, { kind, key, value: Buffer.alloc((6 << 20) + 1) }), "VALUE_TOO_LARGE");
     await refused(execute(subject, { kind, key }), "INVALID_ARGUMENT");
-    await refused(execute(subject, { kind: CommandKind.CMD_MERGE_PREPARE, key }), "VERSION_UNSUPPORTED");
+    await refused(execute(subject, { kind: CommandKind.CMD_NONE, key }), "VERSION_UNSUPPORTED");
     await refused(
       execute(subject, { kind: CommandKind.CMD_DELETE_RANGE, key: bytes("b"), endKey: bytes("a") }),
       "INVALID_ARGUMENT",
@@ -247,7 +247,7 @@ describe("a peer that cannot go on", () => {
     const subject = await open();
     const encode = (command: CommandInit): Uint8Array => Command.encode(command).finish();
     const take = { kind: CommandKind.CMD_GET_SEQUENCE, key: bytes("s"), step: 1 };
-    const commands = [encode(take), encode({ kind: CommandKind.CMD_MERGE_PREPARE, key: bytes("s") })];
+    const commands = [encode(take), encode({ kind: CommandKind.CMD_NONE, key: bytes("s") })];
     const data = encodeEntry({ stamp: 1, version: 1, confVer: 1, featureLevel: 1, commands });
     subject.internal.node?.apply({ data });
     await subject.env.time.settle();

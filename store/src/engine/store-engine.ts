@@ -9,6 +9,8 @@ import { regionKey } from "../format/keys.js";
 import { GivenUp } from "../kept/given-up.js";
 import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
+import { holdersAndHeirs } from "../merge/claims.js";
+import { Merges } from "../merge/merges.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { Procedures } from "../procedures/procedures.js";
 import { createRegionMachine } from "../region/region-machine.js";
@@ -74,6 +76,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
+  readonly merges: Merges;
   readonly #addKvService: (server: RpcServer) => void;
   readonly #context: RegionContext;
   /** The first frame that this incarnation writes: its disk was that new when it started. */
@@ -114,6 +117,8 @@ export class StoreEngineCore implements StoreEngine {
       isClosing: () => this.#isClosing,
       onGone: (regionId) => this.#regions.delete(regionId),
     });
+    const held = { ends: this.#ends, ranges: this.#ranges, regions: this.#regions, orphans: this.#orphans };
+    this.merges = new Merges({ ...parts, ...held, isClosing: () => this.#isClosing });
     this.#space = new SpaceWatch({
       env: options.env,
       reserveBytes: limits.reserveBytes,
@@ -277,6 +282,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#addKvService(server);
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
+    this.merges.addService(server);
     this.#context.procedures.addService(server);
   }
 
@@ -364,9 +370,11 @@ export class StoreEngineCore implements StoreEngine {
     if (lifecycle !== undefined && (lifecycle.state !== "destroyed" || lifecycle.peerId >= toPeer)) return;
     if (this.#isClosing || this.#orphans.has(groupId)) return;
     const range = { start: toLatin1(message.startKey), end: toLatin1(message.endKey) };
-    const inTheWay = this.#ranges.overlapping(range);
-    for (const other of inTheWay)
-      if (other.descriptor.epoch.version < epoch.version) this.#ends.inBackground(this.#ends.endIfOutdated(other));
+    const inTheWay = holdersAndHeirs(this.#ranges, range);
+    for (const other of inTheWay.filter(({ descriptor }) => descriptor.epoch.version < epoch.version)) {
+      this.#ends.inBackground(this.#ends.endIfOutdated(other));
+      this.merges.leftovers.onInTheWay(other);
+    }
     if (inTheWay.length > 0) return;
     const peers = [{ peerId: toPeer, storeId: this.storeId, role: PeerRole.LEARNER }];
     const region = this.#register(awaitingState({ regionId: groupId, ...range, epoch, peers }, toPeer));
@@ -471,6 +479,7 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       changeLogs: this.changeLogs,
+      merges: this.merges,
       largeResults: new LargeResults(options.env.clock),
       rangeDeletions: new RangeDeletions(),
       procedures: new Procedures(options),
@@ -496,6 +505,7 @@ export class StoreEngineCore implements StoreEngine {
       vacate: (range) => this.kept.vacate(range),
       destroyRemoved: (region) => this.#ends.leave(region),
       onLeadership: (region, isLeader, term) => {
+        void this.merges.look(region);
         options.onRegionLeadership?.(region.regionId, isLeader, term);
         options.onRegionChanged?.(region.regionId);
       },
@@ -556,6 +566,7 @@ export class StoreEngineCore implements StoreEngine {
       if (this.#isClosing) return;
       Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
       this.#expireSessions();
+      this.merges.tick();
       this.#sweeper.tick(this.#regions.values());
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();

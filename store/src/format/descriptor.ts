@@ -3,7 +3,7 @@ import { RheaError, fromLatin1, toLatin1, type RegionDetail } from "@rhea/common
 import { PeerRole, Region, type Peer } from "@rhea/proto";
 import type { PeerInfo } from "@rhea/raft";
 
-/** +1 `confVer` per membership change, +1 `version` per split. */
+/** +1 `confVer` per membership change, +1 `version` per split, and per merge that is done or taken back. */
 export interface Epoch {
   readonly confVer: number;
   readonly version: number;

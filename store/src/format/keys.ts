@@ -20,11 +20,12 @@ const TURN_MARKER = `${LOCAL}m`;
 const PENDING_CLEAR = `${LOCAL}c`;
 const KEPT = `${LOCAL}k`;
 const KEPT_SESSION = `${LOCAL}t`;
+const MERGED = `${LOCAL}g`;
 const CHANGE_LOG = `${LOCAL}v`;
 const CHANGE_CHUNK = `${LOCAL}w`;
 /** Key of the feature level that was in force when this store heard of it last. */
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
-/** One table per region so far; a merge will put further ones beside it. */
+/** Always the same: the tables of a merged region are told by their ids (`sessions/region-sessions.ts`). */
 const FIRST_TABLE = "\x00\x00\x00\x00";
 
 function bigEndian(id: number): string {
@@ -60,6 +61,8 @@ export function namespaceRange(namespace: string, start: string, end: string): K
 
 /** Key of a region's record. */
 export const regionKey = (regionId: number): string => REGION + bigEndian(regionId);
+/** Key of the tombstone of a region that was merged into another. */
+export const mergedKey = (regionId: number): string => MERGED + bigEndian(regionId);
 /** Key of a region's apply state. */
 export const applyStateKey = (regionId: number): string => APPLY_STATE + bigEndian(regionId);
 /** Key of one client's session in a region. `clientId`: Latin-1. */

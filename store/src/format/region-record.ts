@@ -1,7 +1,8 @@
 /** A region's two records: what it is (changes rarely, JSON) and how far it has applied (changes with every batch, binary). */
 import { RheaError, crc32 } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
-import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "./descriptor.js";
+import { descriptorFromBase64, descriptorToBase64, type KeyRange, type RegionDescriptor } from "./descriptor.js";
+import type { MergeBond } from "./merge-bond.js";
 
 const VERSION = 1;
 
@@ -20,12 +21,16 @@ export interface RegionRecord {
   readonly halfDeletedAt?: number | undefined;
   /** Absent: nobody watches the region. */
   readonly recording?: Recording | undefined;
+  /** Absent: it takes part in no merge. */
+  readonly bond?: MergeBond | undefined;
 }
 
 /** For how long a region records its changes, in region time. */
 export interface RecordingLease {
   /** When it began. Marks carry this, so that one of other data is not taken for a place in these. */
   readonly since: number;
+  /** The same of regions that were merged into this one: their marks stay good. */
+  readonly former?: readonly number[] | undefined;
   readonly until: number;
   /** Absent: it does not record previous values. `fromStep`: since when it does. */
   readonly previous?: { readonly until: number; readonly fromStep: number } | undefined;
@@ -37,11 +42,14 @@ export interface Segment {
   readonly fromStep: number;
   /** Region time at which it began. */
   readonly fromStamp: number;
+  /** From before a merge: the keys that it counts for, and the step from which they have previous values. Absent: all keys. */
+  readonly keys?: KeyRange | undefined;
+  readonly previousFrom?: number | undefined;
 }
 
 /** Where a watched region's changes are on this store. */
 export interface Recording extends RecordingLease {
-  /** Oldest first. The last is the region's own log; the others are of the regions that it split off from. */
+  /** Oldest first. The last is the region's own log; the others are of the regions that it split off from, or was merged of. */
   readonly segments: readonly Segment[];
 }
 

@@ -42,6 +42,11 @@ export function expiryOf(envelope: Buffer): number {
   return envelope.readUInt32LE(HEADER_BYTES) + envelope.readUInt32LE(HEADER_BYTES + 4) * TWO_32;
 }
 
+/** The revision that wrote the value. Only for an envelope that {@link decodeEnvelope} has taken. */
+export function revisionOf(envelope: Buffer): number {
+  return envelope.readUInt32LE(REVISION_AT) + envelope.readUInt32LE(REVISION_AT + 4) * TWO_32;
+}
+
 /** Unwraps; the value shares memory with the envelope. Throws CORRUPTION on a bad checksum, VERSION_UNSUPPORTED on an unknown form. */
 export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
   if (envelope.length < HEADER_BYTES) throw damaged(key, envelope, `only ${envelope.length} bytes long`);

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import { fromLatin1 } from "@rhea/common";
+import { Command } from "@rhea/proto";
 import { nodeDisk } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { DiskRoom } from "../engine/disk-room.js";
 import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { SessionTable } from "../sessions/session-table.js";
+import { RegionSessions } from "../sessions/region-sessions.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
 import type { StoredRegion } from "../region/region.js";
@@ -25,10 +26,10 @@ const region: StoredRegion = {
     awaitingSnapshot: false,
   },
   applied: { index: 9, term: 6, revision: 4, stamp: 5, approximateSize: 70, approximateKeys: 3 },
-  sessions: new SessionTable(),
+  sessions: new RegionSessions(),
 };
 region.sessions.record(
-  { clientId: Buffer.alloc(16, 7), seq: 1, lowestOutstanding: 1, issuedAt: 1 },
+  Command.decode(Command.encode({ clientId: Buffer.alloc(16, 7), seq: 1, lowestOutstanding: 1, issuedAt: 1 }).finish()),
   Buffer.from("result"),
   { featureLevel: 1, user: 0 },
   0,

@@ -28,8 +28,9 @@ export function heldMembership(
   );
   return newestFirst.find((candidate) => {
     const { confVer, version } = candidate.epoch;
-    const isHolder = ({ epoch }: RegionDescriptor): boolean =>
-      epoch.confVer >= confVer && (!withRange || epoch.version <= version);
+    const isHolder = (held: RegionDescriptor): boolean =>
+      held.epoch.confVer >= confVer &&
+      (!withRange || (held.epoch.version <= version && subtractRanges(candidate, [held]).length === 0));
     const holders = new Set([...said].flatMap(([storeId, region]) => (isHolder(region) ? [storeId] : [])));
     return electorates(candidate).every(
       (stores) => stores.filter((storeId) => holders.has(storeId)).length > stores.length / 2,
@@ -60,7 +61,7 @@ export function removalOf(
 }
 
 /**
- * Whether all keys of a former region lie in regions that came after it and that quorums hold: the region itself, or what split off from it,
+ * Whether all keys of a former region lie in regions that came after it and that quorums hold: the region itself, or what split off from it or took it over,
  * which has a higher version. Members that were set by force since prove nothing: they may lack what the former ones had acknowledged.
  */
 export function isHeldBySuccessors(former: RegionDescriptor, holdings: Holdings): boolean {

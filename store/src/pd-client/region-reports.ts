@@ -5,6 +5,7 @@ import type { PeerStatus } from "@rhea/raft";
 import type { RegionHandle } from "../engine/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorToProto } from "../format/descriptor.js";
+import { partnerOf } from "../merge/rules.js";
 
 /** A peer that was silent for this long is reported as down. */
 const DOWN_AFTER_MS = 10_000;
@@ -76,7 +77,8 @@ export class RegionReports {
     // A new leader, or one with a new peer, has not had the time to hear of everyone.
     const state = peersOf(progress, region.peerId, nowMs - internal.membersSinceMs);
     const { epoch, peers, start, end } = region.descriptor;
-    const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state]);
+    const mergingWith = internal.bond === undefined ? 0 : partnerOf(internal.bond);
+    const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state, mergingWith]);
     const before = this.#reported.get(region.regionId);
     const nowWallMs = Math.floor(this.#clock.wallMs());
     const isLoadDue = before === undefined || nowMs - before.sinceMs >= LOAD_INTERVAL_MS;
@@ -100,6 +102,7 @@ export class RegionReports {
       region: descriptorToProto(region.descriptor),
       leader: peer(region.peerId),
       term: region.term,
+      mergingWith,
       downPeers: progress
         .filter(({ peerId }) => state.down.includes(peerId))
         .map(({ peerId, lastActiveMs }) => ({ peer: peer(peerId), downSeconds: Math.floor(lastActiveMs / 1_000) })),

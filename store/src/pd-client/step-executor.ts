@@ -4,7 +4,8 @@ import { StepKind, type OperationStep, type StepResultInit } from "@rhea/proto";
 import type { RegionHandle } from "../engine/api.js";
 import { measureRegion } from "../engine/size-meter.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import { epochError, notLeaderError } from "../region/epoch-errors.js";
+import { descriptorFromProto } from "../format/descriptor.js";
+import { epochError, mergingError, notLeaderError } from "../region/epoch-errors.js";
 
 /** Runs steps, each once at a time. */
 export class StepExecutor {
@@ -50,6 +51,8 @@ export class StepExecutor {
       throw new RheaError("REGION_NOT_FOUND", `region ${step.regionId} is not on store ${this.#engine.storeId}`);
     }
     if (!region.isLeader) throw notLeaderError(internal);
+    if (internal.bond !== undefined && step.kind !== StepKind.MERGE && step.kind !== StepKind.TRANSFER_LEADER)
+      throw mergingError(step.regionId, internal.bond);
     const { epoch } = region.descriptor;
     const isSameEpoch = step.epoch?.confVer === epoch.confVer && step.epoch.version === epoch.version;
     if (!isSameEpoch && step.kind !== StepKind.TRANSFER_LEADER) {
@@ -73,6 +76,10 @@ export class StepExecutor {
         // The middle took time to find: the peer ids are for the members that PD knew.
         return region.split(splitKey, step.childRegionId, step.childPeerIds, step.epoch ?? undefined);
       }
+      case StepKind.MERGE:
+        if (step.source === null)
+          throw new RheaError("INVALID_ARGUMENT", `the merge of region ${step.regionId} names no source`);
+        return region.merge(descriptorFromProto(step.source), step.epoch ?? undefined);
       default:
         throw new RheaError("VERSION_UNSUPPORTED", `step kind ${step.kind} is not known to this store`);
     }

@@ -16,12 +16,13 @@ import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
+import { APPLY_MERGE } from "../merge/apply-merge.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
 import { APPLIED, type Change, type Decision } from "./commands/decision.js";
 import { ROWS_EXPIRE, decide, requireDecidable, ruleOf, standsAlone, type AloneKind } from "./commands/table.js";
 import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
-import { epochError, keyError } from "./epoch-errors.js";
+import { epochError, frozenError, keyError, mergingError } from "./epoch-errors.js";
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
 import type { Region } from "./region.js";
 import { answerToRepeat } from "./repeats.js";
@@ -106,8 +107,14 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const proposed = context instanceof ProposedEntry ? context : undefined;
   const { epoch, stamp, applications } = readEntry(region, entry, proposed);
   if (proposed !== undefined) region.proposals.settle(proposed);
-  region.time.advance(stamp, proposed !== undefined);
   const first = applications[0];
+  // Each replica of a frozen region has applied another number of entries when its target takes it over: not even time may move.
+  if (!region.isFrozen) region.time.advance(stamp, proposed !== undefined);
+  else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK) {
+    proposed?.fail(frozenError(region));
+    region.advance(entry.index, entry.term);
+    return;
+  }
   if (proposed === undefined && first !== undefined && first.command.clientId.length > 0)
     region.context.onWriteElsewhere(first.user);
   if (
@@ -335,6 +342,11 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
+  if (region.bond !== undefined && command.kind === CommandKind.CMD_SPLIT) {
+    pending?.sink.error(pending.id, mergingError(region.regionId, region.bond));
+    region.advance(entry.index, entry.term);
+    return;
+  }
   if (answeredFromSession(region, application)) {
     region.advance(entry.index, entry.term);
     return;
@@ -347,13 +359,14 @@ type ApplyAlone = (region: Region, entry: CommittedEntry, application: Applicati
 
 /** Each sets the applied index itself. */
 const ALONE: Record<AloneKind, ApplyAlone> = {
+  ...APPLY_MERGE,
   [CommandKind.CMD_SPLIT]: (region, entry, { command, pending }) => applySplit(region, entry, command, pending),
   [CommandKind.CMD_VERIFY]: (region, entry, { command, pending }) => applyVerify(region, entry, command, pending),
   [CommandKind.CMD_QUARANTINE]: (region, entry, { command, pending }) =>
     applyQuarantine(region, entry, command, pending),
   [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entry, application) => {
     const { step, issuedAt } = application.command;
-    region.sessions.expire(step, region.time.stamp, issuedAt === 0 ? Infinity : issuedAt);
+    region.sessions.expire(region.descriptor, step, region.time.stamp, issuedAt === 0 ? Infinity : issuedAt);
     finish(region, application, APPLIED);
     region.advance(entry.index, entry.term);
   },

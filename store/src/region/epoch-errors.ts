@@ -1,6 +1,8 @@
 /** The errors of a request that speaks of a region as it no longer is; they carry the regions as they are. */
 import { RheaError, fromLatin1, type RegionDetail } from "@rhea/common";
 import { descriptorToProto, type Epoch } from "../format/descriptor.js";
+import type { MergeBond } from "../format/merge-bond.js";
+import { partnerOf } from "../merge/rules.js";
 import type { RegionView } from "./view.js";
 
 /** Holders of keys that an error names, at most: each may take 8 KiB. The client asks again for the rest. */
@@ -29,6 +31,19 @@ export function keyError(region: RegionView, key: string): RheaError {
 export function notServedError({ regionId, context }: RegionView): RheaError {
   const message = `region ${regionId} is not served by store ${context.storeId}`;
   return new RheaError("REGION_NOT_FOUND", message, { details: { regionId } });
+}
+
+/** What the source of a merge answers. Clients try its other replicas, of which one may know the merged region already. */
+export function frozenError({ regionId }: RegionView): RheaError {
+  return new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId} is being merged into its neighbour; retry`, {
+    details: { regionId },
+  });
+}
+
+/** The refusal of a split, a change of members or another merge. */
+export function mergingError(regionId: number, bond: MergeBond): RheaError {
+  const message = `region ${regionId} is merging with region ${partnerOf(bond)}; retry when that has finished`;
+  return new RheaError("OPERATION_REFUSED", message, { details: { regionId } });
 }
 
 /** NOT_LEADER with the leader as far as known. */

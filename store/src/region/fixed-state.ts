@@ -3,6 +3,7 @@ import { InvariantError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionRange } from "../format/keys.js";
+import type { MergeBond } from "../format/merge-bond.js";
 import { decodeApplyState, decodeRegionRecord, type ApplyState, type Recording } from "../format/region-record.js";
 import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
 
@@ -14,6 +15,7 @@ export interface ReplicatedState {
   readonly descriptor: RegionDescriptor;
   readonly confState: ConfState;
   readonly applied: ApplyState;
+  readonly bond?: MergeBond | undefined;
   /** Where its sessions lie in the engine. */
   readonly sessions: KvRange;
   /** Where its changelog lies. Replicas cut that each by itself, so it is not compared. */
@@ -49,9 +51,9 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Fix
     if (record === undefined || applied === undefined) {
       throw new InvariantError(`region ${regionId}: no records in the engine after a flush`);
     }
-    const { descriptor, confState, recording } = decodeRegionRecord(record);
+    const { descriptor, confState, recording, bond } = decodeRegionRecord(record);
     const sessions = sessionRange(regionId);
-    return { descriptor, confState, recording, applied: decodeApplyState(applied), sessions, snapshot };
+    return { descriptor, confState, recording, bond, applied: decodeApplyState(applied), sessions, snapshot };
   } catch (error) {
     await snapshot.close();
     throw error;

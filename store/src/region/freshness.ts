@@ -6,7 +6,7 @@
  * may be answered at once. Both times are of this process's monotonic clock.
  *
  * A split before T is applied by then, so its keys are refused here; writes to the child of a later one come after T. The child begins without a
- * round, as does every replica after a restart. Whatever makes a region's range grow must begin anew too.
+ * round, as does every replica after a restart. A merge brings all of its source's writes with it, and later ones are in this region's log.
  */
 import type { Clock } from "@rhea/common";
 

@@ -6,7 +6,7 @@ import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
 import { checkCommand, levelOf, ruleOf, standsAlone } from "./commands/table.js";
-import { epochError, keyError, notLeaderError } from "./epoch-errors.js";
+import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { refusalOfFuture } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
@@ -172,6 +172,7 @@ export class ProposalQueue implements WaveTask {
       return RheaError.from(error);
     }
     if (!region.isLeader) return notLeaderError(region);
+    if (region.isFrozen && command.kind !== CommandKind.CMD_MERGE_ROLLBACK) return frozenError(region);
     const { featureLevel } = region.context;
     const { grows } = ruleOf(command);
     const level = levelOf(command);

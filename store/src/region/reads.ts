@@ -11,7 +11,7 @@ import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
 import { owns } from "./commands/command-range.js";
 import { decodeSequence } from "./commands/decision.js";
-import { epochError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
+import { epochError, frozenError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
 import { readLock } from "./lock-read.js";
 import type { PendingRead, ReplySink } from "./reply-sink.js";
@@ -155,6 +155,7 @@ function executeRead(
   const { id, read, epoch, sink } = pending;
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
   if (region.fault !== undefined) throw notLeaderError(region);
+  if (region.isFrozen) throw frozenError(region);
   if (region.isIncomplete) {
     const why = `store ${region.context.storeId} is still replacing or deleting its data`;
     throw new RheaError("LEADER_NOT_AVAILABLE", `region ${region.regionId}: ${why}: ask another, or retry later`, {

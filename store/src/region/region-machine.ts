@@ -43,13 +43,16 @@ export function createRegionMachine(region: Region): StateMachine {
 
 /**
  * The judgement of a membership change at its place in the log, the same on every replica: a peer id is not given twice, and a store
- * has one peer of a region. A refused change has no effect but counts as applied.
+ * has one peer of a region, and members stay as they are during a merge. A refused change has no effect but counts as applied.
  */
 function judge(region: Region, change: CommittedConfChange): boolean {
+  // A source that was taken over applies nothing in the moments until its group ends.
+  if (region.state === "destroyed") return false;
   const { peers } = region.descriptor;
   const isSound =
     change.isForced ||
     change.changes.every(({ action, peer }) => {
+      if (region.bond !== undefined) return false;
       const present = peers.find(({ peerId }) => peerId === peer.peerId);
       if (action === "remove") return present !== undefined && peers.length > 1;
       if (present !== undefined) return present.storeId === peer.storeId;
@@ -65,6 +68,7 @@ const pending = new WeakMap<Region, CommittedConfChange>();
 
 function takeConfiguration(region: Region, confState: ConfState, peers: readonly PeerInfo[], index: number): void {
   if (index <= region.appliedIndex) return; // a start or an installed snapshot: the records have it
+  if (region.state === "destroyed") return;
   const change = pending.get(region);
   if (change === undefined)
     throw new InvariantError(`region ${region.regionId}: a configuration at ${index} nobody judged`);

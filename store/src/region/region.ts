@@ -9,13 +9,14 @@ import type { RegionState } from "../engine/api.js";
 import type { DiskRoom } from "../engine/disk-room.js";
 import type { RangeIndex } from "../engine/range-index.js";
 import { ExpiryHint } from "../expiry/expiry-hint.js";
-import type { KeyRange, RegionDescriptor } from "../format/descriptor.js";
+import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
+import type { MergeBond } from "../format/merge-bond.js";
 import { encodeApplyState, encodeRegionRecord, type ApplyState, type RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
-import type { SessionTable } from "../sessions/session-table.js";
+import type { RegionSessions } from "../sessions/region-sessions.js";
 import type { FixedStates } from "../verify/fixed-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
@@ -30,13 +31,26 @@ import type { RegionView, StoreView } from "./view.js";
 export interface StoredRegion {
   readonly record: RegionRecord;
   readonly applied: ApplyState;
-  readonly sessions: SessionTable;
+  readonly sessions: RegionSessions;
 }
 
 /** The child that a split brings to life on this store. */
 export interface ChildPlan {
   readonly descriptor: RegionDescriptor;
   readonly peerId: number;
+}
+
+/** The store's merges as its regions see them. */
+export interface RegionMerges {
+  /** Applied here, since the start. */
+  readonly counts: { merged: number; takenBack: number };
+  readonly isClosed: boolean;
+  /** See `RegionHandle.merge`. */
+  merge(target: Region, source: RegionDescriptor, epoch: Epoch): Promise<void>;
+  /** The next batch makes a source a part of its target: ends what else is left of it. */
+  onAbsorbed(source: Region): void;
+  /** Ends the source of a merge whose commit a target passes in a snapshot; call it before that lands. */
+  makeWay(target: Region, incoming: RegionDescriptor): Promise<void>;
 }
 
 /** The store as its regions see it. The store engine provides it, and is called back through it. */
@@ -46,6 +60,7 @@ export interface RegionContext extends StoreView {
   readonly room: DiskRoom;
   readonly host: RaftHost;
   readonly changeLogs: ChangeLogs;
+  readonly merges: RegionMerges;
   /** What was fixed for comparisons of replicas. */
   readonly fixedStates: FixedStates;
   /** An applied entry was made for this level: its proposer knew it to be in force. */
@@ -86,7 +101,7 @@ export class Region implements RegionView, OverlayParticipant {
   changes: RegionChanges;
   time: RegionTime;
   expiries: ExpiryHint;
-  sessions: SessionTable;
+  sessions: RegionSessions;
   /** Writes so far; replicated. */
   revision: number;
   state: RegionState;
@@ -102,6 +117,7 @@ export class Region implements RegionView, OverlayParticipant {
   membersSinceMs: number;
   readonly #timePush: OwnCommand;
   #descriptor: RegionDescriptor;
+  #bond: MergeBond | undefined;
   #isListed: boolean;
   #confState: ConfState;
   #appliedIndex: number;
@@ -118,6 +134,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.regionId = record.descriptor.regionId;
     this.peerId = record.peerId;
     this.#descriptor = record.descriptor;
+    this.#bond = record.bond;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
     this.#logStarted = record.logStarted;
@@ -145,6 +162,16 @@ export class Region implements RegionView, OverlayParticipant {
 
   get confState(): ConfState {
     return this.#confState;
+  }
+
+  /** Its part in a merge that is under way; replicated. */
+  get bond(): MergeBond | undefined {
+    return this.#bond;
+  }
+
+  /** Whether it is the source of a merge, and serves nothing. */
+  get isFrozen(): boolean {
+    return this.#bond?.state === "frozen";
   }
 
   get logStarted(): boolean {
@@ -230,6 +257,12 @@ export class Region implements RegionView, OverlayParticipant {
     this.markRecordDirty();
   }
 
+  /** Stored with the next batch. */
+  setBond(bond: MergeBond | undefined): void {
+    this.#bond = bond;
+    this.markRecordDirty();
+  }
+
   /** Stores the region's record with the next batch. */
   markRecordDirty(): void {
     this.#isRecordDirty = true;
@@ -244,6 +277,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.watchWaits.dismiss();
     this.changes = new RegionChanges(this, record.recording);
     this.#descriptor = record.descriptor;
+    this.#bond = record.bond;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
     this.#logStarted = record.logStarted;
@@ -283,6 +317,7 @@ export class Region implements RegionView, OverlayParticipant {
       awaitingSnapshot: this.state === "awaiting",
       halfDeletedAt: this.unfinished === "deletion" ? this.#appliedIndex : undefined,
       recording: this.changes.stored(),
+      bond: this.#bond,
     };
   }
 

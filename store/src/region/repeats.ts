@@ -24,6 +24,8 @@ export function answerToRepeat(
       );
     case "acknowledged":
       return expired(region, command, "was abandoned by its client; its outcome is unknown");
+    case "divided":
+      return expired(region, command, "was divided between regions that have merged since; its outcome is unknown");
     case "expired":
       return expired(
         region,

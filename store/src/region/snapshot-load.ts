@@ -9,8 +9,9 @@ import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../form
 import { decodeSession } from "../format/session-record.js";
 import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
 import { subtractRanges } from "../kept/pending-clears.js";
+import { holdersAndHeirs } from "../merge/claims.js";
 import type { Region } from "./region.js";
-import { SessionTable } from "../sessions/session-table.js";
+import { RegionSessions } from "../sessions/region-sessions.js";
 import {
   CHANGES_KEY,
   SESSION_PREFIX,
@@ -35,6 +36,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
       `it is of region ${manifest.descriptor.regionId} at ${manifest.applied.index}, expected ${regionId} at ${saved.index}`,
     );
   }
+  await context.merges.makeWay(region, manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   const file = await disk.open(`${files.directory}/${SNAPSHOT_FILES.data}`, { create: false });
   try {
@@ -73,6 +75,7 @@ async function land(region: Region, manifest: SnapshotManifest, files: SnapshotF
       awaitingSnapshot: false,
       halfDeletedAt: manifest.isHalfDeleted === true ? applied.index : undefined,
       recording: changes?.recording,
+      bond: manifest.bond,
     };
     keepWhatSplitOff(region, manifest.descriptor);
     overlay.put(regionKey(regionId), encodeRegionRecord(record));
@@ -98,7 +101,9 @@ function keepWhatSplitOff(region: Region, now: RegionDescriptor): void {
 
 /** A snapshot never lands on another region's range: that one has to shrink or go first. */
 function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
-  const other = region.context.ranges.overlapping(descriptor).find((holder) => holder !== region);
+  const { ranges } = region.context;
+  const holders = region.state === "awaiting" ? holdersAndHeirs(ranges, descriptor) : ranges.overlapping(descriptor);
+  const other = holders.find((holder) => holder !== region);
   if (other === undefined) return;
   throw new RheaError(
     "OPERATION_REFUSED",
@@ -129,7 +134,7 @@ async function ingest(
   manifest: SnapshotManifest,
   file: DiskFile,
   changes: LandingChanges | undefined,
-): Promise<SessionTable> {
+): Promise<RegionSessions> {
   const { context, regionId } = region;
   const { overlay } = context;
   await context.vacate(manifest.descriptor);
@@ -140,7 +145,7 @@ async function ingest(
     await overlay.clearRange(regionId, namespaceRange(namespace, start, end));
   }
   await overlay.clearRange(regionId, sessionRange(regionId));
-  const sessions = new SessionTable();
+  const sessions = new RegionSessions();
   const pace = createPacer(context.env.clock, context.env.scheduler);
   for await (const operations of readRows(manifest, file)) {
     for (const { key, value } of operations) {

@@ -11,7 +11,7 @@ import type { Procedures } from "../procedures/procedures.js";
 import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
-import type { SessionTable } from "../sessions/session-table.js";
+import type { RegionSessions } from "../sessions/region-sessions.js";
 import type { RegionLoad } from "./load.js";
 import type { LockWaits } from "./lock-waits.js";
 import type { OwnCommand } from "./own-command.js";
@@ -46,6 +46,7 @@ export interface RegionView extends RangeHolder {
   readonly exclusive: Promise<void> | undefined;
   readonly hasLeft: boolean;
   readonly isIncomplete: boolean;
+  readonly isFrozen: boolean;
   readonly isLeader: boolean;
   readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
@@ -56,7 +57,7 @@ export interface RegionView extends RangeHolder {
   readonly changes: RegionChanges;
   readonly watchWaits: WatchWaits;
   readonly renewals: { readonly plain: OwnCommand; readonly withPrevious: OwnCommand };
-  readonly sessions: SessionTable;
+  readonly sessions: RegionSessions;
   pushTime(): Promise<void>;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;

@@ -272,9 +272,9 @@ export class ClientStream implements Worker {
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 100 } });
     }
     const region = engine.internal(regionId);
-    if (region !== undefined && !region.hasLeft) return region;
+    if (region !== undefined && region.state !== "destroyed" && !region.hasLeft) return region;
     const why = `region ${regionId} is not on store ${engine.storeId}: refresh the route and retry`;
-    return new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
+    return engine.merges.errorFor(regionId) ?? new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
   }
 
   #sinkOfMessage(bytes: number, isLarge: boolean): CountingSink {

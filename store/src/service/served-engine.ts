@@ -1,4 +1,5 @@
 /** What the service for clients uses of the store's engine. */
+import type { RheaError } from "@rhea/common";
 import type { StoreEngine } from "../engine/api.js";
 import type { EngineCounters } from "../engine/counters.js";
 import type { Region } from "../region/region.js";
@@ -9,6 +10,8 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   /** By user, when a write of its was applied last that another store had taken in; monotonic ms. */
   readonly writers: ReadonlyMap<number, number>;
   readonly isClosing: boolean;
+  /** `errorFor`: what to answer for a region that was merged away, if this store knows its heirs. */
+  readonly merges: { errorFor(regionId: number): RheaError | undefined };
   /** The region itself; undefined if it has no peer here. */
   internal(regionId: number): Region | undefined;
 }

@@ -34,6 +34,9 @@ const OLD_SMALL_RESULT_BYTES = 1_024;
  */
 const CLIENT_ID_BYTES = 16;
 
+/** Whether a record under this id is a session, and no watermark. */
+export const isClientId = (id: string): boolean => id.length >= CLIENT_ID_BYTES;
+
 /** What the table knows of a command. */
 export type SessionLookup =
   | { readonly kind: "new" }
@@ -43,6 +46,8 @@ export type SessionLookup =
   | { readonly kind: "applied" }
   /** Below the floor: its client has said that it needs no answer. */
   | { readonly kind: "acknowledged" }
+  /** Another part of the same list was applied, or the whole of it: a united table cannot tell (`region-sessions.ts`). */
+  | { readonly kind: "divided" }
   /** Issued before the watermark: whether it was applied cannot be told. */
   | { readonly kind: "expired" };
 
@@ -203,12 +208,17 @@ export class SessionTable {
     this.#isInOrder = false;
   }
 
+  /** All that is stored of the table, by id. Not to be changed. */
+  records(): ReadonlyMap<string, SessionRecord> {
+    return new Map([...this.#heads, ...this.#sessions].map(([id, record]) => [String(id), record]));
+  }
+
   /** A copy for a child region; every record of it still has to be stored. */
   copy(): SessionTable {
     const table = new SessionTable();
-    for (const [id, record] of [...this.#heads, ...this.#sessions]) {
-      table.load(String(id), record);
-      table.#dirty.add(String(id));
+    for (const [id, record] of this.records()) {
+      table.load(id, record);
+      table.#dirty.add(id);
     }
     return table;
   }

@@ -33,6 +33,12 @@ export function createStoreMetrics(
   counter("comparisons_total", "Completed replica comparisons of regions led here", () => comparisons.counts.compared);
   counter("odd_replicas_total", "Replicas found to differ or to be damaged", () => comparisons.counts.odd);
   gauge("disputed_regions", "Regions led here where no quorum of replicas agrees", () => comparisons.disputes().length);
+  gauge(
+    "merging_regions",
+    "Peers that take part in a merge",
+    () => [...engine.internals()].filter(({ bond }) => bond).length,
+  );
+  counter("merges_total", "Merges that ended here, by outcome", () => mergesByOutcome(engine), "outcome");
   gauge("overlay_bytes", "Bytes applied and not yet durable in the key-value engine", () => engine.overlayBytes);
   gauge("session_bytes", "Bytes of client sessions, which deduplicate retried writes", () => engine.sessionBytes);
   gauge("changelog_bytes", "Bytes of changes that are kept for watches", () => engine.changeLogs.bytes);
@@ -58,6 +64,13 @@ export function createStoreMetrics(
   counter("reads_total", "Reads answered to clients", () => engine.counters.readsServed);
   counter("engine_batches_total", "Batches written to the key-value engine", () => engine.overlayBatches);
   return registry;
+}
+
+/** `collected`: a replica of a region that was merged away without it. */
+function mergesByOutcome({ merges: { counts, leftovers } }: StoreEngineCore): Map<string, number> {
+  return new Map(
+    Object.entries({ merged: counts.merged, taken_back: counts.takenBack, collected: leftovers.collected }),
+  );
 }
 
 function peersByState(engine: StoreEngineCore): Reading {

@@ -1,6 +1,7 @@
 /** The status pages of a store process. */
 import type { Clock, Disk } from "@rhea/common";
 import { raftPeersOf } from "../format/descriptor.js";
+import { partnerOf } from "../merge/rules.js";
 import type { RunningStore } from "../process/start-store.js";
 import { createStoreMetrics } from "./metrics.js";
 
@@ -103,6 +104,8 @@ function describeRegions({ engine }: RunningStore): unknown[] {
       durableIndex: region.durableIndex,
       revision: region.revision,
       sessions: region.sessions.size,
+      sessionTables: region.sessions.tableCount,
+      merge: region.bond && { state: region.bond.state, with: partnerOf(region.bond) },
       earliestExpiry: region.expiries.earliest,
       approximateSize: region.load.approximateSize,
       approximateKeys: region.load.approximateKeys,

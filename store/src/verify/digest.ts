@@ -12,7 +12,7 @@ import { slicesOf, type FixedState, type ReplicatedState, type RowPlace } from "
 
 /** The parts of the state, in the order in which differences are named. */
 export const PARTS = ["values", "sequences", "locks", "sessions", "members", "counters"] as const;
-/** One of {@link PARTS}. `members`: range, epoch, peers, configuration. `counters`: applied index, its term, writes, region time. */
+/** One of {@link PARTS}. `members`: range, epoch, peers, configuration, a merge under way. `counters`: applied index, its term, writes, region time. */
 export type Part = (typeof PARTS)[number];
 
 /** What a digest is made of, as a number: those of two builds are compared only if it is the same. Rises with every change of the digests. */
@@ -95,7 +95,7 @@ function damageOf(place: RowPlace, { key, value }: KvEntry): string | undefined 
 }
 
 /** Lists are sorted: their order says nothing and differs with the way a replica came to them. */
-function membersOf({ descriptor, confState }: ReplicatedState): unknown {
+function membersOf({ descriptor, confState, bond }: ReplicatedState): unknown {
   const { regionId, start, end, epoch, peers } = descriptor;
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = confState;
   const sorted = (ids: readonly number[]): readonly number[] => ids.toSorted((a, b) => a - b);
@@ -104,6 +104,8 @@ function membersOf({ descriptor, confState }: ReplicatedState): unknown {
     peers.toSorted((a, b) => a.peerId - b.peerId).map(({ peerId, storeId, role }) => [peerId, storeId, role]),
     [voters, learners, votersOutgoing, learnersNext].map(sorted),
     autoLeave,
+    // Only where there is one, so that builds without merges come to the same digests.
+    ...(bond === undefined ? [] : [bond.state, bond.attempt, bond.target.regionId, bond.source.regionId]),
   ];
 }
 

@@ -2,6 +2,7 @@
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, LIMITS, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
+import { REGIONS_MERGE } from "../../merge/rules.js";
 import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
 import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
 import {
@@ -69,6 +70,7 @@ const WRITES = { level: 1, from: "client", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
 const DELETES = { level: 1, from: "client", grows: false, views: nothing } as const;
 const OWN = { from: "store", keys: "none", grows: false, views: nothing, decide: "alone" } as const;
+const MERGES = { ...OWN, level: REGIONS_MERGE, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
 const RESERVED: CommandRule = {
   ...WRITES,
@@ -214,9 +216,12 @@ const RULES = {
   [CommandKind.CMD_SWEEP]: { ...OWN, level: ROWS_EXPIRE, check: nothing },
   [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: 5, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
-  [CommandKind.CMD_MERGE_PREPARE]: RESERVED,
-  [CommandKind.CMD_MERGE_COMMIT]: RESERVED,
-  [CommandKind.CMD_MERGE_ROLLBACK]: RESERVED,
+  [CommandKind.CMD_MERGE_RESERVE]: MERGES,
+  [CommandKind.CMD_MERGE_PREPARE]: MERGES,
+  [CommandKind.CMD_MERGE_COMMIT]: MERGES,
+  [CommandKind.CMD_MERGE_REFUSE]: MERGES,
+  [CommandKind.CMD_MERGE_ROLLBACK]: MERGES,
+  [CommandKind.CMD_MERGE_RELEASE]: MERGES,
 } satisfies Record<CommandKind, CommandRule>;
 
 /** The wire can carry any number. */

@@ -1,0 +1,73 @@
+/** The target's leader brings an attempt to its end. It keeps nothing that counts: the next leader goes on from the bond. */
+import { RheaError, sleep } from "@rhea/common";
+import { CommandKind, MergeMethods, MergeOrder, type MergeStepResponse } from "@rhea/proto";
+import type { MergeAttempt } from "../format/merge-bond.js";
+import { attemptToProto } from "../format/merge-record.js";
+import type { Region } from "../region/region.js";
+import { answerStep } from "./merge-service.js";
+import { propose, type MergeStore } from "./merge-store.js";
+import { isBoundBy, nextStep } from "./rules.js";
+import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
+
+/** An attempt that is not committed after so long is taken back. */
+const PATIENCE_MS = 2_500;
+const PAUSE_MS = { first: 2, reserved: 50, refused: 500 } as const;
+const COMMANDS = {
+  commit: CommandKind.CMD_MERGE_COMMIT,
+  refuse: CommandKind.CMD_MERGE_REFUSE,
+  release: CommandKind.CMD_MERGE_RELEASE,
+} as const;
+
+/** Resolves when the attempt is over, or this peer leads no more; with the reason, if it was refused here. */
+export async function drive(store: MergeStore, target: Region, merge: MergeAttempt): Promise<string | undefined> {
+  const { clock, scheduler, logger } = store.options.env;
+  const fields = { regionId: target.regionId, sourceId: merge.source.regionId };
+  const untilMs = clock.monotonicMs() + PATIENCE_MS;
+  const calls = new StoreCalls(store.options);
+  const isOpen = (): boolean => !store.isClosing() && target.isLeader && isBoundBy(target.bond, merge);
+  const stateNow = () => (target.bond?.state === "refused" ? "refused" : "reserved");
+  let order: MergeOrder = MergeOrder.MERGE_LOOK;
+  let why: string | undefined;
+  try {
+    for (let pauseMs: number = PAUSE_MS.first; isOpen(); pauseMs = Math.min(2 * pauseMs, PAUSE_MS[stateNow()])) {
+      // Only what this peer has applied is said: a thaw needs the refusal to be committed.
+      if (stateNow() === "refused") order = MergeOrder.MERGE_THAW;
+      const answers = await askAll(store, calls, merge, order);
+      if (!isOpen()) break;
+      const step = nextStep(stateNow(), answers, clock.monotonicMs() >= untilMs);
+      if (step.kind === "ask") {
+        if (step.order === order) await sleep(scheduler, pauseMs);
+        order = step.order;
+        continue;
+      }
+      if (step.kind === "refuse") logger.log("info", `a merge is taken back: ${(why = step.why)}`, fields);
+      try {
+        await propose(target, COMMANDS[step.kind], merge);
+        pauseMs = PAUSE_MS.first;
+      } catch (error) {
+        logger.log("debug", `a step of a merge is put off: ${RheaError.from(error).message}`, fields);
+        await sleep(scheduler, pauseMs);
+      }
+    }
+    return why;
+  } finally {
+    calls.close();
+  }
+}
+
+async function askAll(
+  store: MergeStore,
+  calls: StoreCalls,
+  merge: MergeAttempt,
+  order: MergeOrder,
+): Promise<Map<number, MergeStepResponse | undefined>> {
+  const { clusterId, storeId: own } = store.options;
+  const ask = (storeId: number): Promise<MergeStepResponse | undefined> => {
+    if (storeId === own) return answerStep(store, merge, order);
+    const request = { clusterId, storeId, merge: attemptToProto(merge), order };
+    return calls.ask(storeId, (channel) => channel.unary(MergeMethods.Step, request, CALL_TIMEOUT));
+  };
+  return new Map(
+    await Promise.all(merge.source.peers.map(async ({ storeId }) => [storeId, await ask(storeId)] as const)),
+  );
+}

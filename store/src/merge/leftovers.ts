@@ -1,0 +1,137 @@
+/**
+ * Replicas of a region that was merged away without them: their target passed the commit in a snapshot or was removed, or they were removed themselves and
+ * never heard of it. No quorum of their region is left to say so, and they would keep every other region out of their range. Another store's tombstone is the
+ * proof. A source that was rolled back has none, however long its replica here stays frozen.
+ */
+import { MergeMethods, type RegionFatesResponse } from "@rhea/proto";
+import { descriptorFromProto, overlaps, type RegionDescriptor } from "../format/descriptor.js";
+import type { MergeTombstone } from "../format/merge-record.js";
+import type { Region } from "../region/region.js";
+import { MAX_FATES } from "./merge-service.js";
+import type { MergeStore } from "./merge-store.js";
+import { REGIONS_MERGE } from "./rules.js";
+import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
+
+/** For how long a replica is in doubt before others are asked. A learner never notices that its leader is gone. */
+const PATIENCE_MS = { likely: 1_000, leaderless: 10_000, learner: 600_000 } as const;
+const LONGEST_PAUSE_MS = 600_000;
+/** Stores that are asked at a time beside a region's own, in turn: its last members may all be others. */
+const OTHER_STORES = 16;
+
+interface Doubt {
+  readonly patienceMs: number;
+  pauseMs: number;
+  dueMs: number;
+}
+
+export class Leftovers {
+  /** Replicas that were ended here, since the start. */
+  collected = 0;
+  readonly #store: MergeStore;
+  #doubts = new Map<number, Doubt>();
+  /** Regions that have kept a younger one out of their range since the last tick. */
+  readonly #inTheWay = new Set<number>();
+  #nextStore = 0;
+  #isAsking = false;
+
+  constructor(store: MergeStore) {
+    this.#store = store;
+  }
+
+  onInTheWay({ regionId }: Region): void {
+    this.#inTheWay.add(regionId);
+  }
+
+  /** Called once a second. */
+  tick(): void {
+    const { options, regions, orphans, level, ends } = this.#store;
+    if (this.#isAsking || level.level < REGIONS_MERGE || options.storeBook === undefined) return;
+    const nowMs = options.env.clock.monotonicMs();
+    const doubts = new Map<number, Doubt>();
+    const note = (regionId: number, patienceMs: number | undefined): void => {
+      if (patienceMs === undefined) return;
+      const known = this.#doubts.get(regionId);
+      const isKnown = known?.patienceMs === patienceMs;
+      doubts.set(regionId, isKnown ? known : { patienceMs, pauseMs: patienceMs, dueMs: nowMs + patienceMs });
+    };
+    for (const region of regions.values()) note(region.regionId, patienceWith(region));
+    for (const regionId of orphans.keys()) note(regionId, PATIENCE_MS.leaderless);
+    this.#doubts = doubts;
+    const due = new Set([...this.#inTheWay].slice(0, MAX_FATES));
+    this.#inTheWay.clear();
+    for (const [regionId, doubt] of doubts) {
+      if (doubt.dueMs > nowMs || due.size >= MAX_FATES) continue;
+      doubt.dueMs = nowMs + doubt.pauseMs;
+      doubt.pauseMs = Math.min(2 * doubt.pauseMs, LONGEST_PAUSE_MS);
+      due.add(regionId);
+    }
+    if (due.size === 0) return;
+    this.#isAsking = true;
+    ends.inBackground(this.#inquire([...due]).finally(() => (this.#isAsking = false)));
+  }
+
+  /** Ends this store's replica of a region that is known to be merged away. Its data are kept like those of any peer that ends. */
+  async collect(tombstone: MergeTombstone): Promise<void> {
+    const { regions, orphans, ends } = this.#store;
+    const { regionId, epoch } = tombstone.source;
+    const [region, orphan] = [regions.get(regionId), orphans.get(regionId)];
+    if (this.#store.isClosing() || (region ?? orphan) === undefined || region?.state === "destroyed") return;
+    this.collected++;
+    if (region !== undefined) await ends.endMerged(region, tombstone);
+    else if (orphan !== undefined) await ends.appendTombstone(regionId, orphan.peerId, epoch);
+    orphans.delete(regionId);
+  }
+
+  async #inquire(regionIds: readonly number[]): Promise<void> {
+    const { regions, ends } = this.#store;
+    const answers = await this.#ask(regionIds);
+    for (const { source, into } of answers.flatMap(({ merged }) => merged)) {
+      const tombstone = source && { source: descriptorFromProto(source), into };
+      if (tombstone !== null && !this.#isAwaited(tombstone)) await this.collect(tombstone);
+    }
+    const moved = new Map<Region, RegionDescriptor>();
+    for (const now of answers.flatMap(({ live }) => live).map(descriptorFromProto)) {
+      const region = regions.get(now.regionId);
+      if (region !== undefined && isOutOfSight(region, now)) moved.set(region, now);
+    }
+    for (const [region, now] of moved) await ends.endIfRemovedFrom(region, now);
+  }
+
+  /** Whether the target's replica here has yet to apply the commit. It had the reservation on disk before that was proposed. */
+  #isAwaited({ source, into }: MergeTombstone): boolean {
+    const target = this.#store.regions.get(into);
+    return target?.state === "live" && target.bond?.source.regionId === source.regionId;
+  }
+
+  async #ask(regionIds: readonly number[]): Promise<RegionFatesResponse[]> {
+    const { options, regions } = this.#store;
+    const stores = new Set(
+      regionIds.flatMap((regionId) => regions.get(regionId)?.descriptor.peers ?? []).map(({ storeId }) => storeId),
+    );
+    const book = options.storeBook?.() ?? [];
+    for (let n = Math.min(OTHER_STORES, book.length); n > 0; n--)
+      stores.add(book[this.#nextStore++ % book.length]?.storeId ?? options.storeId);
+    stores.delete(options.storeId);
+    const calls = new StoreCalls(options);
+    const request = { clusterId: options.clusterId, regionIds };
+    const answers = await Promise.all(
+      [...stores].map((id) => calls.ask(id, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT))),
+    );
+    calls.close();
+    return answers.flatMap((answer) => answer ?? []);
+  }
+}
+
+/** Undefined: nothing suggests that its region is gone. */
+function patienceWith(region: Region): number | undefined {
+  if (region.state === "destroyed") return undefined;
+  if (region.bond?.state === "frozen" || region.hasLeft) return PATIENCE_MS.likely;
+  if (region.leaderId === 0 || region.fault !== undefined || region.state === "awaiting") return PATIENCE_MS.leaderless;
+  return region.confState.learners.includes(region.peerId) ? PATIENCE_MS.learner : undefined;
+}
+
+/** A region that has grown on one side and split on the other may share no key with its former self. Questions about removals ask by range, and miss it. */
+function isOutOfSight({ descriptor, peerId }: Region, now: RegionDescriptor): boolean {
+  const isLater = now.epoch.version > descriptor.epoch.version;
+  return isLater && !overlaps(now, descriptor) && !now.peers.some((peer) => peer.peerId === peerId);
+}

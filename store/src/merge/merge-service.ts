@@ -1,0 +1,108 @@
+/** What a store answers other stores about merges. It says only what its replicas have applied, so only what is committed. */
+import { RheaError, type RpcServer } from "@rhea/common";
+import {
+  CommandKind,
+  MergeMethods,
+  MergeOrder,
+  type MergeStepResponse,
+  type RegionFatesResponseInit,
+} from "@rhea/proto";
+import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
+import type { MergeAttempt, MergeBond } from "../format/merge-bond.js";
+import { attemptFromProto, readMergeTombstone } from "../format/merge-record.js";
+import type { Region } from "../region/region.js";
+import { requireCluster } from "../service/routes.js";
+import { propose, type MergeStore } from "./merge-store.js";
+import { hasMovedOn, isBoundBy, wasForced } from "./rules.js";
+import { CALL_TIMEOUT } from "./store-calls.js";
+
+/** Regions in one question for their fates. */
+export const MAX_FATES = 256;
+/** The source's rows that expire are written anew in the batch of the commit. */
+const MAX_EXPIRING_BYTES = 128 << 20;
+
+export function addMergeService(server: RpcServer, store: MergeStore): void {
+  const { options } = store;
+  server.unary(MergeMethods.Step, async ({ clusterId, storeId, merge, order }) => {
+    requireCluster(clusterId, options);
+    // Who took over the address of another store must not answer for it.
+    if (storeId !== options.storeId)
+      throw new RheaError("NOT_FOUND", `store ${options.storeId} answers here, not store ${storeId}`);
+    return answerStep(store, attemptFromProto(merge), order);
+  });
+  server.unary(MergeMethods.Fates, async ({ clusterId, regionIds }) => {
+    requireCluster(clusterId, options);
+    return answerFates(store, regionIds);
+  });
+}
+
+/** Carries out an order if the source is led here, and says where the two replicas stand. */
+export async function answerStep(
+  store: MergeStore,
+  merge: MergeAttempt,
+  order: MergeOrder,
+): Promise<MergeStepResponse> {
+  const objection = await carryOut(store, merge, order);
+  const [target, source] = [soundReplica(store, merge.target), soundReplica(store, merge.source)];
+  const hasOnDisk = (region: Region | undefined, state: MergeBond["state"]): boolean =>
+    region?.isRecordDurable === true && isBoundBy(region.bond, merge, state);
+  return {
+    reserved: source !== undefined && hasOnDisk(target, "reserved"),
+    frozen: hasOnDisk(source, "frozen"),
+    movedOn: isPast(store, merge),
+    objection: objection ?? "",
+  };
+}
+
+const peerOn = ({ options }: MergeStore, { peers }: RegionDescriptor): number | undefined =>
+  peers.find(({ storeId }) => storeId === options.storeId)?.peerId;
+
+function soundReplica(store: MergeStore, descriptor: RegionDescriptor): Region | undefined {
+  const region = store.regions.get(descriptor.regionId);
+  const isSound = region?.state === "live" && region.fault === undefined && region.peerId === peerOn(store, descriptor);
+  return isSound ? region : undefined;
+}
+
+/** Returns why the source is not frozen, if its leader here is against it. */
+async function carryOut(store: MergeStore, merge: MergeAttempt, order: MergeOrder): Promise<string | undefined> {
+  const source = store.regions.get(merge.source.regionId);
+  if (source?.isLeader !== true || hasMovedOn(source, merge)) return undefined;
+  const isToFreeze = order === MergeOrder.MERGE_FREEZE && source.bond?.state !== "frozen";
+  if (!isToFreeze && order !== MergeOrder.MERGE_THAW) return undefined;
+  if (isToFreeze && source.bond !== undefined) return "the source is the target of another merge";
+  const bytes = Math.round(source.load.approximateSize);
+  if (isToFreeze && source.expiries.earliest !== undefined && bytes > MAX_EXPIRING_BYTES)
+    return `the source has keys that expire and ${bytes} bytes; at most ${MAX_EXPIRING_BYTES} are allowed`;
+  const proposed = propose(source, isToFreeze ? CommandKind.CMD_MERGE_PREPARE : CommandKind.CMD_MERGE_ROLLBACK, merge);
+  // However it ends, the answer tells the state, and the order comes again. A source without a quorum must not hold up the target's leader.
+  await new Promise<void>((resolve) => {
+    const timer = store.options.env.scheduler.setTimer(CALL_TIMEOUT.timeoutMs / 2, resolve);
+    const end = (): void => {
+      timer.cancel();
+      resolve();
+    };
+    proposed.then(end, end);
+  });
+  return undefined;
+}
+
+function isPast(store: MergeStore, merge: MergeAttempt): boolean {
+  const { regionId, epoch } = merge.source;
+  const source = store.regions.get(regionId);
+  if (source?.state === "live") return hasMovedOn(source, merge);
+  // A frozen region removes no peer but by force, and is merged into no other than its target.
+  const lifecycle = store.log.group(regionId)?.lifecycle;
+  const peerId = peerOn(store, merge.source) ?? Infinity;
+  return lifecycle?.state === "destroyed" && lifecycle.peerId >= peerId && !wasForced(epoch, lifecycle);
+}
+
+function answerFates({ regions, overlay }: MergeStore, regionIds: readonly number[]): RegionFatesResponseInit {
+  if (regionIds.length > MAX_FATES)
+    throw new RheaError("BATCH_TOO_LARGE", `${regionIds.length} regions are asked about; at most ${MAX_FATES} may be`);
+  const here = regionIds.flatMap((regionId) => regions.get(regionId) ?? []).filter(({ state }) => state === "live");
+  const ended = regionIds.flatMap((regionId) => readMergeTombstone(overlay, regionId) ?? []);
+  return {
+    live: here.map(({ descriptor }) => descriptorToProto(descriptor)),
+    merged: ended.map(({ source, into }) => ({ source: descriptorToProto(source), into })),
+  };
+}

@@ -1,0 +1,242 @@
+/**
+ * The session tables of one region, by key range. Replicated state, like each of them.
+ *
+ * A client that divides a list over a split keeps one seq for all parts, and after a merge these meet in one region. So the tables of merged regions stay side
+ * by side, and a command is a repetition only for the keys of a table that has it. Old borders are given up by uniting two tables. A united table cannot tell
+ * the parts of a list by their place, so it remembers a checksum of their keys, and says of any other part with that seq that its outcome is unknown.
+ */
+import { crc32, fromLatin1, toLatin1 } from "@rhea/common";
+import { CommandKind, type Command } from "@rhea/proto";
+import { overlaps, type KeyRange } from "../format/descriptor.js";
+import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
+import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
+import { shifted, unite } from "./unite.js";
+
+/** Beyond so many tables the oldest border is given up. Changing it takes a feature level. */
+const MAX_TABLES = 16;
+/** What a border takes of memory, about. */
+const BORDER_BYTES = 512;
+/** A merged region's records have ids that are longer than any client's: the table's position in so many digits, a colon, then the id within the table. */
+const POSITION_DIGITS = 16;
+
+/** A table for the keys from `start` up to the next one's. The first is also for those before. */
+interface Part {
+  readonly table: SessionTable;
+  readonly start: string;
+  /** Region time of the merge that made `start` a border. */
+  readonly since: number;
+  readonly isUnited: boolean;
+}
+
+type Records = ReturnType<SessionTable["takeDirty"]>;
+
+const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isUnited: false });
+
+export class RegionSessions {
+  /** The only table of a range that no merge has touched; else undefined. */
+  #plain: SessionTable | undefined;
+  /** By start; at least one. */
+  #parts: Part[];
+  /** Records of the parts themselves, and of former tables, that are still to be stored or deleted. */
+  #rearranged: Records | undefined;
+
+  constructor() {
+    const part = newPart();
+    this.#parts = [part];
+    this.#plain = part.table;
+  }
+
+  get size(): number {
+    return this.#plain?.size ?? this.#sum(({ size }) => size);
+  }
+
+  get tableCount(): number {
+    return this.#parts.length;
+  }
+
+  /** What they take of memory, about. */
+  get bytes(): number {
+    return this.#plain?.bytes ?? this.#sum(({ bytes }) => bytes + BORDER_BYTES) - BORDER_BYTES;
+  }
+
+  /** See {@link SessionTable.overdrawnBytes}. */
+  get overdrawnBytes(): number {
+    return this.#plain?.overdrawnBytes ?? this.#sum(({ overdrawnBytes }) => overdrawnBytes);
+  }
+
+  /** Region time since which the oldest session has not been used, or the oldest border stands; Infinity without any. */
+  get idleSince(): number {
+    return Math.min(...this.#parts.map(({ table, since }, at) => Math.min(table.idleSince, at > 0 ? since : Infinity)));
+  }
+
+  watermark(user: number): number {
+    return Math.max(...this.#parts.map(({ table }) => table.watermark(user)));
+  }
+
+  wouldOverdraw(command: Command): boolean {
+    return this.#partsOf(command).some(({ table }) => table.wouldOverdraw(command));
+  }
+
+  /** Judges a command before it is applied. It was applied to all its keys or to none, so one table that has it is enough. */
+  lookup(command: Command, user = 0): SessionLookup {
+    if (this.#plain !== undefined) return this.#plain.lookup(command, user);
+    const found = this.#partsOf(command).map((part) => lookupIn(part, command, user));
+    return (
+      found.find(({ kind }) => kind === "duplicate") ?? found.find(({ kind }) => kind !== "new") ?? { kind: "new" }
+    );
+  }
+
+  /** See {@link SessionTable.record}. */
+  record(command: Command, result: Uint8Array, origin: Origin, stamp: number): boolean {
+    if (this.#plain !== undefined) return this.#plain.record(command, result, origin, stamp);
+    const kept = this.#partsOf(command).map(({ table, isUnited }) => {
+      const stored = isUnited && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
+      return table.record(command, stored, origin, stamp);
+    });
+    return !kept.includes(false);
+  }
+
+  /** See {@link SessionTable.expire}. Borders go when they are as old, and tables that splits have left outside of `range` at once. */
+  expire(range: KeyRange, idleMs: number, stamp: number, issuedBefore = Infinity): void {
+    for (const { table } of this.#parts) table.expire(idleMs, stamp, issuedBefore);
+    if (this.#parts.length === 1) return;
+    const parts = this.#within(range);
+    for (let at = parts.length - 1; at > 0; at--) if ((parts[at]?.since ?? 0) <= stamp - idleMs) uniteAt(parts, at);
+    if (parts.length < this.#parts.length) this.#rearrange(parts);
+  }
+
+  /** Puts the tables of a neighbour beside those of `range`. `shiftMs`: from its region time to this region's, which is `stamp`. */
+  absorb(
+    range: KeyRange,
+    other: { readonly range: KeyRange; readonly sessions: RegionSessions; readonly shiftMs: number },
+    stamp: number,
+  ): void {
+    const { shiftMs } = other;
+    const own = this.#within(range);
+    const theirs = other.sessions
+      .#within(other.range)
+      .map((part) => ({ ...part, table: shifted(part.table, shiftMs), since: part.since + shiftMs }));
+    const [left, right] = other.range.start < range.start ? [theirs, own] : [own, theirs];
+    const parts = [...left, ...right.map((part, at) => (at === 0 ? { ...part, since: stamp } : part))];
+    while (parts.length > MAX_TABLES) {
+      const ages = parts.map(({ since }, at) => (at === 0 ? Infinity : since));
+      uniteAt(parts, ages.indexOf(Math.min(...ages)));
+    }
+    this.#rearrange(parts);
+  }
+
+  /** See {@link SessionTable.takeDirty}; the ids are those for {@link RegionSessions.load}. */
+  takeDirty(): Records {
+    if (this.#plain !== undefined) return this.#plain.takeDirty();
+    const records = this.#rearranged ?? (new Map() as Records);
+    this.#rearranged = undefined;
+    for (const [at, { table }] of this.#parts.entries())
+      for (const [id, record] of table.takeDirty()) records.set(idIn(at, id), record);
+    return records;
+  }
+
+  /** Puts a stored record in place. */
+  load(id: string, record: SessionRecord): void {
+    if (id.length <= POSITION_DIGITS) {
+      this.#plain?.load(id, record);
+      return;
+    }
+    this.#plain = undefined;
+    const [at, inner] = [Number(id.slice(0, POSITION_DIGITS)), id.slice(POSITION_DIGITS + 1)];
+    const part = (this.#parts[at] ??= newPart());
+    if (inner !== "") part.table.load(inner, record);
+    else
+      this.#parts[at] = {
+        ...part,
+        start: record.results.get(0) ?? "",
+        since: record.usedAt,
+        isUnited: record.floor > 0,
+      };
+  }
+
+  /** A copy for a child region; every record of it still has to be stored. */
+  copy(): RegionSessions {
+    const copy = new RegionSessions();
+    if (this.#plain === undefined) copy.#rearrange(this.#parts);
+    else copy.#parts = [{ ...newPart(), table: (copy.#plain = this.#plain.copy()) }];
+    return copy;
+  }
+
+  #sum(of: (table: SessionTable) => number): number {
+    return this.#parts.reduce((sum, { table }) => sum + of(table), 0);
+  }
+
+  #rangeAt(at: number): KeyRange {
+    return { start: at === 0 ? "" : (this.#parts[at]?.start ?? ""), end: this.#parts[at + 1]?.start ?? "" };
+  }
+
+  /** The parts with keys of a range, the first beginning where that does. */
+  #within(range: KeyRange): Part[] {
+    return this.#parts
+      .filter((_, at) => overlaps(this.#rangeAt(at), range))
+      .map((part, at) => (at === 0 ? { ...part, start: range.start } : part));
+  }
+
+  /** A command that no client divides always comes with the same first key. */
+  #partsOf(command: Command): readonly Part[] {
+    const parts = this.#parts;
+    if (parts.length === 1) return parts;
+    const { kind, entries } = command;
+    if (kind === CommandKind.CMD_DELETE_RANGE)
+      return this.#within({ start: toLatin1(command.key), end: toLatin1(command.endKey) });
+    const keyed = isDivisible(command) ? entries : [entries[0] ?? command];
+    const touched = new Set<Part | undefined>();
+    for (const key of keyed.map((entry) => toLatin1(entry.key)))
+      touched.add(parts.findLast(({ start }, at) => at === 0 || start <= key));
+    return parts.filter((part) => touched.has(part));
+  }
+
+  /** Has every record stored anew, under its table's new position. */
+  #rearrange(parts: readonly Part[]): void {
+    const records: Records = new Map([...this.takeDirty().keys()].map((id) => [id, undefined]));
+    for (const [at, { table }] of this.#parts.entries()) {
+      for (const id of table.records().keys()) records.set(this.#plain === undefined ? idIn(at, id) : id, undefined);
+      if (this.#plain === undefined) records.set(idIn(at, ""), undefined);
+    }
+    for (const [at, part] of parts.entries()) records.set(idIn(at, ""), () => encodeSession(recordOf(part)));
+    this.#parts = parts.map((part) => ({ ...part, table: part.table.copy() }));
+    this.#plain = undefined;
+    this.#rearranged = records;
+  }
+}
+
+const idIn = (position: number, id: string): string => `${String(position).padStart(POSITION_DIGITS, "0")}:${id}`;
+
+/** A part is stored like a session, so that it travels with them in splits, snapshots, kept data and digests. */
+function recordOf({ start, since, isUnited }: Part): SessionRecord {
+  return { ...emptySession(), use: 1, usedAt: since, floor: Number(isUnited), results: new Map([[0, start]]) };
+}
+
+/** Gives up the border at which `parts[at]` begins. */
+function uniteAt(parts: Part[], at: number): void {
+  const [left, right] = [parts[at - 1], parts[at]];
+  if (left && right) parts.splice(at - 1, 2, { ...left, table: unite(left.table, right.table), isUnited: true });
+}
+
+/** Whether clients divide it between regions (`client/src/calls/fan-out.ts`). */
+function isDivisible({ kind }: Command): boolean {
+  return (
+    kind === CommandKind.CMD_PUT_LIST || kind === CommandKind.CMD_DELETE_LIST || kind === CommandKind.CMD_DELETE_RANGE
+  );
+}
+
+function checksumOf({ key, endKey, entries }: Command): Buffer {
+  let sum = 0;
+  for (const one of [key, endKey, ...entries.map((entry) => entry.key)]) sum = crc32(one, (sum + one.length + 1) >>> 0);
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(sum);
+  return bytes;
+}
+
+function lookupIn({ table, isUnited }: Part, command: Command, user: number): SessionLookup {
+  const known = table.lookup(command, user);
+  if (known.kind !== "duplicate" || !isUnited || !isDivisible(command)) return known;
+  const checksum = checksumOf(command);
+  const isSamePart = fromLatin1(known.result.slice(-checksum.length)).equals(checksum);
+  return isSamePart ? { kind: "duplicate", result: known.result.slice(0, -checksum.length) } : { kind: "divided" };
+}

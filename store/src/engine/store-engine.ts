@@ -509,7 +509,10 @@ export class StoreEngineCore implements StoreEngine {
         options.onRegionLeadership?.(region.regionId, isLeader, term);
         options.onRegionChanged?.(region.regionId);
       },
-      onChanged: (region) => options.onRegionChanged?.(region.regionId),
+      onChanged: (region) => {
+        void this.merges.look(region);
+        options.onRegionChanged?.(region.regionId);
+      },
       onFault: (region, error) => {
         options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
         if (error.code === "DISK_FAILED") this.#parts.fatal(error);

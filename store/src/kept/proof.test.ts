@@ -69,6 +69,13 @@ describe("a former region's keys", () => {
     assert.equal(held(region(2, [2, 3, 4], { start: "b", end: "y", version: 4 })), false, "older members");
   });
 
+  it("live on in a region that took them over, once a quorum of it has the merge", () => {
+    const target = { regionId: 11, start: "y", end: "", version: 4 };
+    const [before, after] = [region(3, [2, 3, 4], target), region(3, [2, 3, 4], { ...target, start: "b", version: 5 })];
+    assert.equal(held(after), true);
+    assert.equal(isHeldBySuccessors(former, say({ 2: [after], 3: [before] })), false);
+  });
+
   it("live on in it and in all that split off, not in a part of them", () => {
     const left = region(5, [2, 3, 4], { start: "b", end: "f", version: 6 });
     const middle = region(5, [2, 3, 4], { regionId: 11, start: "f", end: "m", version: 6 });

@@ -42,11 +42,11 @@ async function frozenSource(target: Region, merge: MergeAttempt): Promise<Region
   const { env, ranges, merges, storeId } = target.context;
   const details = { regionId: target.regionId };
   for (let waitedMs = 0; ;) {
-    if (target.state === "destroyed" || merges.isClosed)
-      throw new RheaError("SHUTTING_DOWN", `region ${target.regionId}: its peer is stopping`, { details });
     const holder = ranges.find(merge.source.start);
     const source = holder?.regionId === merge.source.regionId ? holder : undefined;
     if (source !== undefined && isReady(target, source, merge)) return source;
+    if (target.state === "destroyed" || merges.isClosed)
+      throw new RheaError("SHUTTING_DOWN", `region ${target.regionId}: its peer is stopping`, { details });
     if (source === undefined || !isSound(source) || waitedMs >= PATIENCE_MS) {
       const what = `it cannot take over region ${merge.source.regionId}, which has no sound replica on store ${storeId}`;
       throw new RheaError("CORRUPTION", `region ${target.regionId}: ${what}; this peer must be replaced`, { details });

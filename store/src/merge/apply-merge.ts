@@ -90,12 +90,16 @@ function applying(effect: Effect) {
 
 async function commit(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
   const merge = attemptIn(application.command);
+  const isOpen = isBoundBy(region.bond, merge, "reserved");
+  if (isOpen && region.descriptor.epoch.confVer === merge.target.epoch.confVer) {
+    await absorb(region, merge, entry);
+    answer(region, application, undefined);
+    return;
+  }
   // Members that were set by force need not be on the source's stores.
-  const isOpen =
-    isBoundBy(region.bond, merge, "reserved") && region.descriptor.epoch.confVer === merge.target.epoch.confVer;
-  if (isOpen) await absorb(region, merge, entry);
-  else region.advance(entry.index, entry.term);
-  answer(region, application, isOpen ? undefined : DECIDED);
+  const why = refuse(region, merge, entry.index) ?? "its members were set by force";
+  region.advance(entry.index, entry.term);
+  answer(region, application, why);
 }
 
 /** The rows of `apply.ts`. Each sets the applied index itself. */

@@ -24,6 +24,11 @@ interface Doubt {
   dueMs: number;
 }
 
+interface Fates {
+  readonly merged: readonly MergeTombstone[];
+  readonly live: readonly RegionDescriptor[];
+}
+
 export class Leftovers {
   /** Replicas that were ended here, since the start. */
   collected = 0;
@@ -85,12 +90,10 @@ export class Leftovers {
   async #inquire(regionIds: readonly number[]): Promise<void> {
     const { regions, ends } = this.#store;
     const answers = await this.#ask(regionIds);
-    for (const { source, into } of answers.flatMap(({ merged }) => merged)) {
-      const tombstone = source && { source: descriptorFromProto(source), into };
-      if (tombstone !== null && !this.#isAwaited(tombstone)) await this.collect(tombstone);
-    }
+    for (const tombstone of answers.flatMap(({ merged }) => merged))
+      if (regionIds.includes(tombstone.source.regionId) && !this.#isAwaited(tombstone)) await this.collect(tombstone);
     const moved = new Map<Region, RegionDescriptor>();
-    for (const now of answers.flatMap(({ live }) => live).map(descriptorFromProto)) {
+    for (const now of answers.flatMap(({ live }) => live)) {
       const region = regions.get(now.regionId);
       if (region !== undefined && isOutOfSight(region, now)) moved.set(region, now);
     }
@@ -103,7 +106,7 @@ export class Leftovers {
     return target?.state === "live" && target.bond?.source.regionId === source.regionId;
   }
 
-  async #ask(regionIds: readonly number[]): Promise<RegionFatesResponse[]> {
+  async #ask(regionIds: readonly number[]): Promise<Fates[]> {
     const { options, regions } = this.#store;
     const stores = new Set(
       regionIds.flatMap((regionId) => regions.get(regionId)?.descriptor.peers ?? []).map(({ storeId }) => storeId),
@@ -115,11 +118,22 @@ export class Leftovers {
     const calls = new StoreCalls(options);
     const request = { clusterId: options.clusterId, regionIds };
     const answers = await Promise.all(
-      [...stores].map((id) => calls.ask(id, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT))),
+      [...stores].map((id) =>
+        calls.ask(id, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT).then(fatesOf)),
+      ),
     );
     calls.close();
     return answers.flatMap((answer) => answer ?? []);
   }
+}
+
+function fatesOf({ merged, live }: RegionFatesResponse): Fates {
+  return {
+    merged: merged.flatMap(({ source, into }) =>
+      source === null ? [] : { source: descriptorFromProto(source), into },
+    ),
+    live: live.map(descriptorFromProto),
+  };
 }
 
 /** Undefined: nothing suggests that its region is gone. */

@@ -68,7 +68,9 @@ async function carryOut(store: MergeStore, merge: MergeAttempt, order: MergeOrde
   const source = store.regions.get(merge.source.regionId);
   if (source?.isLeader !== true || hasMovedOn(source, merge)) return undefined;
   const isToFreeze = order === MergeOrder.MERGE_FREEZE && source.bond?.state !== "frozen";
-  if (!isToFreeze && order !== MergeOrder.MERGE_THAW) return undefined;
+  // Nobody would thaw a source that no target has reserved.
+  const isReserved = isBoundBy(store.regions.get(merge.target.regionId)?.bond, merge, "reserved");
+  if (isToFreeze ? !isReserved : order !== MergeOrder.MERGE_THAW) return undefined;
   if (isToFreeze && source.bond !== undefined) return "the source is the target of another merge";
   const bytes = Math.round(source.load.approximateSize);
   if (isToFreeze && source.expiries.earliest !== undefined && bytes > MAX_EXPIRING_BYTES)

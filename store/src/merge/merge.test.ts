@@ -1,13 +1,26 @@
 import assert from "node:assert/strict";
-import { RheaError, silentLogger } from "@rhea/common";
-import { Command, CommandKind, ReadKind, StepKind, OperationStep, type StepResultInit } from "@rhea/proto";
+import { RheaError, errorFromWire, silentLogger } from "@rhea/common";
+import {
+  Command,
+  CommandKind,
+  KvMethods,
+  MergeMethods,
+  MergeOrder,
+  type KvResult,
+  ReadKind,
+  StepKind,
+  OperationStep,
+  type StepResultInit,
+} from "@rhea/proto";
 import { descriptorToProto } from "../format/descriptor.js";
 import { sessionRange, turnMarkerKey, TURN_MARKER_RANGE, sequenceOfKey } from "../format/keys.js";
 import type { MergeAttempt } from "../format/merge-bond.js";
+import { attemptToProto } from "../format/merge-record.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import { RegionReports } from "../pd-client/region-reports.js";
 import { StepExecutor } from "../pd-client/step-executor.js";
 import { admitCommand } from "../service/admit.js";
+import { createStoreMetrics } from "../status/metrics.js";
 import { bytes, execute, openAtLevel, refused } from "../testing/test-engine.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 import { propose } from "./merge-store.js";
@@ -75,11 +88,6 @@ describe("a merge", function () {
       }
       await stores.restart(...ALL);
       await stores.becomes(`${target}[,)`);
-      const error = stores.engine(2).merges.errorFor(source);
-      assert.deepEqual(
-        [error?.code, error?.details.currentRegions?.map(({ regionId }) => regionId)],
-        ["EPOCH_NOT_MATCH", [target]],
-      );
     });
   }
 
@@ -408,6 +416,63 @@ describe("a merge", function () {
       );
       assert.equal(stores.shape(3), "1[,m)reserved 2[m,)frozen");
     });
+  });
+
+  it("is taken back when the last replicas of both regions go on by force", async () => {
+    const stores = await twoRegions();
+    const merge = await untilFrozenUnheard(stores);
+    for (const storeId of [2, 3]) stores.crash(storeId);
+    await stores.time.advance(3_000);
+    const reset = (regionId: number) =>
+      stores.time.finish(
+        stores
+          .replica(regionId, 1)
+          .requireNode()
+          .resetPeers([{ peerId: 10 * regionId + 1, storeId: 1, role: "voter" }]),
+      );
+    await reset(1);
+    await stores.leader(1);
+    await assert.rejects(stores.time.finish(propose(stores.replica(1, 1), CMD_MERGE_COMMIT, merge)), /by force/);
+    await reset(2);
+    await stores.becomes(APART, [1]);
+    await stores.merge(1, 2);
+    assert.equal(await stores.get(1, "n"), "right");
+  });
+
+  it("is not begun by a store's word alone: nobody would end it", async () => {
+    const stores = await twoRegions();
+    const merge = attemptToProto({
+      target: stores.replica(1, 1).descriptor,
+      source: stores.replica(2, 1).descriptor,
+      attempt: 7,
+    });
+    const channel = stores.net.of("other").connect("store-1:1");
+    const ask = (storeId: number) =>
+      stores.time.finish(
+        channel.unary(MergeMethods.Step, { storeId, merge, order: MergeOrder.MERGE_FREEZE }, { timeoutMs: 1_000 }),
+      );
+    assert.deepEqual([(await ask(1)).frozen, stores.shape(1)], [false, APART]);
+    await refused(ask(2), "NOT_FOUND");
+  });
+
+  it("has a client of the source told where its keys are now, and is counted", async () => {
+    const stores = await twoRegions();
+    await stores.merge(1, 2);
+    await stores.split(1, "t", 3);
+    await stores.restart(1);
+    const heard: KvResult[] = [];
+    const stream = stores.net.of("client").connect("store-1:1").stream(KvMethods.Operations);
+    stream.listen({ onMessage: ({ results }) => heard.push(...results), onClose: () => undefined });
+    const operations = [{ id: 1, read: { kind: ReadKind.READ_GET, key: bytes("n") } }];
+    stream.send({ hello: { protocolVersion: 1 }, regions: [{ regionId: 2, confVer: 1, version: 2, operations }] });
+    await stores.time.until("the answer", () => heard.length > 0);
+    const { code, details } = errorFromWire(heard[0]!.error!);
+    assert.deepEqual([code, details.currentRegions?.map(({ regionId }) => regionId)], ["EPOCH_NOT_MATCH", [1, 3]]);
+    const metrics = createStoreMetrics(stores.engine(2), stores.time.clock, 0, new Map(), async () => ({
+      freeBytes: 0,
+    }));
+    assert.match(await metrics.getSingleMetricAsString("rhea_store_merges_total"), /"merged"} 1\n.*"taken_back"} 0/);
+    assert.match(await metrics.getSingleMetricAsString("rhea_store_merging_regions"), /regions 0/);
   });
 
   it("lets a removed replica go whose region has since moved to other keys", async () => {

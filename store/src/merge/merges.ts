@@ -4,7 +4,7 @@ import { CommandKind } from "@rhea/proto";
 import type { RaftLog } from "@rhea/raft";
 import { descriptorToProto, overlaps, type Epoch, type RegionDescriptor } from "../format/descriptor.js";
 import { regionKey, sessionRange } from "../format/keys.js";
-import { readMergeTombstone } from "../format/merge-record.js";
+import { readMergeTombstone, type MergeTombstone } from "../format/merge-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import { epochError, mergingError, notLeaderError } from "../region/epoch-errors.js";
 import type { Region, RegionMerges } from "../region/region.js";
@@ -12,7 +12,7 @@ import { drive } from "./drive.js";
 import { Leftovers } from "./leftovers.js";
 import { addMergeService } from "./merge-service.js";
 import { propose, type MergeStore } from "./merge-store.js";
-import { hasForgotten, isBoundBy, isSameEpoch, whyUnfit } from "./rules.js";
+import { isBoundBy, isSameEpoch, whyUnfit } from "./rules.js";
 
 /** Regions that the error for a merged one names, at most. */
 const MAX_HEIRS = 16;
@@ -89,16 +89,7 @@ export class Merges implements RegionMerges {
 
   /** Called once a second. */
   tick(): void {
-    const { regions } = this.#store;
-    for (const region of regions.values()) {
-      const { bond } = region;
-      if (bond === undefined || !region.isLeader) continue;
-      void this.look(region);
-      const target = bond.state === "frozen" ? regions.get(bond.target.regionId) : undefined;
-      // If it fails, it is due again in a second.
-      if (target?.state === "live" && hasForgotten(target, bond))
-        propose(region, CommandKind.CMD_MERGE_ROLLBACK, bond).catch(() => undefined);
-    }
+    for (const region of this.#store.regions.values()) if (region.bond !== undefined) void this.look(region);
     this.leftovers.tick();
   }
 
@@ -128,7 +119,12 @@ export class Merges implements RegionMerges {
   /** EPOCH_NOT_MATCH with the regions that have its keys here now; undefined unless the region was merged away and there are such. */
   errorFor(regionId: number): RheaError | undefined {
     const { overlay, ranges } = this.#store;
-    const tombstone = readMergeTombstone(overlay, regionId);
+    let tombstone: MergeTombstone | undefined;
+    try {
+      tombstone = readMergeTombstone(overlay, regionId);
+    } catch (error) {
+      return RheaError.from(error);
+    }
     if (tombstone === undefined) return undefined;
     const { source, into } = tombstone;
     const currentRegions: RegionDetail[] = [];

@@ -71,12 +71,6 @@ export function hasMovedOn({ descriptor: { epoch }, bond }: Replica, merge: Merg
 export const wasForced = (before: Epoch, after: Pick<Epoch, "confVer">): boolean =>
   after.confVer >= before.confVer + FORCED_CONF_VERSIONS;
 
-/** Whether the target was reset by force to a replica that never had the reservation: a commit would have raised its version. Nobody else ends such an attempt. */
-export function hasForgotten({ descriptor: { epoch }, bond }: Replica, merge: MergeAttempt): boolean {
-  const { epoch: before } = merge.target;
-  return wasForced(before, epoch) && epoch.version === before.version && !isBoundBy(bond, merge);
-}
-
 /** What the target's leader does next: it logs a decision, or asks the stores again. */
 export type NextStep =
   | { readonly kind: "commit" | "release" }
@@ -101,6 +95,6 @@ export function nextStep(
   if (objection !== undefined) return { kind: "refuse", why: objection };
   const lagging = unreserved.length > 0 ? unreserved : unfrozen;
   if (isLate) return { kind: "refuse", why: `the replicas on store ${lagging.join(", ")} were not ready in time` };
-  // The source goes on serving as long as a store is missing anyway.
+  // The source goes on serving while a store is missing anyway. And whichever replica of the target survives knows that it has to thaw it.
   return { kind: "ask", order: unreserved.length === 0 ? MergeOrder.MERGE_FREEZE : MergeOrder.MERGE_LOOK };
 }

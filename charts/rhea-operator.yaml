@@ -527,6 +527,41 @@ spec:
                     maximum: 1000000000
                     minimum: 100
                     type: integer
+                  merge:
+                    description: MergeSpec controls when a small, quiet region is
+                      merged into a neighbour. The result stays below maxBytes and
+                      maxKeys of regions.
+                    properties:
+                      afterSeconds:
+                        description: Seconds without a split, load or a new PD leader
+                          before regions merge. A split that someone asked for stays
+                          twice as long. Defaults to 1800.
+                        format: int32
+                        maximum: 31536000
+                        minimum: 1
+                        type: integer
+                      limit:
+                        description: Maximum number of concurrent merges that PD starts
+                          itself. 0 disables them. Defaults to 8.
+                        format: int32
+                        maximum: 1000
+                        minimum: 0
+                        type: integer
+                      maxBytes:
+                        description: Size in bytes up to which a region counts as
+                          small. Defaults to 20971520 (20 MiB).
+                        format: int64
+                        maximum: 17179869184
+                        minimum: 0
+                        type: integer
+                      maxKeys:
+                        description: Number of keys up to which a region counts as
+                          small. Defaults to 200000.
+                        format: int64
+                        maximum: 1000000000
+                        minimum: 0
+                        type: integer
+                    type: object
                   replicas:
                     description: Number of voters per region. A region survives the
                       loss of (replicas - 1) / 2 stores. Defaults to 3.
@@ -1779,4 +1814,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428
+# checksum: db14e324d8cd1826e09958177b4047944d452cccd46e483e5828c22e5bde146a

@@ -515,7 +515,7 @@ describe("rheactl", () => {
       7: { verdict: "replaced", replicas: [replica(1), replica(2, "differs", "other values than store 1")] },
     };
     beforeEach(() => {
-      const region = (regionId: number, endKey: string) => ({ region: { regionId, endKey: Buffer.from(endKey) } });
+      const region = (regionId: number, endKey: string) => ({ region: { regionId, startKey: Buffer.from(endKey ? "" : "m"), endKey: Buffer.from(endKey) } });
       admin = {
         // PD gives a page; the next begins where it ended.
         regions: async ({ startKey } = {}) =>

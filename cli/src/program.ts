@@ -4,7 +4,7 @@ import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import { findCluster } from "./cluster-file.js";
 import { createProgram, fail, outputOption, runProgram } from "./command-line.js";
-import { cancelDrain, cancelOperation, drain, onStore, removePeer, split } from "./commands/change.js";
+import { cancelDrain, cancelOperation, drain, merge, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { optionalNumber, wholeNumber, type CommandContext } from "./commands/context.js";
 import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
@@ -224,6 +224,11 @@ function addChangeCommands(program: Command, run: Runner): void {
     .option("--key <key>", "where to split; also selects the region if none is given")
     .option("--no-wait", "return once PD has accepted it")
     .action(run(split));
+  program
+    .command("merge <region> [into]")
+    .description("merge a region into a neighbour; PD chooses one if none is given")
+    .option("--no-wait", "return once PD has accepted it")
+    .action(run(merge));
   program
     .command("transfer-leader <region> <store>")
     .description("make the region's peer on a store its leader")

@@ -62,6 +62,11 @@ spec:
     learners: 0
     maxBytes: 100663296
     maxKeys: 960000
+    merge:
+      maxBytes: 20971520
+      maxKeys: 200000
+      afterSeconds: 1800
+      limit: 8
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3

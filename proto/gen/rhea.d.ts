@@ -831,6 +831,10 @@ export interface ClusterConfig {
   logLevel: string | null;
   users: Users | null;
   learners: number | null;
+  mergeMaxBytes: number | null;
+  mergeMaxKeys: number | null;
+  mergeAfterMs: number | null;
+  mergeLimit: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -846,6 +850,10 @@ export interface ClusterConfigInit {
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
   readonly learners?: number | null | undefined;
+  readonly mergeMaxBytes?: number | null | undefined;
+  readonly mergeMaxKeys?: number | null | undefined;
+  readonly mergeAfterMs?: number | null | undefined;
+  readonly mergeLimit?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -1373,6 +1381,7 @@ export interface RegionHealth {
   traffic: RegionTraffic | null;
   wantedLearners: number;
   pinnedPeerIds: number[];
+  mergingWith: number;
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1386,6 +1395,7 @@ export interface RegionHealthInit {
   readonly traffic?: RegionTrafficInit | null | undefined;
   readonly wantedLearners?: number | undefined;
   readonly pinnedPeerIds?: readonly number[] | undefined;
+  readonly mergingWith?: number | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
 export interface RegionTraffic {
@@ -1566,6 +1576,7 @@ export interface AddOperationRequest {
   splitKey: Uint8Array;
   origin: string;
   reason: string;
+  targetRegionId: number;
 }
 export interface AddOperationRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1577,6 +1588,7 @@ export interface AddOperationRequestInit {
   readonly splitKey?: Uint8Array | undefined;
   readonly origin?: string | undefined;
   readonly reason?: string | undefined;
+  readonly targetRegionId?: number | undefined;
 }
 export declare const AddOperationRequest: MessageCodec<AddOperationRequest, AddOperationRequestInit>;
 export interface AddOperationResponse {

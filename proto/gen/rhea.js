@@ -1499,6 +1499,10 @@ function readClusterConfig(r) {
   let $logLevel = null;
   let $users = null;
   let $learners = null;
+  let $mergeMaxBytes = null;
+  let $mergeMaxKeys = null;
+  let $mergeAfterMs = null;
+  let $mergeLimit = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1515,12 +1519,16 @@ function readClusterConfig(r) {
       case 90: $logLevel = r.stringVerify(); break;
       case 98: { const end = r.enter(); $users = readUsers(r); r.leave(end); break; }
       case 104: $learners = r.uint32(); break;
+      case 112: $mergeMaxBytes = r.uint64(); break;
+      case 120: $mergeMaxKeys = r.uint64(); break;
+      case 128: $mergeAfterMs = r.uint64(); break;
+      case 136: $mergeLimit = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -1534,6 +1542,10 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($logLevel != null) w.uint32(90).string($logLevel);
   if ($users != null) writeUsers($users, w.uint32(98).fork()).ldelim();
   if ($learners != null) w.uint32(104).uint32($learners);
+  if ($mergeMaxBytes != null) w.uint32(112).uint64($mergeMaxBytes);
+  if ($mergeMaxKeys != null) w.uint32(120).uint64($mergeMaxKeys);
+  if ($mergeAfterMs != null) w.uint32(128).uint64($mergeAfterMs);
+  if ($mergeLimit != null) w.uint32(136).uint32($mergeLimit);
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -2550,6 +2562,7 @@ function readRegionHealth(r) {
   let $traffic = null;
   let $wantedLearners = 0;
   let $pinnedPeerIds = [];
+  let $mergingWith = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2567,12 +2580,13 @@ function readRegionHealth(r) {
       case 80: $wantedLearners = r.uint32(); break;
       case 88: $pinnedPeerIds.push(r.uint64()); break;
       case 90: { const end = r.enter(); while (r.pos < r.len) $pinnedPeerIds.push(r.uint64()); r.leave(end); break; }
+      case 96: $mergingWith = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, mergingWith: $mergingWith };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, mergingWith: $mergingWith }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -2584,6 +2598,7 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($traffic != null) writeRegionTraffic($traffic, w.uint32(74).fork()).ldelim();
   if ($wantedLearners != null && $wantedLearners !== 0) w.uint32(80).uint32($wantedLearners);
   if ($pinnedPeerIds != null && $pinnedPeerIds.length > 0) { w.uint32(90).fork(); for (const v of $pinnedPeerIds) w.uint64(v); w.ldelim(); }
+  if ($mergingWith != null && $mergingWith !== 0) w.uint32(96).uint64($mergingWith);
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };
@@ -2928,6 +2943,7 @@ function readAddOperationRequest(r) {
   let $splitKey = NO_BYTES;
   let $origin = "";
   let $reason = "";
+  let $targetRegionId = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2940,12 +2956,13 @@ function readAddOperationRequest(r) {
       case 58: $splitKey = r.bytes(); break;
       case 66: $origin = r.stringVerify(); break;
       case 74: $reason = r.stringVerify(); break;
+      case 80: $targetRegionId = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason };
+  return { header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason, targetRegionId: $targetRegionId };
 }
-function writeAddOperationRequest({ header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason }, w = new Writer()) {
+function writeAddOperationRequest({ header: $header, kind: $kind, regionId: $regionId, storeId: $storeId, fromStoreId: $fromStoreId, peerId: $peerId, splitKey: $splitKey, origin: $origin, reason: $reason, targetRegionId: $targetRegionId }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($kind != null && $kind !== "") w.uint32(18).string($kind);
   if ($regionId != null && $regionId !== 0) w.uint32(24).uint64($regionId);
@@ -2955,6 +2972,7 @@ function writeAddOperationRequest({ header: $header, kind: $kind, regionId: $reg
   if ($splitKey != null && $splitKey.length > 0) w.uint32(58).bytes($splitKey);
   if ($origin != null && $origin !== "") w.uint32(66).string($origin);
   if ($reason != null && $reason !== "") w.uint32(74).string($reason);
+  if ($targetRegionId != null && $targetRegionId !== 0) w.uint32(80).uint64($targetRegionId);
   return w;
 }
 export const AddOperationRequest = { encode: writeAddOperationRequest, decode: (bytes) => readAddOperationRequest(readerOf(bytes)) };

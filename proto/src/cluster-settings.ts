@@ -37,6 +37,32 @@ export const CLUSTER_SETTINGS = {
     min: 2,
     doc: "split a region above this many keys",
   },
+  mergeMaxBytes: {
+    key: "merge.maxBytes",
+    type: "integer",
+    default: 20 * 1024 * 1024,
+    doc: "merge a quiet region of at most this many bytes into a neighbour",
+  },
+  mergeMaxKeys: {
+    key: "merge.maxKeys",
+    type: "integer",
+    default: 200_000,
+    doc: "merge a quiet region of at most this many keys into a neighbour",
+  },
+  mergeAfterMs: {
+    key: "merge.afterMs",
+    type: "integer",
+    default: 1_800_000,
+    min: 1000,
+    doc: "ms without a split, load or a new PD leader before regions merge; twice that where someone asked for the split",
+  },
+  mergeLimit: {
+    key: "merge.limit",
+    type: "integer",
+    default: 8,
+    max: MAX_UINT32,
+    doc: "concurrent merges that PD starts itself; 0 = off",
+  },
   maxDownTimeMs: {
     key: "schedule.maxDownTimeMs",
     type: "integer",

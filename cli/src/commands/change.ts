@@ -1,4 +1,4 @@
-/** Commands that change regions and stores through PD: split, transfer-leader, add-peer, remove-peer, drain, ... */
+/** Commands that change regions and stores through PD: split, merge, transfer-leader, add-peer, remove-peer, drain, ... */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";
 import { warn } from "../notes.js";
@@ -60,6 +60,17 @@ export async function split(
     regionId = found;
   }
   await change(context, { kind: "split", regionId, splitKey: options.key }, options);
+}
+
+/** `merge REGION [INTO]`; without INTO, PD chooses the neighbour. */
+export async function merge(
+  context: CommandContext,
+  region: string,
+  into: string | undefined,
+  options: WaitOptions,
+): Promise<void> {
+  const regionId = wholeNumber(region, "region");
+  await change(context, { kind: "merge", regionId, targetRegionId: optionalNumber(into, "into") }, options);
 }
 
 /** `transfer-leader REGION STORE` and `add-peer REGION STORE [--learner]`. */

@@ -199,6 +199,7 @@ export function operationJson(operation: Operation): unknown {
       peer: step.peer === null ? null : { ...step.peer, role: peerRoleName(step.peer.role) },
       splitKey: keyText(step.splitKey),
       childRegionId: step.childRegionId,
+      ...(step.source ? { targetRegionId: step.regionId } : {}),
     })),
   };
 }

@@ -1,5 +1,5 @@
 /** `verify`: has the replicas of regions compared with each other. */
-import { RheaError } from "@rhea/common";
+import { RheaError, toLatin1 } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
 import { startProgress } from "../notes.js";
 import { bytesText } from "../output.js";
@@ -7,6 +7,8 @@ import { print, wholeNumber, type CommandContext } from "./context.js";
 
 /** Regions asked for at a time; each store works off its own share. */
 const CONCURRENCY = 8;
+/** How often the walk follows keys into the region that has taken them in. */
+const ROUNDS = 10;
 
 /** What is printed of a region. */
 interface Finding extends Omit<RegionComparison, "verdict"> {
@@ -20,8 +22,9 @@ interface Finding extends Omit<RegionComparison, "verdict"> {
 export async function verify(context: CommandContext, regions: readonly string[]): Promise<void> {
   const named = regions.map((text) => wholeNumber(text, "region"));
   const admin = await context.admin();
-  const regionIds = new Set(named.length > 0 ? named : await listRegions(admin));
-  const findings = await compareAll(context, admin, [...regionIds]);
+  const findings = await (named.length > 0
+    ? compareAll(context, admin, [...new Set(named)])
+    : compareKeyspace(context, admin));
   const headers = ["REGION", "RESULT", "INDEX", "ROWS", "SIZE", "STORES", "MESSAGE"];
   await print(context, findings, headers, findings.map(toRow));
   const differing = findings.filter(({ result }) => result === "replaced" || result === "disputed");
@@ -34,15 +37,49 @@ export async function verify(context: CommandContext, regions: readonly string[]
   throw new RheaError("UNAVAILABLE", `no replicas differ, but not all could be compared: ${first}`);
 }
 
-async function listRegions(admin: Admin): Promise<number[]> {
-  const regionIds: number[] = [];
+/** Compares all regions. The keys of one that is merged away before its turn are compared in the region that has them then. */
+async function compareKeyspace(context: CommandContext, admin: Admin): Promise<Finding[]> {
+  let findings: Finding[] = [];
+  let wanted = await listRegions(admin);
+  for (let round = 1; wanted.length > 0; round++) {
+    const found = await compareAll(context, admin, [...new Set(wanted.map(({ regionId }) => regionId))]);
+    const failed = new Set(found.filter(({ result }) => result === "failed").map(({ regionId }) => regionId));
+    const now = failed.size > 0 && round < ROUNDS ? await listRegions(admin).catch(() => []) : [];
+    const present = new Set(now.map(({ regionId }) => regionId));
+    const heirsOf = (gone: Listed) => now.filter((other) => overlap(gone, other));
+    const gone = wanted.filter((one) => failed.has(one.regionId) && !present.has(one.regionId) && heirsOf(one).length > 0);
+    const goneIds = new Set(gone.map(({ regionId }) => regionId));
+    wanted = gone.flatMap(heirsOf);
+    const again = new Set(wanted.map(({ regionId }) => regionId));
+    // That replicas differed stays true, whatever a later comparison finds.
+    const stands = ({ regionId, result }: Finding) =>
+      result === "replaced" || result === "disputed" || !(goneIds.has(regionId) || again.has(regionId));
+    findings = [...findings, ...found].filter(stands);
+  }
+  return findings;
+}
+
+/** Latin-1 keys; an empty end is the end of the keyspace. */
+interface Listed {
+  readonly regionId: number;
+  readonly start: string;
+  readonly end: string;
+}
+
+const overlap = (a: Listed, b: Listed): boolean => (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
+
+async function listRegions(admin: Admin): Promise<Listed[]> {
+  const listed: Listed[] = [];
   let startKey: Uint8Array | undefined;
   do {
     const { routes } = await admin.regions({ startKey });
-    for (const { region } of routes) if (region !== null) regionIds.push(region.regionId);
+    for (const { region } of routes) {
+      if (region === null) continue;
+      listed.push({ regionId: region.regionId, start: toLatin1(region.startKey), end: toLatin1(region.endKey) });
+    }
     startKey = routes.at(-1)?.region?.endKey;
   } while (startKey !== undefined && startKey.length > 0);
-  return regionIds;
+  return listed;
 }
 
 async function compareAll(context: CommandContext, admin: Admin, regionIds: readonly number[]): Promise<Finding[]> {

@@ -1,9 +1,10 @@
 /** A command on several keys that is atomic, and therefore never divided. */
-import type { CommandResult } from "@rhea/proto";
+import { RheaError, fromLatin1 } from "@rhea/common";
+import { ReadKind, type CommandResult } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
-import { covers } from "../routing/route.js";
+import { covers, type Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
-import { describeFailure } from "../sending/trail.js";
+import { describeFailure, withDoubt } from "../sending/trail.js";
 import { commandResult, sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
 
 interface AtomicCall {
@@ -18,23 +19,39 @@ interface AtomicCall {
 /** Rejects with INVALID_ARGUMENT unless one region has all the keys. */
 export function inOneRegion(kit: Kit, call: AtomicCall, options: CallOptions | undefined): Promise<CommandResult> {
   const { name, keys, command, advice } = call;
+  const fits = (route: Route | undefined): boolean => route !== undefined && keys.every((key) => covers(route, key));
   return new Promise((resolve, reject) => {
+    const divide = (divided: Operation): void => {
+      confirmRoute(kit, divided)
+        .then((route) => {
+          const why = `its keys lie in several regions, and it is atomic within one only; ${advice}`;
+          if (!fits(route)) throw describeFailure(divided, "INVALID_ARGUMENT", why);
+          kit.sender.resubmit(divided, divided);
+        })
+        .catch((error: unknown) => {
+          divided.identity?.session.end(divided.identity.seq);
+          reject(withDoubt(RheaError.from(error), divided));
+        });
+    };
     const operation = new Operation({
       name,
       routeKey: keys[0] ?? "",
       seal: (sealed) => sealCommand(kit, sealed, command),
-      span: {
-        fits: (route) => keys.every((key) => covers(route, key)),
-        divide: (divided) => {
-          divided.identity?.session.end(divided.identity.seq);
-          const why = `its keys lie in several regions, and it is atomic within one only; ${advice}`;
-          reject(describeFailure(divided, "INVALID_ARGUMENT", why));
-        },
-      },
+      span: { fits, divide },
       decode: commandResult,
       resolve,
       reject,
     });
     submit(kit, operation, options);
+  });
+}
+
+/** The region may have taken in its neighbour since this client last used it. Only a call to it tells: its answer is for the route that is right. */
+function confirmRoute(kit: Kit, parent: Operation): Promise<Route | undefined> {
+  const { name, routeKey } = parent;
+  const read = { kind: ReadKind.READ_CONTAINS_KEY, key: fromLatin1(routeKey) };
+  return new Promise((resolve, reject) => {
+    const decode = (_: unknown, { route }: Operation) => route;
+    kit.sender.resubmit(new Operation({ name, routeKey, read, decode, resolve, reject }), parent);
   });
 }

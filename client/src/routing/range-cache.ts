@@ -1,6 +1,6 @@
 /** The ordered cache of regions: pure, no I/O. Callers are the router (inserts) and the sender (lookups, evictions). */
 import { createOrderedMap } from "@rhea/common";
-import { covers, isNewer, type Route } from "./route.js";
+import { covers, coversRange, isNewer, type Route } from "./route.js";
 
 /**
  * Start key -> region. Invariants: no two entries overlap; a region id stands there at most once; knowledge never goes back to an older epoch.
@@ -9,6 +9,12 @@ export class RangeCache {
   readonly #tree = createOrderedMap<Route>();
   readonly #byId = new Map<number, Route>();
   readonly #pair: [string, Route] = ["", undefined as unknown as Route];
+  readonly #onGone: (regionId: number) => void;
+
+  /** `onGone` hears of each region whose keys another one has taken over. */
+  constructor(onGone: (regionId: number) => void = () => undefined) {
+    this.#onGone = onGone;
+  }
 
   /** Returns the region that holds `key` (Latin-1). */
   get(key: string): Route | undefined {
@@ -43,7 +49,10 @@ export class RangeCache {
       if (other.regionId !== route.regionId && other.version > route.version) return false;
     }
     if (known !== undefined) this.#remove(known);
-    for (const other of overlaps) this.#remove(other);
+    for (const other of overlaps) {
+      this.#remove(other);
+      if (other.regionId !== route.regionId && coversRange(route, other.start, other.end)) this.#onGone(other.regionId);
+    }
     this.#tree.set(route.start, route);
     this.#byId.set(route.regionId, route);
     return true;

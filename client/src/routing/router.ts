@@ -54,7 +54,7 @@ export class Router {
   readonly #scheduler: Scheduler;
   readonly #sources: readonly RouteSource[];
   readonly #pausedUntilMs: number[];
-  readonly #cache = new RangeCache();
+  readonly #cache = new RangeCache((regionId) => this.#leaders.delete(regionId));
   readonly #leaders = new Map<number, number>();
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Store["labels"]>();

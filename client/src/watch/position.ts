@@ -46,6 +46,16 @@ export function advance(position: Part[], part: Part): void {
   position.splice(at, 1, ...below, part, ...above);
 }
 
+/** Makes one part of those within a range, which are all at its mark; in place. */
+export function unite(position: Part[], part: Part): void {
+  const at = position.findIndex(({ start }) => start === part.start);
+  position.splice(at, position.findIndex(({ end }) => end === part.end) - at + 1, part);
+}
+
+export function isSameMark(a: ChangeMark | undefined, b: ChangeMark): boolean {
+  return a?.step === b.step && a.history === b.history && Buffer.compare(a.key, b.key) === 0;
+}
+
 export function rangeOf(position: Position): Range {
   return { start: position[0]?.start ?? "", end: position.at(-1)?.end ?? "" };
 }

@@ -3,9 +3,10 @@ import { RheaError, sleep, type ErrorCode, type Scheduler } from "@rhea/common";
 import { ChangeKind, WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
 import type { Kit } from "../calls/kit.js";
 import { detach } from "../keys.js";
+import { coversRange } from "../routing/route.js";
 import { LEAST_PAGE_BYTES, askAll } from "./first-pages.js";
 import type { Page, PageRequests, Question } from "./page-requests.js";
-import { advance, encodePosition, type Part } from "./position.js";
+import { advance, encodePosition, isSameMark, unite, type Part } from "./position.js";
 import type { WatchPlan } from "./watch-options.js";
 
 /** What all events have. */
@@ -25,7 +26,7 @@ export type WatchEvent =
   | (WatchEventBase & { readonly kind: "delete" | "expire"; readonly value?: undefined });
 
 /**
- * Iterate over it once. It goes on through leader changes, splits and outages, and ends when it is closed or the loop is left. The loop throws
+ * Iterate over it once. It goes on through leader changes, splits, merges and outages, and ends when it is closed or the loop is left. The loop throws
  * {@link CompactedError}, PERMISSION_DENIED, CANCELLED (the signal) or SHUTTING_DOWN (the client was closed).
  */
 export interface Watch extends AsyncIterable<WatchEvent> {
@@ -72,6 +73,8 @@ export class RunningWatch implements Watch {
   /** The page that is being given, and its last event so far. */
   #giving: { readonly page: Page; last: KeyChange | undefined } | undefined;
   #regions: number;
+  /** Questions whose answer is awaited, by the end of their range. */
+  readonly #asked = new Map<string, Question>();
   /** Starts of the ranges that have had nothing more to say since the last progress mark. */
   readonly #confirmed = new Set<string>();
   #progressAtMs: number;
@@ -167,17 +170,21 @@ export class RunningWatch implements Watch {
   async #follow(question: Question): Promise<void> {
     const { kit, scheduler, requests, plan } = this.#parts;
     const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, LEAST_PAGE_BYTES), WATCH_LIMITS.pageBytes);
+    const isWanted = (): boolean => this.#ending === undefined && this.#asked.get(question.end) === question;
+    this.#asked.set(question.end, question);
     // After a failure it asks linearizably, which tells a position that is wrong from a leader that is behind.
-    for (let waitMs = plan.progressMs; this.#ending === undefined; waitMs = 0) {
+    for (let waitMs = plan.progressMs; isWanted(); waitMs = 0) {
       try {
         const terms = { waitMs, timeoutMs: waitMs + kit.options.timeoutMs, maxBytes: Math.floor(maxBytes) };
         const answer = await requests.ask(question, terms);
+        if (!isWanted()) return;
+        this.#asked.delete(question.end);
         if ("changes" in answer) this.#take(answer);
         else this.#divide(answer);
         return;
       } catch (thrown) {
         const error = RheaError.from(thrown);
-        if (!PASSING.has(error.code)) {
+        if (!PASSING.has(error.code) && isWanted()) {
           this.#lineUp(error);
           return;
         }
@@ -201,9 +208,26 @@ export class RunningWatch implements Watch {
     if (page.changes.length > 0 || page.oldest !== undefined || !isIdle) this.#lineUp(page);
     else if (this.#ending === undefined) {
       advance(this.#position, { start, end, from });
+      if (this.#joinsLeft({ start, end, from })) return;
       void this.#follow({ start, end, from });
     }
     if (!page.more && this.#parts.plan.onProgress !== undefined) this.#confirm(start);
+  }
+
+  /** After a merge, two ranges of one region that are at the same mark go on as one: else a watch would keep a request open for every region that ever was. */
+  #joinsLeft({ start, end, from }: Part): boolean {
+    const left = start === "" ? undefined : this.#asked.get(start);
+    if (left === undefined || !isSameMark(left.from, from)) return false;
+    const route = this.#parts.kit.router.get(left.start);
+    if (route === undefined || !coversRange(route, left.start, end)) return false;
+    const both = { start: left.start, end, from };
+    this.#asked.delete(start);
+    this.#confirmed.delete(start);
+    this.#confirmed.delete(left.start);
+    this.#regions--;
+    unite(this.#position, both);
+    void this.#follow(both);
+    return true;
   }
 
   #confirm(start: string): void {

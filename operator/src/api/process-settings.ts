@@ -17,15 +17,20 @@ export function clusterSettings(desired: DesiredCluster) {
     regionMaxBytes: desired.regionMaxBytes,
     regionMaxKeys: desired.regionMaxKeys,
     operationLimit: desired.operationLimit,
+    mergeMaxBytes: desired.merge.maxBytes,
+    mergeMaxKeys: desired.merge.maxKeys,
+    mergeAfterMs: desired.merge.afterSeconds * 1_000,
+    mergeLimit: desired.merge.limit,
   } satisfies Partial<Record<ClusterSettingName, unknown>>;
 }
 
 export function pdSettings(desired: DesiredCluster): ProcessSettings {
   // An older image refuses a key that it does not know.
-  const known = { ...clusterSettings(desired), learners: desired.regionLearners || undefined };
-  const keyed = Object.entries(known).map(
-    ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
-  );
+  const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
+    const row = CLUSTER_SETTINGS[name as ClusterSettingName];
+    const isNew = name === "learners" || name.startsWith("merge");
+    return [row.key, isNew && value === row.default ? undefined : value] as const;
+  });
   return { logLevel: desired.logLevel, ...Object.fromEntries(keyed) };
 }
 

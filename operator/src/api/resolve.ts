@@ -1,5 +1,6 @@
 import type {
   AutoscaleSpec,
+  MergeSpec,
   PauseSpec,
   PdSpec,
   ProceduresSpec,
@@ -75,6 +76,7 @@ export interface DesiredCluster {
   readonly regionLearners: number;
   readonly regionMaxBytes: number;
   readonly regionMaxKeys: number;
+  readonly merge: Required<MergeSpec>;
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
@@ -99,6 +101,7 @@ const TOPOLOGY_KEYS = ["topology.kubernetes.io/zone", "kubernetes.io/hostname"] 
 const DAY_MS = 86_400_000;
 /** As a store has them by itself. */
 export const DEFAULT_CHANGELOG = { keepSeconds: 3_600, maxBytes: 256 * 2 ** 20 } as const;
+const DEFAULT_MERGE = { maxBytes: 20 * 2 ** 20, maxKeys: 200_000, afterSeconds: 1_800, limit: 8 };
 const PD_REQUESTS = { cpu: "100m", memory: "128Mi" };
 const STORE_REQUESTS = { cpu: "100m", memory: "256Mi" };
 const STORAGE_SIZE = "10Gi";
@@ -141,6 +144,7 @@ export function resolveCluster(
     regionLearners,
     regionMaxBytes: regions.maxBytes ?? 96 * 2 ** 20,
     regionMaxKeys: regions.maxKeys ?? 960_000,
+    merge: { ...DEFAULT_MERGE, ...regions.merge },
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",

@@ -1,5 +1,6 @@
 /** The plan's actions that are calls to PD: the same on every platform. Each may be repeated. */
 import type { Admin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
 import type { Action } from "../plan/index.js";
 
 const KINDS = [
@@ -43,7 +44,13 @@ export function executeOnPd(pd: Admin, action: PdAction): Promise<unknown> {
       return pd.removeStore(action.storeId, { ...OPERATOR, force: action.force });
     case "replacePeer": {
       const { regionId, fromStoreId, toStoreId: storeId, reason } = action;
-      return pd.addOperation({ ...OPERATOR, kind: "replace-peer", regionId, fromStoreId, storeId, reason });
+      return pd
+        .addOperation({ ...OPERATOR, kind: "replace-peer", regionId, fromStoreId, storeId, reason })
+        .catch((thrown: unknown) => {
+          // The region was merged since the view was read: the next view shows the one that has its keys.
+          const { code, details } = RheaError.from(thrown);
+          if (code !== "NOT_FOUND" || details.regionId !== regionId) throw thrown;
+        });
     }
     case "reportDiskLost":
       return pd.reportDiskLost(action.storeId, { ...OPERATOR, reason: action.reason });

@@ -83,6 +83,10 @@ async function readRegions(
   let startKey: Uint8Array | undefined;
   for (;;) {
     const page = await admin.regions({ timeoutMs, withHealth: true, startKey, limit: REGION_PAGE });
+    // The first region of a page may have taken in the last ones of the page before: they must not count twice.
+    const first = page.routes[0]?.region?.startKey;
+    const isTakenIn = ({ region }: RegionRoute) => first && region && Buffer.compare(region.startKey, first) >= 0;
+    routes.length = routes.findLastIndex((route) => !isTakenIn(route)) + 1;
     routes.push(...page.routes);
     health.push(...page.health);
     startKey = page.routes.at(-1)?.region?.endKey;

@@ -10,11 +10,14 @@ export { pinsFromProto, pinsToProto, withPin } from "./pins.js";
 export type { KeyRange } from "./pins.js";
 export { regionScore } from "./region-map.js";
 export {
+  borderOf,
   describeRegion,
+  descriptorOf,
   isJoint,
   isVoter,
   peerById,
   peerOnStore,
+  rangeCovers,
   regionFromProto,
   regionToProto,
   votersOf,

@@ -1,6 +1,7 @@
 /** All regions, ordered by start key. Invariants: ranges never overlap; a region's confVer and version never fall. */
 import { createOrderedMap, type OrderedMap } from "@rhea/common";
-import { isJoint, peerById, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
+import { hasLoad, RegionHistory, type HistoryView } from "./region-history.js";
+import { isJoint, peerById, rangeCovers, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
 
 /** A region counts at least this much (bytes) when stores are compared by size. */
 const MIN_REGION_SCORE = 8 * 1024 * 1024;
@@ -9,7 +10,7 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type RegionRecord = Mutable<RegionView>;
 
 /** What a leader's report says beside the descriptor. */
-export type RegionReportFields = Omit<RegionView, keyof RegionDescriptor | "jointSinceMs">;
+export type RegionReportFields = Omit<RegionView, keyof RegionDescriptor | "jointSinceMs" | "quietSinceMs" | "steadySinceMs" | "splitVersion">;
 
 /** What is known of a region before its first report. */
 export const UNREPORTED: RegionReportFields = {
@@ -26,6 +27,7 @@ export const UNREPORTED: RegionReportFields = {
   keysWritten: 0,
   keysRead: 0,
   intervalMs: 0,
+  mergingWith: 0,
   reportedAtMs: -1,
 };
 
@@ -48,7 +50,7 @@ export type PutOutcome =
   | { readonly kind: "stored"; readonly region: RegionView; readonly evicted: readonly RegionView[] }
   | { readonly kind: "unchanged"; readonly region: RegionView }
   /** `by`: the region that makes it stale (itself, or one that overlaps and is not older). */
-  | { readonly kind: "stale"; readonly by: RegionView };
+  | { readonly kind: "stale"; readonly by: RegionDescriptor };
 
 /** What a descriptor is against what the map has. */
 export type Judgement =
@@ -65,9 +67,12 @@ const NO_USAGE: StoreUsage = { regionIds: NO_IDS, leaderRegionIds: NO_IDS, sizeS
 /** Read access to {@link RegionMap}. */
 export interface RegionsView {
   readonly size: number;
+  readonly history: HistoryView;
   get(regionId: number): RegionView | undefined;
   /** The region whose range holds the key. */
   find(key: string): RegionView | undefined;
+  /** The region whose range ends where this key begins. */
+  endingAt(key: string): RegionView | undefined;
   /** Regions that overlap [startKey, endKey) in order, at most `limit`. */
   scan(startKey: string, endKey: string, limit: number): RegionView[];
   usage(storeId: number): StoreUsage;
@@ -82,6 +87,7 @@ export interface RegionsView {
 
 /** The region map with its per-store index. Pure structure: no clock, no I/O. */
 export class RegionMap implements RegionsView {
+  readonly history = new RegionHistory();
   readonly #byStart: OrderedMap<RegionRecord> = createOrderedMap();
   readonly #byId = new Map<number, RegionRecord>();
   readonly #usage = new Map<number, UsageRecord>();
@@ -103,6 +109,11 @@ export class RegionMap implements RegionsView {
   find(key: string): RegionView | undefined {
     const region = this.#byStart.getPairOrNextLower(key)?.[1];
     return region !== undefined && (region.endKey === "" || key < region.endKey) ? region : undefined;
+  }
+
+  endingAt(key: string): RegionView | undefined {
+    const region = this.#byStart.nextLowerPair(key)?.[1];
+    return region?.endKey === key ? region : undefined;
   }
 
   scan(startKey: string, endKey: string, limit: number): RegionView[] {
@@ -142,7 +153,11 @@ export class RegionMap implements RegionsView {
   put(descriptor: RegionDescriptor): PutOutcome {
     const judgement = this.judge(descriptor);
     if (judgement.kind !== "newer") return judgement;
-    for (const other of judgement.evicts) this.remove(other.regionId);
+    for (const other of judgement.evicts) {
+      this.remove(other.regionId);
+      this.history.noteEviction(other, descriptor);
+    }
+    this.history.noteReturn(descriptor.regionId);
     const own = this.#byId.get(descriptor.regionId);
     return { kind: "stored", region: this.#replace(own, descriptor), evicted: judgement.evicts };
   }
@@ -155,6 +170,8 @@ export class RegionMap implements RegionsView {
       if (descriptor.version === own.version && descriptor.confVer === own.confVer)
         return { kind: "unchanged", region: own };
     }
+    const successor = this.history.outdatedBy(descriptor);
+    if (successor !== undefined) return { kind: "stale", by: successor };
     const evicts: RegionView[] = [];
     for (const other of this.#overlaps(descriptor)) {
       if (other === own) continue;
@@ -181,6 +198,8 @@ export class RegionMap implements RegionsView {
     const region = this.#byId.get(regionId);
     if (region === undefined) return;
     if (region.reportedAtMs < 0) this.#reportedCount++;
+    if (region.quietSinceMs < 0 || hasLoad(fields)) region.quietSinceMs = fields.reportedAtMs;
+    if (region.steadySinceMs < 0 || region.term !== fields.term) region.steadySinceMs = fields.reportedAtMs;
     if (region.leaderStoreId !== fields.leaderStoreId || regionScore(region) !== regionScore(fields)) {
       this.#unindex(region);
       Object.assign(region, fields);
@@ -212,6 +231,11 @@ export class RegionMap implements RegionsView {
     this.#unindex(own);
     for (const { peerId, storeId } of own.peers)
       if (peerById(descriptor, peerId) === undefined) this.#noteDeparture(storeId);
+    if (!rangeCovers(own, descriptor)) own.steadySinceMs = -1;
+    if (!rangeCovers(descriptor, own)) {
+      own.quietSinceMs = -1;
+      own.splitVersion = descriptor.version;
+    }
     if (own.startKey !== descriptor.startKey) this.#byStart.delete(own.startKey);
     own.startKey = descriptor.startKey;
     own.endKey = descriptor.endKey;
@@ -259,5 +283,6 @@ export class RegionMap implements RegionsView {
 }
 
 function newRecord({ regionId, startKey, endKey, confVer, version, peers }: RegionDescriptor): RegionRecord {
-  return { regionId, startKey, endKey, confVer, version, peers, ...UNREPORTED, jointSinceMs: -1 };
+  const past = { jointSinceMs: -1, quietSinceMs: -1, steadySinceMs: -1, splitVersion: version };
+  return { regionId, startKey, endKey, confVer, version, peers, ...UNREPORTED, ...past };
 }

@@ -39,10 +39,18 @@ export interface RegionView extends RegionDescriptor {
   readonly keysRead: number;
   /** The time in which those four were counted; 0: not known. */
   readonly intervalMs: number;
+  /** The other region of a merge that the stores have neither finished nor taken back; 0: none. */
+  readonly mergingWith: number;
   /** Monotonic ms of the last report; -1: none since this PD leads. */
   readonly reportedAtMs: number;
   /** Monotonic ms since which the reports show a joint configuration; -1: none. */
   readonly jointSinceMs: number;
+  /** Monotonic ms since which it has been reported without a split and without load; -1: not reported since. */
+  readonly quietSinceMs: number;
+  /** Monotonic ms since which it has had its range and its leader, so that size and load could be measured; -1: not reported since. */
+  readonly steadySinceMs: number;
+  /** Its version when it last gave keys away, or became known. Merges raise the version too. */
+  readonly splitVersion: number;
 }
 
 /** Reads a region from the wire. A missing epoch reads as (0, 0). */
@@ -95,6 +103,26 @@ export function rangesOverlap(
   b: { readonly startKey: string; readonly endKey: string },
 ): boolean {
   return (b.endKey === "" || a.startKey < b.endKey) && (a.endKey === "" || b.startKey < a.endKey);
+}
+
+/** Whether `outer` has every key of `inner`. */
+export function rangeCovers(
+  outer: { readonly startKey: string; readonly endKey: string },
+  inner: { readonly startKey: string; readonly endKey: string },
+): boolean {
+  const isLongEnough = outer.endKey === "" || (inner.endKey !== "" && inner.endKey <= outer.endKey);
+  return outer.startKey <= inner.startKey && isLongEnough;
+}
+
+/** The key at which one region ends and the other begins; undefined if they are no neighbours. */
+export function borderOf(a: RegionDescriptor, b: RegionDescriptor): string | undefined {
+  if (a.endKey !== "" && a.endKey === b.startKey) return a.endKey;
+  return b.endKey !== "" && b.endKey === a.startKey ? b.endKey : undefined;
+}
+
+/** A copy that stays as it is: the map changes its regions in place. */
+export function descriptorOf({ regionId, startKey, endKey, confVer, version, peers }: RegionDescriptor) {
+  return { regionId, startKey, endKey, confVer, version, peers };
 }
 
 /** Says id and epoch, for messages: `region 12 (3,8)`. */

@@ -3,7 +3,7 @@
  * region change again, so nobody waits for it; what must be durable first (ids, stores, bootstrap) does not pass here.
  */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
-import type { KeyRange, RegionDescriptor } from "../cluster/index.js";
+import { descriptorOf, type KeyRange, type RegionDescriptor } from "../cluster/index.js";
 import type { OperationView } from "../operations/index.js";
 import type { Records } from "./records.js";
 
@@ -48,8 +48,7 @@ export class WriteBehind {
   }
 
   saveRegion(region: RegionDescriptor): void {
-    const { regionId, startKey, endKey, confVer, version, peers } = region;
-    this.#regions.set(regionId, { regionId, startKey, endKey, confVer, version, peers });
+    this.#regions.set(region.regionId, descriptorOf(region));
     this.#schedule();
   }
 

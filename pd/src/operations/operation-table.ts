@@ -5,6 +5,7 @@
 import { ERROR_CODES, isErrorCode } from "@rhea/common";
 import type { OperationStepInit, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
+import { mergeEnd, mergeOf } from "./merge-progress.js";
 import type { OperationKind, OperationState, OperationView, Proposal } from "./operation.js";
 import { judgeProgress, nextCommand } from "./progress.js";
 import { describeStep, stepToProto, STEP_TIMEOUT_MS, type Step } from "./step.js";
@@ -59,6 +60,8 @@ const NO_INFLUENCE: Influence = { regions: 0, leaders: 0, sizeScore: 0, incoming
 
 export class OperationTable {
   readonly #running = new Map<number, OperationRecord>();
+  /** Merges, by the region that stays. Invariant: no region is a key both here and in `#running`. */
+  readonly #byTarget = new Map<number, OperationRecord>();
   readonly #finished: OperationView[] = [];
   readonly #countByKind = new Map<OperationKind, number>();
   readonly #totals = new Map<string, { kind: OperationKind; state: OperationState; count: number }>();
@@ -82,7 +85,14 @@ export class OperationTable {
 
   /** The region's running operation. */
   of(regionId: number): OperationView | undefined {
-    return this.#running.get(regionId);
+    return this.#holderOf(regionId);
+  }
+
+  /** The region whose leader gets the present step of this region's operation: itself, except at the end of a merge. */
+  addressee(regionId: number): RegionView | undefined {
+    const operation = this.#holderOf(regionId);
+    const step = operation?.steps[operation.currentStep];
+    return this.#view.regions.get(step?.kind === "merge" ? step.target.regionId : (operation?.regionId ?? regionId));
   }
 
   running(): Iterable<OperationView> {
@@ -135,13 +145,15 @@ export class OperationTable {
   add(proposal: Proposal, nowMs: number): AddOutcome {
     const region = this.#view.regions.get(proposal.regionId);
     if (region === undefined) return { kind: "refused", reason: `region ${proposal.regionId} is unknown` };
-    const present = this.#running.get(proposal.regionId);
-    if (present !== undefined && present.priority >= proposal.priority) {
+    const held = [proposal.regionId, mergeOf(proposal)?.target.regionId ?? 0];
+    const rivals = new Set(held.flatMap((regionId) => this.#holderOf(regionId) ?? []));
+    for (const present of rivals) {
+      if (present.priority < proposal.priority) continue;
       return { kind: "refused", reason: `operation ${present.operationId} (${present.kind}) is running on the region` };
     }
     const ids = this.#fillIds(proposal.steps);
     if (ids === undefined) return { kind: "refused", reason: NO_IDS };
-    if (present !== undefined)
+    for (const present of rivals)
       this.#finish(present, "replaced", `by operation ${ids.operationId} (${proposal.kind})`, nowMs);
     const operation: OperationRecord = {
       ...proposal,
@@ -166,14 +178,14 @@ export class OperationTable {
 
   /** Takes up an operation that an earlier PD leader persisted. */
   resume(operation: OperationView): void {
-    if (!this.#running.has(operation.regionId))
+    if (!this.#holderOf(operation.regionId) && !this.#holderOf(mergeOf(operation)?.target.regionId ?? 0))
       this.#begin({ ...operation, sentAtMs: 0, heldUntilMs: 0, deafSinceMs: 0 });
   }
 
   /** Judges the region's operation by the region as it now is; it may end by that. */
   advance(region: RegionView, nowMs: number): void {
-    const operation = this.#running.get(region.regionId);
-    if (operation === undefined) return;
+    const operation = this.#holderOf(region.regionId);
+    if (operation === undefined || this.#endsByMerge(operation, nowMs) || operation.regionId !== region.regionId) return;
     const progress = judgeProgress(operation, region);
     switch (progress.kind) {
       case "succeeded":
@@ -190,12 +202,13 @@ export class OperationTable {
         operation.stepStartedAtMs = nowMs;
         operation.message = "";
         operation.heldUntilMs = 0;
+        this.#endsByMerge(operation, nowMs);
     }
   }
 
-  /** The step to send to the region's leader now, if the region has an operation and nothing has to be waited for. */
+  /** The step to send to the leader of an {@link OperationTable.addressee} now, if it has an operation and nothing has to be waited for. */
   command(region: RegionView, nowMs: number): OperationStepInit | undefined {
-    const operation = this.#running.get(region.regionId);
+    const operation = this.#holderOf(region.regionId);
     if (operation === undefined || nowMs < operation.heldUntilMs) return undefined;
     const command = nextCommand(operation, region, this.#view, nowMs);
     if (command.kind === "wait") {
@@ -225,14 +238,14 @@ export class OperationTable {
 
   /** Holds a step that met an obstacle back for a moment, so that it is not repeated with the very next report. */
   hold(result: StepResult, nowMs: number): void {
-    const operation = this.#running.get(result.regionId);
+    const operation = this.#holderOf(result.regionId);
     if (operation?.operationId !== result.operationId || result.error === null || result.error.code === "") return;
     operation.heldUntilMs = nowMs + HOLD_MS;
   }
 
   /** Notes what a store says of a step, after the region's report that came with it was judged. A refusal that repeating cannot change ends the operation; success shows in the region. */
   onStepResult(result: StepResult, nowMs: number): void {
-    const operation = this.#running.get(result.regionId);
+    const operation = this.#holderOf(result.regionId);
     if (operation?.operationId !== result.operationId || result.error === null || result.error.code === "") return;
     const { code, message } = result.error;
     operation.message = `${code}: ${message}`;
@@ -255,7 +268,7 @@ export class OperationTable {
   tick(nowMs: number): void {
     for (const operation of [...this.#running.values()]) {
       const step = operation.steps[operation.currentStep];
-      if (step === undefined) continue;
+      if (step === undefined || this.#endsByMerge(operation, nowMs)) continue;
       const waitedMs = nowMs - operation.stepStartedAtMs;
       const region = this.#view.regions.get(operation.regionId);
       if (
@@ -277,6 +290,24 @@ export class OperationTable {
         this.#finish(operation, "cancelled", `store ${step.storeId} of the next leader is down`, nowMs);
       }
     }
+  }
+
+  #holderOf(regionId: number): OperationRecord | undefined {
+    return this.#running.get(regionId) ?? this.#byTarget.get(regionId);
+  }
+
+  /** Ends a merge that is done or cannot be done, and any other operation whose region was merged away. Says whether it did. */
+  #endsByMerge(operation: OperationRecord, nowMs: number): boolean {
+    const merge = mergeOf(operation);
+    if (merge === undefined) {
+      const heir = this.#view.regions.history.mergedInto(operation.regionId);
+      if (heir !== undefined) this.#finish(operation, "cancelled", `the region was merged into region ${heir}`, nowMs);
+      return heir !== undefined;
+    }
+    const end = mergeEnd(merge, operation.steps[operation.currentStep] === merge, this.#view, nowMs);
+    if (end?.state === "succeeded") operation.currentStep = operation.steps.length;
+    if (end !== undefined) this.#finish(operation, end.state, end.message, nowMs);
+    return end !== undefined;
   }
 
   #judgeNewPeer(operation: OperationRecord, { storeId, peerId }: NewPeerStep, nowMs: number): void {
@@ -306,6 +337,8 @@ export class OperationTable {
 
   #begin(operation: OperationRecord): void {
     this.#running.set(operation.regionId, operation);
+    const merge = mergeOf(operation);
+    if (merge !== undefined) this.#byTarget.set(merge.target.regionId, operation);
     this.#countKind(operation, 1);
     this.#influence = undefined;
   }
@@ -315,6 +348,7 @@ export class OperationTable {
     operation.finishedAtMs = nowMs;
     if (message !== "" || state === "succeeded") operation.message = message;
     this.#running.delete(operation.regionId);
+    this.#byTarget.delete(mergeOf(operation)?.target.regionId ?? 0);
     this.#countKind(operation, -1);
     this.#influence = undefined;
     const total = this.#totals.get(`${operation.kind}/${state}`) ?? { kind: operation.kind, state, count: 0 };

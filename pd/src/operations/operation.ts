@@ -1,4 +1,4 @@
-/** An operation: PD's unit of change to one region. */
+/** An operation: PD's unit of change to one region. A merge also holds the neighbour that takes this one in. */
 import type { Operation as OperationMessage, OperationInit } from "@rhea/proto";
 import { stepFromProto, stepToProto, type Step } from "./step.js";
 
@@ -15,6 +15,7 @@ export type OperationKind =
   | "transfer-leader"
   // also made by the checker
   | "split"
+  | "merge"
   // checkers
   | "leave-joint"
   | "make-up"
@@ -97,6 +98,7 @@ export const REQUESTED_KINDS: readonly string[] = [
   "replace-peer",
   "transfer-leader",
   "split",
+  "merge",
 ];
 
 /** Whether the API may ask for operations of this kind. */

@@ -1,5 +1,6 @@
 /** How far an operation is, judged by its region's last report alone. Pure. */
 import { describeRegion, peerById, type ClusterView, type RegionView } from "../cluster/index.js";
+import { mergeObstacle, mergeStep } from "./merge-progress.js";
 import type { OperationView } from "./operation.js";
 import { hasCaughtUp, changedMembership, isStepDone, type Step } from "./step.js";
 import { leaderCandidates, leaderRefusal, provePromotion, proveRemoval } from "./safety.js";
@@ -18,8 +19,8 @@ export function judgeProgress(operation: OperationView, region: RegionView): Pro
     current++;
   const own = steps.slice(0, current + 1).filter((step) => changedMembership(step, region)).length;
   if (current === steps.length) return { kind: "succeeded" };
-  // A split takes the members as they are when it is sent.
-  if (steps[current]?.kind !== "split" && region.confVer - confVer > own) {
+  // A split or a merge takes the members as they are when it is sent.
+  if (steps[current]?.kind !== "split" && steps[current]?.kind !== "merge" && region.confVer - confVer > own) {
     const moved = `${describeRegion(region)} was at confVer ${confVer} and this operation made ${own} changes`;
     return { kind: "overtaken", reason: `the membership changed elsewhere: ${moved}` };
   }
@@ -36,7 +37,7 @@ export type NextCommand =
 
 /**
  * Picks the command for the present step. Unsafe ones wait: a removal or promotion that is not proven against the live voters, a
- * transfer to a peer that cannot lead. Removing the leader's own peer is turned into a transfer first.
+ * transfer to a peer that cannot lead. Removing the leader's own peer is turned into a transfer first. `region`: the one whose leader gets it.
  */
 export function nextCommand(
   operation: OperationView,
@@ -46,7 +47,16 @@ export function nextCommand(
 ): NextCommand {
   const step = operation.steps[operation.currentStep];
   if (step === undefined) return { kind: "wait", reason: "all steps are done" };
+  if (region.mergingWith !== 0 && step.kind !== "merge")
+    return { kind: "wait", reason: `the region is merging with region ${region.mergingWith}` };
   switch (step.kind) {
+    case "merge": {
+      const source = view.regions.get(step.source.regionId);
+      if (source === undefined) return { kind: "wait", reason: `region ${step.source.regionId} is gone` };
+      const reason =
+        mergeObstacle(source, region.regionId, view, nowMs) ?? mergeObstacle(region, source.regionId, view, nowMs);
+      return reason === undefined ? { kind: "send", step: mergeStep(source, region) } : { kind: "wait", reason };
+    }
     case "addLearner":
       return peerById(region, step.peerId) === undefined
         ? { kind: "send", step }

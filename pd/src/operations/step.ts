@@ -1,7 +1,7 @@
 /** Steps of an operation: what each wants, when it is done, what it costs in time. Pure. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { StepKind, type OperationStep, type OperationStepInit } from "@rhea/proto";
-import { isJoint, isVoter, peerById, type RegionDescriptor, type RegionView } from "../cluster/index.js";
+import { isJoint, isVoter, peerById, regionFromProto, regionToProto, type RegionDescriptor, type RegionView } from "../cluster/index.js";
 
 /** One step. A peer id of 0 in a proposal stands for "the new peer on this store": it is filled in when the operation is made. */
 export type Step =
@@ -20,7 +20,15 @@ export type Step =
       readonly childRegionId: number;
       readonly childPeerIds: readonly number[];
     }
-  | { readonly kind: "leaveJoint" };
+  | { readonly kind: "leaveJoint" }
+  | MergeStep;
+
+/** The last step of an operation on the region that ends. It goes to the leader of the target, with both epochs as they are then. */
+export interface MergeStep {
+  readonly kind: "merge";
+  readonly source: RegionDescriptor;
+  readonly target: Pick<RegionDescriptor, "regionId" | "confVer" | "version">;
+}
 
 /** How long a step may take before the operation times out, ms. addLearner sends a whole region. */
 export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
@@ -30,6 +38,7 @@ export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
   removePeer: 60_000,
   split: 60_000,
   leaveJoint: 60_000,
+  merge: 60_000,
 };
 
 /** Whether the region shows that the step is done. `version`: the region's version when the operation was made. */
@@ -49,7 +58,9 @@ export function isStepDone(step: Step, region: RegionView, version: number): boo
     case "removePeer":
       return peerById(region, step.peerId) === undefined;
     case "split":
-      return region.version > version;
+      return region.splitVersion > version;
+    case "merge":
+      return false; // it shows in the target
     case "leaveJoint":
       return !isJoint(region);
   }
@@ -70,6 +81,7 @@ export function changedMembership(step: Step, region: RegionDescriptor): boolean
       return !isJoint(region);
     case "transferLeader":
     case "split":
+    case "merge":
       return false;
   }
 }
@@ -86,6 +98,7 @@ const KINDS: Record<Step["kind"], StepKind> = {
   removePeer: StepKind.REMOVE_PEER,
   split: StepKind.SPLIT,
   leaveJoint: StepKind.LEAVE_JOINT,
+  merge: StepKind.MERGE,
 };
 
 /** Writes a step for the wire, with the epoch that the store must find. */
@@ -110,6 +123,10 @@ export function stepToProto(
       };
     case "leaveJoint":
       return head;
+    case "merge": {
+      const { regionId, confVer, version } = step.target;
+      return { ...head, regionId, epoch: { confVer, version }, source: regionToProto(step.source) };
+    }
     case "addLearner":
       return { ...head, peer: { peerId: step.peerId, storeId: step.storeId, role: 1 } };
     case "promote":
@@ -124,6 +141,12 @@ export function stepFromProto(step: OperationStep): Step | undefined {
   const kind = (Object.keys(KINDS) as Step["kind"][]).find((name) => KINDS[name] === step.kind);
   if (kind === undefined) return undefined;
   if (kind === "leaveJoint") return { kind };
+  if (kind === "merge") {
+    const { regionId, epoch, source } = step;
+    if (source === null || epoch === null) return undefined;
+    const { confVer, version } = epoch;
+    return { kind, source: regionFromProto(source), target: { regionId, confVer, version } };
+  }
   const { splitKey, childRegionId, childPeerIds, peer } = step;
   if (kind === "split") return { kind, splitKey: toLatin1(splitKey), childRegionId, childPeerIds };
   return { kind, storeId: peer?.storeId ?? 0, peerId: peer?.peerId ?? 0 };

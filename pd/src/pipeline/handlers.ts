@@ -130,6 +130,7 @@ function reportFields(stats: RegionStats, { storeId, nowMs }: RegionReport) {
     keysWritten: stats.keysWritten,
     keysRead: stats.keysRead,
     intervalMs: Math.max(0, stats.intervalEnd - stats.intervalStart), // the store's wall clock may step back
+    mergingWith: stats.mergingWith,
     reportedAtMs: nowMs,
   };
 }
@@ -186,9 +187,11 @@ function checkers(ports: HandlerPorts): HeartbeatHandler {
 function answer(ports: HandlerPorts): HeartbeatHandler {
   return {
     name: "answer",
-    handle({ region, storeId, nowMs }) {
-      const step = region === undefined ? undefined : ports.operations.command(region, nowMs);
-      if (step !== undefined) ports.sendStep(storeId, step);
+    handle({ region, nowMs }) {
+      const addressee = region === undefined ? undefined : ports.operations.addressee(region.regionId);
+      if (addressee === undefined || addressee.leaderStoreId === 0) return undefined;
+      const step = ports.operations.command(addressee, nowMs);
+      if (step !== undefined) ports.sendStep(addressee.leaderStoreId, step);
       return undefined;
     },
   };

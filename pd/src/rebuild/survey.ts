@@ -2,6 +2,7 @@
 import {
   describeRegion,
   pinsFromProto,
+  rangeCovers,
   votersOf,
   type KeyRange,
   type RegionDescriptor,
@@ -197,13 +198,20 @@ function chooseRegions(testimonies: readonly Testimony[]): { regions: RegionDesc
   const conflicts: string[] = [];
   for (const region of [...newest.values()].sort((a, b) => b.version - a.version || a.regionId - b.regionId)) {
     const outcome = map.put(region);
-    if (outcome.kind !== "stale") continue;
+    if (outcome.kind !== "stale" || wasTakenIn(region, outcome.by, testimonies)) continue;
     const [own, other] = [region, outcome.by].map((one) => `${describeRegion(one)} on store ${storesOf(one)}`);
     conflicts.push(
       `${own ?? ""} and ${other ?? ""} hold the same keys: stop the stores of the one that does not belong here`,
     );
   }
   return { regions: map.scan("", "", map.size).flatMap(({ regionId }) => newest.get(regionId) ?? []), conflicts };
+}
+
+/** Stores finish a merge without PD, and the last word of the source's leader stands until its next full round. */
+function wasTakenIn(source: RegionDescriptor, by: RegionDescriptor, testimonies: readonly Testimony[]): boolean {
+  const isPair = ({ merges }: Testimony) =>
+    merges?.get(source.regionId) === by.regionId || merges?.get(by.regionId) === source.regionId;
+  return by.version > source.version && rangeCovers(by, source) && testimonies.some(isPair);
 }
 
 /**

@@ -15,6 +15,8 @@ export interface Testimony {
   readonly held: readonly HeldPeer[];
   /** Regions that it leads. */
   readonly led: ReadonlyMap<number, RegionDescriptor>;
+  /** Pairs of regions that it has reported as merging with each other. */
+  readonly merges?: ReadonlyMap<number, number>;
   /** The stores of its address book. */
   readonly knows: readonly StoreIdentity[];
   /** The cluster's feature level, as far as it knows; 0: it did not say. */
@@ -35,6 +37,7 @@ interface Speaker extends Testimony {
   readonly line: Line;
   held: readonly HeldPeer[];
   readonly led: Map<number, RegionDescriptor>;
+  readonly merges: Map<number, number>;
   knows: readonly StoreIdentity[];
   featureLevel: number;
   hasHistory: boolean;
@@ -48,7 +51,7 @@ export class Testimonies {
   /** Takes up a store's stream. All hear where it is: without PD's records they may have lost each other's addresses. */
   open(store: StoreIdentity, line: Line): Speaker {
     for (const older of this.#speakers) if (older.store.uuid === store.uuid) this.#speakers.delete(older);
-    const speaker: Speaker = { store, line, held: [], led: new Map(), knows: [], featureLevel: 0, hasHistory: false };
+    const speaker: Speaker = { store, line, held: [], led: new Map(), merges: new Map(), knows: [], featureLevel: 0, hasHistory: false };
     this.#speakers.add(speaker);
     for (const other of this.#speakers) {
       if (other !== speaker) other.line.send({ stores: [storeToProto(store, 0)] });
@@ -62,12 +65,15 @@ export class Testimonies {
     if (message.fullRound) {
       speaker.held = message.heldPeers;
       speaker.led.clear();
+      const ids = new Set(message.heldPeers.map(({ regionId }) => regionId));
+      for (const regionId of speaker.merges.keys()) if (!ids.has(regionId)) speaker.merges.delete(regionId);
     }
     speaker.featureLevel = Math.max(speaker.featureLevel, message.featureLevel);
     speaker.hasHistory ||= message.hasHistory || message.heldPeers.length > 0;
     if (message.learners !== null) speaker.learners = message.learners;
     if (message.knownStores.length > 0) speaker.knows = message.knownStores.map(identityFromProto);
-    for (const { region } of message.regions) {
+    for (const { region, mergingWith } of message.regions) {
+      if (region !== null && mergingWith !== 0) speaker.merges.set(region.regionId, mergingWith);
       if (region?.epoch !== null && region !== null) speaker.led.set(region.regionId, regionFromProto(region));
     }
   }

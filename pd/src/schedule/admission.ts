@@ -9,6 +9,7 @@ const STORE_RATE_PER_S = 8;
 
 /** How many operations of a kind may run at once. */
 export function limitOf(kind: OperationKind, settings: ClusterSettings): number {
+  if (kind === "merge") return Math.min(settings.mergeLimit, settings.operationLimit);
   const own =
     kind === "better-place"
       ? settings.regionBalanceLimit

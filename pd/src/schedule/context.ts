@@ -9,8 +9,10 @@ export interface ScheduleContext {
   readonly nowMs: number;
   /** What running operations will change on a store. */
   influence(storeId: number): Influence;
-  /** Whether the region has a running operation. */
+  /** Whether the region has a running operation, or its stores are merging it. */
   isBusy(regionId: number): boolean;
+  /** How many operations of this kind PD has started itself and are running. */
+  countOf(kind: OperationKind): number;
   /** Whether this kind failed on the region so recently that it should wait. */
   isHeldBack(regionId: number, kind: OperationKind): boolean;
   /** How often in a row a new peer of the region did not come to vote on the store, of late. */
@@ -22,7 +24,8 @@ export function contextOf(view: ClusterView, operations: OperationTable, nowMs: 
     view,
     nowMs,
     influence: (storeId) => operations.influence(storeId),
-    isBusy: (regionId) => operations.of(regionId) !== undefined,
+    isBusy: (regionId) => operations.of(regionId) !== undefined || (view.regions.get(regionId)?.mergingWith ?? 0) !== 0,
+    countOf: (kind) => operations.countOf(kind),
     isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
     misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),
   };

@@ -6,7 +6,7 @@ export { Admission, limitOf } from "./admission.js";
 export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";
 export { drainStatus, emptinessDoubt, voteDoubt } from "./drain-status.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";
-export { isSameRequest, planRequest } from "./requests.js";
+export { isSameRequest, planRequest, unknownRegion } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
 export { checkRegion, proposeBalance } from "./schedule.js";
 export { SCHEDULERS } from "./schedulers/index.js";

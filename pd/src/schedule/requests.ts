@@ -8,10 +8,12 @@ import {
   peerOnStore,
   spareLearners,
   votersOf,
+  type ClusterView,
   type RegionView,
 } from "../cluster/index.js";
 import {
   leaderRefusal,
+  mergeOf,
   PRIORITY,
   proveLiveMajority,
   proveRemoval,
@@ -21,6 +23,7 @@ import {
   type Step,
 } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
+import { planRequestedMerge } from "./merge-plan.js";
 import { addPeerSteps, addVoterSteps, planMove, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
 import { changePin, pinChanges, type PinChange } from "./pin-changes.js";
 import { chooseStore, placementRefusal } from "./placement.js";
@@ -36,6 +39,8 @@ export interface OperationRequest {
   readonly fromStoreId: number;
   readonly peerId: number;
   readonly splitKey: string;
+  /** Of a merge: the neighbour that stays. */
+  readonly targetRegionId?: number;
   readonly origin: "operator" | "user";
   readonly reason: string;
 }
@@ -48,7 +53,12 @@ export type RequestOutcome =
 /** Judges a request against the region as it is. Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
 export function planRequest(request: OperationRequest, context: ScheduleContext): RequestOutcome {
   const region = context.view.regions.get(request.regionId);
-  if (region === undefined) throw new RheaError("NOT_FOUND", `region ${request.regionId} is unknown to PD`);
+  if (region === undefined) {
+    const heir = context.view.regions.history.mergedInto(request.regionId);
+    if (request.kind === "merge" && heir !== undefined && [0, heir].includes(request.targetRegionId ?? 0))
+      return { kind: "done", fact: `it was merged into region ${heir}` };
+    throw unknownRegion(request.regionId, context.view);
+  }
   const outcome = planKind(request, region, context);
   const changes = outcome.kind === "done" ? (outcome.pins ?? []) : pinChanges(outcome.proposal, context.view);
   for (const { storeId, ranges } of changes) {
@@ -57,6 +67,13 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
     refuse(region, `${counted}: go on next to a range that it has, or use the setting learners`);
   }
   return outcome;
+}
+
+/** The error for an id that PD has no region of. */
+export function unknownRegion(regionId: number, { regions }: ClusterView): RheaError {
+  const heir = regions.history.mergedInto(regionId);
+  const what = heir === undefined ? "is unknown to PD" : `was merged into region ${heir}`;
+  return new RheaError("NOT_FOUND", `region ${regionId} ${what}`, { details: { regionId } });
 }
 
 function planKind(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
@@ -73,6 +90,8 @@ function planKind(request: OperationRequest, region: RegionView, context: Schedu
       return planTransfer(request, region, context);
     case "split":
       return planSplit(request, region, context);
+    case "merge":
+      return planMerge(request, region, context);
     default:
       throw new RheaError(
         "INVALID_ARGUMENT",
@@ -259,6 +278,15 @@ function planSplit(request: OperationRequest, region: RegionView, context: Sched
   return propose(request, [step], splitKey === "" ? "splitting near the middle" : "splitting at the given key");
 }
 
+function planMerge(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
+  const { targetRegionId = 0 } = request;
+  const target = context.view.regions.get(targetRegionId);
+  if (target === undefined && targetRegionId !== 0) throw unknownRegion(targetRegionId, context.view);
+  const plan = planRequestedMerge(region, target, context);
+  if (plan.kind === "none") refuse(region, plan.reason);
+  return propose(request, plan.steps, plan.fact);
+}
+
 export function isSameRequest(request: OperationRequest, running: Proposal): boolean {
   if (running.kind !== request.kind) return false;
   const touches = (kind: Step["kind"], storeId: number) =>
@@ -281,6 +309,11 @@ export function isSameRequest(request: OperationRequest, running: Proposal): boo
       return concernsPeer("transferLeader");
     case "split":
       return running.steps.some((s) => s.kind === "split" && s.splitKey === request.splitKey);
+    case "merge":
+      return (
+        running.regionId === request.regionId &&
+        [0, mergeOf(running)?.target.regionId].includes(request.targetRegionId ?? 0)
+      );
     default:
       return false;
   }

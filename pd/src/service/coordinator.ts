@@ -280,7 +280,7 @@ export class Coordinator {
 
   /** Sends the region's leader the step that is due. */
   dispatch(regionId: number): void {
-    const region = this.cluster.regions.get(regionId);
+    const region = this.operations.addressee(regionId);
     if (region === undefined || region.leaderStoreId === 0) return;
     const step = this.operations.command(region, this.nowMs());
     if (step !== undefined) this.sessions.sendStep(region.leaderStoreId, step);
@@ -451,13 +451,18 @@ export class Coordinator {
     for (const store of stores) this.cluster.stores.restore(store, nowMs);
     const known = regions.length === 0 && bootstrap?.firstRegion ? [regionFromProto(bootstrap.firstRegion)] : regions;
     for (const region of [...known].sort((a, b) => a.version - b.version)) this.cluster.regions.put(region);
+    // The record of a merged region is deleted after its heir's is written: an earlier leader may have ended in between.
+    for (const { regionId } of known) if (!this.cluster.regions.get(regionId)) this.writeBehind.removeRegion(regionId);
     for (const [storeId, ranges] of pins) this.cluster.pins.set(storeId, ranges);
     for (const operation of operations) this.operations.resume(operation);
   }
 
   #saveRegion(region: RegionDescriptor, evicted: readonly RegionView[]): void {
     this.planner.wake();
-    for (const { regionId } of evicted) this.writeBehind.removeRegion(regionId);
+    for (const { regionId } of evicted) {
+      this.writeBehind.removeRegion(regionId);
+      this.#claims.take(regionId, Infinity); // no report will settle them
+    }
     this.writeBehind.saveRegion(region);
   }
 
@@ -471,6 +476,9 @@ export class Coordinator {
     }
     if (state === "succeeded") this.setPins(pinChanges(operation, this.cluster));
     if (isRequested) this.writeBehind.removeOperation(operationId);
+    const { regions } = this.cluster;
+    if (isRequested && kind === "split" && state === "succeeded")
+      regions.history.noteSplitByHand(regions.get(regionId)?.endKey ?? "", operation.finishedAtMs);
     this.logger.log("info", `operation ${state}`, { operationId, regionId, kind, origin, message: operation.message });
     this.requestPlanning();
   }

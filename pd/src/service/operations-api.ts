@@ -63,7 +63,7 @@ export async function addOperation(
 }
 
 function parseRequest(message: AddOperationRequest): OperationRequest {
-  const { kind, regionId, storeId, fromStoreId, peerId, reason } = message;
+  const { kind, regionId, storeId, fromStoreId, peerId, targetRegionId, reason } = message;
   const origin = message.origin === "" ? "user" : message.origin;
   if (origin !== "operator" && origin !== "user") {
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: origin is ${origin}, allowed: operator or user`);
@@ -71,7 +71,8 @@ function parseRequest(message: AddOperationRequest): OperationRequest {
   if (!isRequestedKind(kind)) {
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: kind is ${kind}, allowed: ${REQUESTED_KINDS.join(", ")}`);
   }
-  return { kind, regionId, storeId, fromStoreId, peerId, splitKey: toLatin1(message.splitKey), origin, reason };
+  const splitKey = toLatin1(message.splitKey);
+  return { kind, regionId, storeId, fromStoreId, peerId, splitKey, targetRegionId, origin, reason };
 }
 
 /** The finished operation that did it, or one that never had to run. */

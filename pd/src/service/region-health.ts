@@ -37,6 +37,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     reportedMsAgo: reportedAtMs < 0 ? NEVER_MS : Math.max(0, Math.round(nowMs - reportedAtMs)),
     hasQuorum: live > voters.length / 2,
     fullyReplicated: isComplete && reportedAtMs >= 0 && downPeerIds.length === 0 && pendingPeerIds.length === 0,
+    mergingWith: region.mergingWith,
     wantedLearners: wantedLearners(region, view),
     pinnedPeerIds: pinnedLearners(region, view).map(({ peerId }) => peerId),
     traffic: keysWritten + keysRead === 0 ? null : { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead },

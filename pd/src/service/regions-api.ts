@@ -9,6 +9,7 @@ import type {
   StoreInit,
 } from "@rhea/proto";
 import { peerById, regionToProto, type RegionView } from "../cluster/index.js";
+import { unknownRegion } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { regionHealth } from "./region-health.js";
 
@@ -25,7 +26,7 @@ export function getRegion(coordinator: Coordinator, request: GetRegionRequest): 
   const region = regionId === 0 ? regions.find(key) : regions.get(regionId);
   if (region === undefined) {
     // Some region holds every key, and will be reported; who names one that is not there would wait for nothing.
-    if (regionId !== 0) throw new RheaError("NOT_FOUND", `region ${regionId} is unknown to PD`);
+    if (regionId !== 0) throw unknownRegion(regionId, coordinator.cluster);
     const what = `the region of key ${JSON.stringify(key)}`;
     throw new RheaError("REGION_NOT_FOUND", `${what} is not known: no leader has reported it yet`);
   }

@@ -29,6 +29,7 @@ import { createPd, type Coordinator, type Pd } from "../service/index.js";
 import type { Listener } from "../service/sessions.js";
 import { getStores } from "../service/stores-api.js";
 import { header, overWire } from "./requests.js";
+import { beginMerge } from "./virtual-merge.js";
 import { executeStep, firstRegion, reportOf, type VirtualRegion } from "./virtual-region.js";
 
 const STEP_MS = 20;
@@ -417,6 +418,7 @@ export class VirtualCluster {
   }
 
   #execute(region: VirtualRegion, step: OperationStep): { code: string; message: string } | null {
+    if (step.kind === StepKind.MERGE) return beginMerge(this, region, step);
     const outcome = executeStep(region, step);
     if (outcome.kind === "refused") {
       this.report(region);

@@ -17,6 +17,8 @@ export interface VirtualRegion {
   keys: number;
   /** Peers that have all data. */
   caughtUp: Set<number>;
+  /** The other region of a merge that is under way. */
+  mergingWith?: number;
 }
 
 export type StepOutcome =
@@ -47,6 +49,7 @@ export function executeStep(region: VirtualRegion, step: OperationStep): StepOut
   if (step.epoch?.confVer !== region.confVer || step.epoch.version !== region.version) {
     return refused("EPOCH_NOT_MATCH", `step for (${step.epoch?.confVer ?? 0},${step.epoch?.version ?? 0})`);
   }
+  if (region.mergingWith) return refused("CONF_CHANGE_BUSY", "it is merging");
   const { peer } = step;
   const present = region.peers.find((member) => member.peerId === peer?.peerId);
   switch (step.kind) {
@@ -121,6 +124,7 @@ export function reportOf(region: VirtualRegion, isLive: (storeId: number) => boo
     region: regionToProto(region),
     leader: region.peers.find((peer) => peer.peerId === region.leaderPeerId) ?? null,
     term: region.term,
+    mergingWith: region.mergingWith ?? 0,
     downPeers: region.peers.filter((peer) => !live(peer)).map((peer) => ({ peer, downSeconds: 1 })),
     pendingPeers: region.peers.filter((peer) => live(peer) && !region.caughtUp.has(peer.peerId)),
     approximateSize: region.size,

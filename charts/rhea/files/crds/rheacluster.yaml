@@ -512,6 +512,34 @@ spec:
                       format: int64
                       minimum: 100
                       maximum: 1000000000
+                    merge:
+                      description: MergeSpec controls when a small, quiet region is merged into a neighbour. The result stays below maxBytes and maxKeys of regions.
+                      type: object
+                      properties:
+                        maxBytes:
+                          description: Size in bytes up to which a region counts as small. Defaults to 20971520 (20 MiB).
+                          type: integer
+                          format: int64
+                          minimum: 0
+                          maximum: 17179869184
+                        maxKeys:
+                          description: Number of keys up to which a region counts as small. Defaults to 200000.
+                          type: integer
+                          format: int64
+                          minimum: 0
+                          maximum: 1000000000
+                        afterSeconds:
+                          description: Seconds without a split, load or a new PD leader before regions merge. A split that someone asked for stays twice as long. Defaults to 1800.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 31536000
+                        limit:
+                          description: Maximum number of concurrent merges that PD starts itself. 0 disables them. Defaults to 8.
+                          type: integer
+                          format: int32
+                          minimum: 0
+                          maximum: 1000
                 failover:
                   description: FailoverSpec controls when a store is declared dead and replaced.
                   type: object

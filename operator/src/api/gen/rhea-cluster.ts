@@ -151,6 +151,18 @@ export interface StoresSpec {
   readonly autoscale?: AutoscaleSpec;
 }
 
+/** MergeSpec controls when a small, quiet region is merged into a neighbour. The result stays below maxBytes and maxKeys of regions. */
+export interface MergeSpec {
+  /** Size in bytes up to which a region counts as small. Defaults to 20971520 (20 MiB). */
+  readonly maxBytes?: number;
+  /** Number of keys up to which a region counts as small. Defaults to 200000. */
+  readonly maxKeys?: number;
+  /** Seconds without a split, load or a new PD leader before regions merge. A split that someone asked for stays twice as long. Defaults to 1800. */
+  readonly afterSeconds?: number;
+  /** Maximum number of concurrent merges that PD starts itself. 0 disables them. Defaults to 8. */
+  readonly limit?: number;
+}
+
 /** RegionsSpec configures how the key space is split and replicated. */
 export interface RegionsSpec {
   /** Number of voters per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3. */
@@ -161,6 +173,8 @@ export interface RegionsSpec {
   readonly maxBytes?: number;
   /** Number of keys above which a region is split roughly in half. Defaults to 960000. */
   readonly maxKeys?: number;
+  /** MergeSpec controls when a small, quiet region is merged into a neighbour. The result stays below maxBytes and maxKeys of regions. */
+  readonly merge?: MergeSpec;
 }
 
 /** FailoverSpec controls when a store is declared dead and replaced. */
@@ -1359,6 +1373,40 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int64",
               "minimum": 100,
               "maximum": 1000000000
+            },
+            "merge": {
+              "description": "MergeSpec controls when a small, quiet region is merged into a neighbour. The result stays below maxBytes and maxKeys of regions.",
+              "type": "object",
+              "properties": {
+                "maxBytes": {
+                  "description": "Size in bytes up to which a region counts as small. Defaults to 20971520 (20 MiB).",
+                  "type": "integer",
+                  "format": "int64",
+                  "minimum": 0,
+                  "maximum": 17179869184
+                },
+                "maxKeys": {
+                  "description": "Number of keys up to which a region counts as small. Defaults to 200000.",
+                  "type": "integer",
+                  "format": "int64",
+                  "minimum": 0,
+                  "maximum": 1000000000
+                },
+                "afterSeconds": {
+                  "description": "Seconds without a split, load or a new PD leader before regions merge. A split that someone asked for stays twice as long. Defaults to 1800.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 1,
+                  "maximum": 31536000
+                },
+                "limit": {
+                  "description": "Maximum number of concurrent merges that PD starts itself. 0 disables them. Defaults to 8.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 0,
+                  "maximum": 1000
+                }
+              }
             }
           }
         },

@@ -8,6 +8,7 @@ import { extraPeerChecker } from "./extra-peer.js";
 import { leaveJointChecker } from "./leave-joint.js";
 import { makeUpChecker } from "./make-up.js";
 import { makeUpLearnerChecker } from "./make-up-learner.js";
+import { mergeChecker } from "./merge.js";
 import { splitSizeChecker } from "./split-size.js";
 
 export const CHECKERS: readonly Checker[] = [
@@ -20,4 +21,5 @@ export const CHECKERS: readonly Checker[] = [
   splitSizeChecker,
   betterPlaceChecker,
   makeUpLearnerChecker,
+  mergeChecker,
 ];

@@ -1,0 +1,64 @@
+/** What the region map remembers of splits and merges. It is in memory only, and forgets the oldest. */
+import { descriptorOf, rangeCovers, rangesOverlap, type RegionDescriptor } from "./region.js";
+
+/** Entries of each sort. */
+const KEPT = 10_000;
+/** A region has load above these rates. They lie far below any at which a region is split, so that two together stay below that too. */
+const LOAD = { keysPerS: 10, bytesPerS: 100 * 1024 } as const;
+/** A leader reports at once what has changed: a few calls within such a moment are no rate. */
+const LEAST_INTERVAL_MS = 5_000;
+
+type Traffic = Readonly<Record<"keysRead" | "keysWritten" | "bytesRead" | "bytesWritten" | "intervalMs", number>>;
+
+/** Whether a report shows more than a trickle of calls. */
+export function hasLoad({ keysRead, keysWritten, bytesRead, bytesWritten, intervalMs }: Traffic): boolean {
+  const seconds = Math.max(intervalMs, LEAST_INTERVAL_MS) / 1000;
+  return keysRead + keysWritten > LOAD.keysPerS * seconds || bytesRead + bytesWritten > LOAD.bytesPerS * seconds;
+}
+
+/** Read access to {@link RegionHistory}. */
+export type HistoryView = Pick<RegionHistory, "mergedInto" | "splitByHandAtMs">;
+
+export class RegionHistory {
+  /** By the id of a region that was pushed out of the map: the one that did it, as it was then. */
+  readonly #successors = new Map<number, { readonly by: RegionDescriptor; readonly isWhole: boolean }>();
+  /** Border -> monotonic ms. */
+  readonly #splitsByHand = new Map<string, number>();
+
+  noteEviction(evicted: RegionDescriptor, by: RegionDescriptor): void {
+    remember(this.#successors, evicted.regionId, { by: descriptorOf(by), isWhole: rangeCovers(by, evicted) });
+  }
+
+  /** The region is in the map again: it had split, and its child was reported first. */
+  noteReturn(regionId: number): void {
+    this.#successors.delete(regionId);
+  }
+
+  /** What has had keys of this descriptor at a later version, though it may have given them to a child that is not reported yet. */
+  outdatedBy(descriptor: RegionDescriptor): RegionDescriptor | undefined {
+    const by = this.#successors.get(descriptor.regionId)?.by;
+    return by !== undefined && by.version >= descriptor.version && rangesOverlap(by, descriptor) ? by : undefined;
+  }
+
+  /** The id of the region that took over all keys of this one. */
+  mergedInto(regionId: number): number | undefined {
+    const successor = this.#successors.get(regionId);
+    return successor?.isWhole === true ? successor.by.regionId : undefined;
+  }
+
+  noteSplitByHand(border: string, nowMs: number): void {
+    remember(this.#splitsByHand, border, nowMs);
+  }
+
+  /** When a split that someone asked for made this border; -Infinity if none is remembered. */
+  splitByHandAtMs(border: string): number {
+    return this.#splitsByHand.get(border) ?? -Infinity;
+  }
+}
+
+function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+  map.delete(key);
+  map.set(key, value);
+  const oldest = map.keys().next();
+  if (map.size > KEPT && oldest.done !== true) map.delete(oldest.value);
+}

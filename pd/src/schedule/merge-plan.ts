@@ -1,0 +1,95 @@
+/** Plans a merge: the region that ends moves to the stores of the one that stays, which then takes it in. Pure. */
+import { borderOf, describeRegion, isJoint, isVoter, peerOnStore, type RegionView } from "../cluster/index.js";
+import { mergeObstacle, mergeStep, type Step } from "../operations/index.js";
+import type { ScheduleContext } from "./context.js";
+import { addPeerSteps, addVoterSteps, removePeerStep, type MovePlan } from "./move-steps.js";
+import { mebibytes, placementRefusal } from "./placement.js";
+
+/** Below this feature level some store or member of PD knows no merge. */
+export const MERGE_LEVEL = 6;
+
+const none = (reason: string): MovePlan => ({ kind: "none", reason });
+
+/** The regions before and after it, as far as they are known. */
+export function adjacentRegions(region: RegionView, { view }: ScheduleContext): readonly RegionView[] {
+  const after = region.endKey === "" ? undefined : view.regions.find(region.endKey);
+  return [view.regions.endingAt(region.startKey), after].filter((other) => other !== undefined);
+}
+
+/** Plans to merge `source` into the one of these neighbours that takes the fewest steps, then the smaller one. */
+export function planBestMerge(source: RegionView, targets: readonly RegionView[], context: ScheduleContext): MovePlan {
+  const plans = targets
+    .toSorted((a, b) => a.approximateSize - b.approximateSize)
+    .map((target) => planMergeInto(source, target, context));
+  const [best] = plans.filter((plan) => plan.kind === "steps").sort((a, b) => a.steps.length - b.steps.length);
+  const reasons = new Set(plans.flatMap((plan) => (plan.kind === "none" ? plan.reason : [])));
+  return best ?? none([...reasons].join("; ") || "it has no neighbour to merge with");
+}
+
+/** Plans a merge that someone asks for, however large or busy the regions are. Without `target` PD chooses. */
+export function planRequestedMerge(source: RegionView, target: RegionView | undefined, context: ScheduleContext) {
+  const { featureLevel } = context.view;
+  if (featureLevel < MERGE_LEVEL) {
+    const levels = `merges need feature level ${MERGE_LEVEL}, the cluster is at ${featureLevel}`;
+    return none(`${levels}: upgrade all stores and PD members first`);
+  }
+  const neighbours = adjacentRegions(source, context);
+  if (target === undefined) return planBestMerge(source, neighbours, context);
+  if (borderOf(source, target) !== undefined) return planMergeInto(source, target, context);
+  const known = neighbours.map(({ regionId }) => regionId).join(" and ") || "none";
+  return none(`region ${target.regionId} is not its neighbour (its neighbours: ${known})`);
+}
+
+function planMergeInto(source: RegionView, target: RegionView, context: ScheduleContext): MovePlan {
+  const { view, nowMs } = context;
+  const { regionMaxBytes, regionMaxKeys } = view.settings;
+  const [bytes, keys] = [source.approximateSize + target.approximateSize, source.approximateKeys + target.approximateKeys];
+  const size = `${mebibytes(bytes)} and ${keys} keys`;
+  if (bytes > regionMaxBytes || keys > regionMaxKeys) {
+    const limits = `regionMaxBytes is ${regionMaxBytes}, regionMaxKeys ${regionMaxKeys}`;
+    return none(`with region ${target.regionId} it would have ${size}, and be split again (${limits})`);
+  }
+  const obstacle =
+    mergeObstacle(source, target.regionId, view, nowMs) ?? mergeObstacle(target, source.regionId, view, nowMs);
+  if (obstacle !== undefined) return none(obstacle);
+  if (isJoint(source) || isJoint(target)) return none("a change of members is under way");
+  // Else a learner that was added by hand would be removed, or get keys that nobody wanted there.
+  const pinned = [...view.pins.storesOf(source), ...view.pins.storesOf(target)];
+  const odd = pinned.find((storeId) => view.pins.has(storeId, source) !== view.pins.has(storeId, target));
+  if (odd !== undefined)
+    return none(`only one of it and region ${target.regionId} has a pinned learner on store ${odd}: pin both or neither`);
+  const steps = alignmentSteps(source, target);
+  for (const step of steps) {
+    const store = step.kind === "addLearner" && step.peerId === 0 ? view.stores.get(step.storeId) : undefined;
+    const refusal = store && placementRefusal(store, context);
+    if (store && refusal !== undefined) return none(`store ${store.storeId} can take no peer: ${refusal}`);
+  }
+  const fact = `merging into ${describeRegion(target)}, together ${size}`;
+  return { kind: "steps", steps: [...steps, mergeStep(source, target)], fact };
+}
+
+/** Each voter that goes has its successor first. No voter becomes a learner: it goes, and a learner comes. */
+function alignmentSteps(source: RegionView, target: RegionView): readonly Step[] {
+  const votesOn = (region: RegionView, storeId: number) =>
+    region.peers.some((peer) => peer.storeId === storeId && isVoter(peer));
+  // The leader goes last, so that leadership moves only once.
+  const leaving = source.peers
+    .filter((peer) => isVoter(peer) && !votesOn(target, peer.storeId))
+    .sort((a, b) => Number(a.peerId === source.leaderPeerId) - Number(b.peerId === source.leaderPeerId));
+  const steps: Step[] = [];
+  let voters = source.peers.filter(isVoter).length;
+  const wanted = target.peers.filter(isVoter);
+  for (const { storeId } of wanted.filter((peer) => !votesOn(source, peer.storeId))) {
+    steps.push(...addVoterSteps(storeId, peerOnStore(source, storeId)?.peerId));
+    const going = ++voters > wanted.length ? leaving.splice(0, 1) : [];
+    voters -= going.length;
+    steps.push(...going.map(removePeerStep));
+  }
+  steps.push(...leaving.map(removePeerStep));
+  for (const { storeId } of target.peers.filter((peer) => !isVoter(peer))) {
+    const present = peerOnStore(source, storeId);
+    if (present === undefined || isVoter(present)) steps.push(...addPeerSteps("learner", storeId));
+  }
+  const spare = source.peers.filter((peer) => !isVoter(peer) && peerOnStore(target, peer.storeId) === undefined);
+  return [...steps, ...spare.map(removePeerStep)];
+}

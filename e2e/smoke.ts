@@ -5,6 +5,7 @@
 import { renameSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { LocalStatus } from "@rhea/operator/env-node";
+import { fillAndEmpty } from "./smoke/merging.js";
 import { checkRecords, checkScan, importRecords, readRecords } from "./smoke/records.js";
 import { createReport, type StepLog } from "./smoke/report.js";
 import { busiestStore, createScene, untilHealthy, storesOf, type Scene } from "./smoke/scene.js";
@@ -289,6 +290,7 @@ const STEPS: readonly (readonly [name: string, limitSeconds: number, run: (log: 
   ["edit the file: 5 to 3 stores", 60, scaleIn],
   ["a second operator, a wrong file, the next operator", 30, changeOperator],
   ["stop and start again", 45, restart],
+  ["fill the cluster, empty it, and see its regions merge", 60, (log) => fillAndEmpty(scene, log)],
 ];
 
 async function main(smoke: Scene): Promise<boolean> {

@@ -1,7 +1,7 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. What is new (a watch)
- * waits while an old store runs, whoever leads, and works afterwards. The old programs come from the repository's
+ * comes into force with the last process and not before, and all replicas are equal in the end. What is new (a merge)
+ * is refused while an old process runs, and works afterwards on regions that old stores wrote. The old programs come from the repository's
  * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
@@ -10,7 +10,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Admin, RheaClient, Watch } from "@rhea/client";
+import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
@@ -48,14 +48,17 @@ function previousLevel(): string | undefined {
   return raised === undefined ? undefined : git("rev-parse", "--verify", "--quiet", `${raised}^1^{commit}`);
 }
 
-/** A call that needs the new level. */
-const novelty = (kv: RheaClient, timeoutMs?: number) => kv.watch({ key: "z/7", timeoutMs });
+/** A call that needs the new level: the last region is to be merged into the one before it. */
+async function novelty(admin: Admin) {
+  const { routes } = await admin.regions();
+  return admin.merge(routes.at(-1)?.region?.regionId ?? 0);
+}
 
-/** It must not succeed. False: on a busy machine it ended before any store had answered. */
+/** It must not succeed. False: on a busy machine it ended before PD had answered. */
 function isRefused(call: Promise<unknown>): Promise<boolean> {
   return call.then(
     () => assert.fail("it was carried out"),
-    (error: unknown) => RheaError.from(error).code === "VERSION_UNSUPPORTED",
+    (error: unknown) => RheaError.from(error).message.includes(`need feature level ${FEATURE_LEVEL}`),
   );
 }
 
@@ -121,22 +124,6 @@ describe("an upgrade from the feature level before", function () {
       .map(({ regionId, appliedIndex }) => `${regionId}: ${appliedIndex}`)
       .sort()
       .join();
-  /** Resolves when this store leads the region at the end of the keys, which holds that of {@link novelty}. */
-  const untilLedBy = async (name: string): Promise<void> => {
-    const storeId = (await calls().stores()).find(({ store }) => store?.name === name)?.store?.storeId;
-    await until(
-      `${name} leads`,
-      async () => {
-        const last = (await calls().regions()).routes.at(-1);
-        if (last?.leader?.storeId === storeId) return true;
-        await calls()
-          .addOperation({ kind: "transfer-leader", regionId: last?.region?.regionId ?? 0, storeId })
-          .catch(() => undefined);
-        return undefined;
-      },
-      60_000,
-    );
-  };
   /** Values, sequences and sessions on a stopped store's disk. */
   const replicatedState = async (name: string): Promise<Map<string, string>> => {
     const kv = await openLevelKv({ directory: join(folder, name, "data", "leveldb") });
@@ -176,17 +163,11 @@ describe("an upgrade from the feature level before", function () {
     const kv = (visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 120_000 }));
     await kv.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
-    let waiting: Promise<Watch> | undefined;
+    const watch = await kv.watch({ key: "z/7" });
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
-      if (name === order.at(-1)) {
-        for (const leader of [name, "store-0"]) {
-          await untilLedBy(leader);
-          await until(`${leader} refuses what is new`, () => isRefused(novelty(kv, 1_000)), 60_000);
-        }
-        waiting = novelty(kv);
-      }
+      if (name === order.at(-1)) await until("PD refuses what is new", () => isRefused(novelty(calls())), 60_000);
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
       await start(name, PROGRAMS);
@@ -195,9 +176,19 @@ describe("an upgrade from the feature level before", function () {
       const levels = await Promise.all(STORES.map(levelOf));
       return levels.every((level) => level === FEATURE_LEVEL) ? true : undefined;
     });
-    const watch = (await waiting) ?? assert.fail();
     await kv.put("z/7", "new", { ttlMs: 1_000 });
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));
+    await until(
+      "all regions are merged into one",
+      async () => {
+        const { routes } = await calls().regions();
+        if (routes.length === 1 && routes[0]?.region?.endKey.length === 0) return true;
+        // Refused while the merge before it runs, or a peer is behind: asked again.
+        await novelty(calls()).catch(() => undefined);
+        return undefined;
+      },
+      120_000,
+    );
     const kinds: string[] = [];
     for await (const { kind } of watch) if (kinds.push(kind) === 2) break;
     assert.deepEqual(kinds, ["put", "expire"]);

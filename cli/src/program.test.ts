@@ -429,6 +429,16 @@ describe("rheactl", () => {
     assert.equal(err, "error OPERATION_REFUSED: operation 9 ended timed-out: no progress\n");
   });
 
+  it("asks for a merge, with or without the neighbour that stays", async () => {
+    const asked: string[] = [];
+    admin.addOperation = async ({ kind, regionId, targetRegionId }) => ({
+      operation: null,
+      alreadyDone: asked.push(`${kind} ${regionId} ${targetRegionId ?? "any"}`) > 0,
+    });
+    for (const into of [[], ["7"]]) await rheactl(["merge", "12", ...into]);
+    assert.deepEqual(asked, ["merge 12 any", "merge 12 7"]);
+  });
+
   it("asks for a learner with --learner, and shows which are pinned and that one is missing", async () => {
     const kinds: string[] = [];
     admin.addOperation = async ({ kind }) => ({ operation: null, alreadyDone: kinds.push(kind) > 0 });
@@ -515,7 +525,9 @@ describe("rheactl", () => {
       7: { verdict: "replaced", replicas: [replica(1), replica(2, "differs", "other values than store 1")] },
     };
     beforeEach(() => {
-      const region = (regionId: number, endKey: string) => ({ region: { regionId, startKey: Buffer.from(endKey ? "" : "m"), endKey: Buffer.from(endKey) } });
+      const region = (regionId: number, endKey: string) => ({
+        region: { regionId, startKey: Buffer.from(endKey ? "" : "m"), endKey: Buffer.from(endKey) },
+      });
       admin = {
         // PD gives a page; the next begins where it ended.
         regions: async ({ startKey } = {}) =>
@@ -545,6 +557,24 @@ describe("rheactl", () => {
         ],
       );
       assert.match((await rheactl(["verify", "5", "99"])).err, /UNAVAILABLE.*region 99: NOT_FOUND/);
+    });
+
+    it("compares the keys of a region that was merged away meanwhile in the one that has them now", async () => {
+      const route = (regionId: number, start: string, end: string) => ({
+        region: { regionId, startKey: Buffer.from(start), endKey: Buffer.from(end) },
+      });
+      const lists = [[route(5, "", "m"), route(99, "m", "")], [route(5, "", "")]];
+      const compared: number[] = [];
+      const before = admin;
+      admin = {
+        regions: async () => ({ routes: lists.shift(), health: [] }) as never,
+        compareRegion: (regionId) => {
+          compared.push(regionId);
+          return before.compareRegion!(regionId);
+        },
+      };
+      const { code, out } = await rheactl(["-o", "json", "verify"]);
+      assert.deepEqual([code, compared, (JSON.parse(out) as unknown[]).length], [0, [5, 99, 5], 1]);
     });
 
     it("ends with the code of CORRUPTION if replicas differ, and names store and part", async () => {

@@ -10,6 +10,8 @@ export interface Wanted {
   readonly stores: number;
   /** Default: the cluster's. */
   readonly operationLimit?: number;
+  /** `spec.regions`. Default: the cluster's. */
+  readonly regions?: object;
 }
 
 /** A cluster in a temporary directory, with the means to look at it. */
@@ -90,7 +92,7 @@ export function createScene(first: Wanted): Scene {
   };
 }
 
-function clusterFile({ stores, operationLimit }: Wanted): string {
+function clusterFile({ stores, operationLimit, regions }: Wanted): string {
   return [
     "apiVersion: rheakv.io/v1alpha1",
     "kind: RheaCluster",
@@ -100,6 +102,7 @@ function clusterFile({ stores, operationLimit }: Wanted): string {
     "  stores:",
     `    replicas: ${stores}`,
     ...(operationLimit === undefined ? [] : ["  config:", `    schedule: { operationLimit: ${operationLimit} }`]),
+    ...(regions === undefined ? [] : [`  regions: ${JSON.stringify(regions)}`]),
     "",
   ].join("\n");
 }

@@ -47,7 +47,9 @@ async function compareKeyspace(context: CommandContext, admin: Admin): Promise<F
     const now = failed.size > 0 && round < ROUNDS ? await listRegions(admin).catch(() => []) : [];
     const present = new Set(now.map(({ regionId }) => regionId));
     const heirsOf = (gone: Listed) => now.filter((other) => overlap(gone, other));
-    const gone = wanted.filter((one) => failed.has(one.regionId) && !present.has(one.regionId) && heirsOf(one).length > 0);
+    const gone = wanted.filter(
+      (one) => failed.has(one.regionId) && !present.has(one.regionId) && heirsOf(one).length > 0,
+    );
     const goneIds = new Set(gone.map(({ regionId }) => regionId));
     wanted = gone.flatMap(heirsOf);
     const again = new Set(wanted.map(({ regionId }) => regionId));
@@ -66,7 +68,8 @@ interface Listed {
   readonly end: string;
 }
 
-const overlap = (a: Listed, b: Listed): boolean => (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
+const overlap = (a: Listed, b: Listed): boolean =>
+  (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 
 async function listRegions(admin: Admin): Promise<Listed[]> {
   const listed: Listed[] = [];

@@ -27,7 +27,8 @@ import { createStoreKept, type StoreKept } from "./store-kept.js";
 export type Origin = "operator" | "user";
 
 /** Kinds of operations that can be asked for. `add-learner` adds a read replica that stays on its store until `remove-peer`. */
-export type OperationKind = "add-peer" | "add-learner" | "remove-peer" | "replace-peer" | "transfer-leader" | "split" | "merge";
+export type OperationKind =
+  "add-peer" | "add-learner" | "remove-peer" | "replace-peer" | "transfer-leader" | "split" | "merge";
 
 export interface ChangeOptions extends CallOptions {
   /** Default "user". */
@@ -148,7 +149,10 @@ export interface Admin {
    * merge. Resolves when PD has accepted it: follow it with {@link Admin.operations}. Rejects with NOT_FOUND, CONF_CHANGE_BUSY, or OPERATION_REFUSED
    * (no neighbours, too large together, a peer is down, the cluster is not upgraded yet).
    */
-  merge(regionId: number, options?: ChangeOptions & { readonly into?: number | undefined }): Promise<AddOperationResponse>;
+  merge(
+    regionId: number,
+    options?: ChangeOptions & { readonly into?: number | undefined },
+  ): Promise<AddOperationResponse>;
   cancelOperation(operationId: number, options?: ChangeOptions): Promise<Operation | null>;
   /** Asks a store, not PD, which of its regions are held back. `address`: `host:port` at which clients reach it. */
   storeWait(address: string, options?: CallOptions): Promise<StoreWait>;
@@ -315,10 +319,20 @@ function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
       const { kind, regionId, storeId = 0, fromStoreId = 0, peerId = 0, origin = "user", reason = "" } = wanted;
       const splitKey = encodeBound(wanted.splitKey);
       const request = { header, kind, regionId, storeId, fromStoreId, peerId, splitKey, origin, reason };
-      return pd.call(PdMethods.AddOperation, { ...request, targetRegionId: wanted.targetRegionId ?? 0 }, within(options));
+      return pd.call(
+        PdMethods.AddOperation,
+        { ...request, targetRegionId: wanted.targetRegionId ?? 0 },
+        within(options),
+      );
     },
     async merge(regionId, options) {
-      const request = { header, kind: "merge", regionId, targetRegionId: options?.into ?? 0, origin: originOf(options) };
+      const request = {
+        header,
+        kind: "merge",
+        regionId,
+        targetRegionId: options?.into ?? 0,
+        origin: originOf(options),
+      };
       return pd.call(PdMethods.AddOperation, request, within(options));
     },
     async cancelOperation(operationId, options) {

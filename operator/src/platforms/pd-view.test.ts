@@ -39,4 +39,19 @@ describe("view of PD", () => {
     const { regions } = await readPdView(admin as Admin, 100);
     assert.equal(new Set(regions.map(({ regionId }) => regionId)).size, total);
   });
+
+  it("does not count a region twice that has grown between two answers", async () => {
+    const route = (id: number, start: number, end?: number) => {
+      const [startKey, endKey] = [start, end].map((n) => Buffer.from(n ? String(n).padStart(5, "0") : ""));
+      return { region: { regionId: id, startKey, endKey, epoch: null, peers: [] }, leader: null };
+    };
+    const pages = [Array.from({ length: 1_000 }, (_, i) => route(i + 1, i, i + 1)), [route(999, 998)]];
+    const admin = {
+      clusterInfo: () => Promise.resolve({ bootstrapped: true, members: [] }),
+      stores: () => Promise.resolve([]),
+      operations: () => Promise.resolve([]),
+      regions: () => Promise.resolve({ routes: pages.shift(), health: [] }),
+    };
+    assert.equal((await readPdView(admin as unknown as Admin, 100)).regions.length, 999);
+  });
 });

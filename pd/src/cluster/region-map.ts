@@ -10,7 +10,10 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type RegionRecord = Mutable<RegionView>;
 
 /** What a leader's report says beside the descriptor. */
-export type RegionReportFields = Omit<RegionView, keyof RegionDescriptor | "jointSinceMs" | "quietSinceMs" | "steadySinceMs" | "splitVersion">;
+export type RegionReportFields = Omit<
+  RegionView,
+  keyof RegionDescriptor | "jointSinceMs" | "quietSinceMs" | "steadySinceMs" | "splitVersion"
+>;
 
 /** What is known of a region before its first report. */
 export const UNREPORTED: RegionReportFields = {
@@ -75,6 +78,8 @@ export interface RegionsView {
   endingAt(key: string): RegionView | undefined;
   /** Regions that overlap [startKey, endKey) in order, at most `limit`. */
   scan(startKey: string, endKey: string, limit: number): RegionView[];
+  /** Whether its leader says that it is bound by a merge. */
+  isMerging(regionId: number): boolean;
   usage(storeId: number): StoreUsage;
   /** How many peers have left the store as far as this PD has heard: what the store said of its peers before the last one left is out of date. */
   departures(storeId: number): number;
@@ -92,6 +97,7 @@ export class RegionMap implements RegionsView {
   readonly #byId = new Map<number, RegionRecord>();
   readonly #usage = new Map<number, UsageRecord>();
   readonly #departures = new Map<number, number>();
+  readonly #merging = new Set<number>();
   #reportedCount = 0;
 
   get size(): number {
@@ -125,6 +131,10 @@ export class RegionMap implements RegionsView {
       if (region !== first) found.push(region);
     }
     return found;
+  }
+
+  isMerging(regionId: number): boolean {
+    return this.#merging.has(regionId);
   }
 
   usage(storeId: number): StoreUsage {
@@ -188,6 +198,7 @@ export class RegionMap implements RegionsView {
     this.#unindex(region);
     for (const { storeId } of region.peers) this.#noteDeparture(storeId);
     this.#byId.delete(regionId);
+    this.#merging.delete(regionId);
     this.#byStart.delete(region.startKey);
     if (region.reportedAtMs >= 0) this.#reportedCount--;
     return true;
@@ -198,6 +209,8 @@ export class RegionMap implements RegionsView {
     const region = this.#byId.get(regionId);
     if (region === undefined) return;
     if (region.reportedAtMs < 0) this.#reportedCount++;
+    if (fields.mergingWith !== 0) this.#merging.add(regionId);
+    else if (region.mergingWith !== 0) this.#merging.delete(regionId);
     if (region.quietSinceMs < 0 || hasLoad(fields)) region.quietSinceMs = fields.reportedAtMs;
     if (region.steadySinceMs < 0 || region.term !== fields.term) region.steadySinceMs = fields.reportedAtMs;
     if (region.leaderStoreId !== fields.leaderStoreId || regionScore(region) !== regionScore(fields)) {

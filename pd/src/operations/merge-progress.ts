@@ -68,7 +68,8 @@ export function mergeObstacle(region: RegionView, otherId: number, view: Cluster
   if (region.mergingWith !== 0) return `${name} is merging with region ${region.mergingWith}`;
   const late = region.peers.find(
     (peer) =>
-      !isLivePeer(region, peer, view, nowMs) || (peer.peerId !== region.leaderPeerId && !hasCaughtUp(region, peer.peerId)),
+      !isLivePeer(region, peer, view, nowMs) ||
+      (peer.peerId !== region.leaderPeerId && !hasCaughtUp(region, peer.peerId)),
   );
   if (late !== undefined) return `peer ${late.peerId} of ${name} on store ${late.storeId} is down or behind`;
   return repairNeed(region, view, nowMs);

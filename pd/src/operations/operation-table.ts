@@ -185,7 +185,8 @@ export class OperationTable {
   /** Judges the region's operation by the region as it now is; it may end by that. */
   advance(region: RegionView, nowMs: number): void {
     const operation = this.#holderOf(region.regionId);
-    if (operation === undefined || this.#endsByMerge(operation, nowMs) || operation.regionId !== region.regionId) return;
+    if (operation === undefined || this.#endsByMerge(operation, nowMs) || operation.regionId !== region.regionId)
+      return;
     const progress = judgeProgress(operation, region);
     switch (progress.kind) {
       case "succeeded":

@@ -47,7 +47,7 @@ export function nextCommand(
 ): NextCommand {
   const step = operation.steps[operation.currentStep];
   if (step === undefined) return { kind: "wait", reason: "all steps are done" };
-  if (region.mergingWith !== 0 && step.kind !== "merge")
+  if (region.mergingWith !== 0 && step.kind !== "merge" && step.kind !== "transferLeader")
     return { kind: "wait", reason: `the region is merging with region ${region.mergingWith}` };
   switch (step.kind) {
     case "merge": {

@@ -1,7 +1,15 @@
 /** Steps of an operation: what each wants, when it is done, what it costs in time. Pure. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { StepKind, type OperationStep, type OperationStepInit } from "@rhea/proto";
-import { isJoint, isVoter, peerById, regionFromProto, regionToProto, type RegionDescriptor, type RegionView } from "../cluster/index.js";
+import {
+  isJoint,
+  isVoter,
+  peerById,
+  regionFromProto,
+  regionToProto,
+  type RegionDescriptor,
+  type RegionView,
+} from "../cluster/index.js";
 
 /** One step. A peer id of 0 in a proposal stands for "the new peer on this store": it is filled in when the operation is made. */
 export type Step =

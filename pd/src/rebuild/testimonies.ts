@@ -51,7 +51,16 @@ export class Testimonies {
   /** Takes up a store's stream. All hear where it is: without PD's records they may have lost each other's addresses. */
   open(store: StoreIdentity, line: Line): Speaker {
     for (const older of this.#speakers) if (older.store.uuid === store.uuid) this.#speakers.delete(older);
-    const speaker: Speaker = { store, line, held: [], led: new Map(), merges: new Map(), knows: [], featureLevel: 0, hasHistory: false };
+    const speaker: Speaker = {
+      store,
+      line,
+      held: [],
+      led: new Map(),
+      merges: new Map(),
+      knows: [],
+      featureLevel: 0,
+      hasHistory: false,
+    };
     this.#speakers.add(speaker);
     for (const other of this.#speakers) {
       if (other !== speaker) other.line.send({ stores: [storeToProto(store, 0)] });

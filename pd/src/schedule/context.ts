@@ -24,7 +24,7 @@ export function contextOf(view: ClusterView, operations: OperationTable, nowMs: 
     view,
     nowMs,
     influence: (storeId) => operations.influence(storeId),
-    isBusy: (regionId) => operations.of(regionId) !== undefined || (view.regions.get(regionId)?.mergingWith ?? 0) !== 0,
+    isBusy: (regionId) => operations.of(regionId) !== undefined || view.regions.isMerging(regionId),
     countOf: (kind) => operations.countOf(kind),
     isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
     misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),

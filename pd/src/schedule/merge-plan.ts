@@ -43,7 +43,10 @@ export function planRequestedMerge(source: RegionView, target: RegionView | unde
 function planMergeInto(source: RegionView, target: RegionView, context: ScheduleContext): MovePlan {
   const { view, nowMs } = context;
   const { regionMaxBytes, regionMaxKeys } = view.settings;
-  const [bytes, keys] = [source.approximateSize + target.approximateSize, source.approximateKeys + target.approximateKeys];
+  const [bytes, keys] = [
+    source.approximateSize + target.approximateSize,
+    source.approximateKeys + target.approximateKeys,
+  ];
   const size = `${mebibytes(bytes)} and ${keys} keys`;
   if (bytes > regionMaxBytes || keys > regionMaxKeys) {
     const limits = `regionMaxBytes is ${regionMaxBytes}, regionMaxKeys ${regionMaxKeys}`;
@@ -57,7 +60,9 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
   const pinned = [...view.pins.storesOf(source), ...view.pins.storesOf(target)];
   const odd = pinned.find((storeId) => view.pins.has(storeId, source) !== view.pins.has(storeId, target));
   if (odd !== undefined)
-    return none(`only one of it and region ${target.regionId} has a pinned learner on store ${odd}: pin both or neither`);
+    return none(
+      `only one of it and region ${target.regionId} has a pinned learner on store ${odd}: pin both or neither`,
+    );
   const steps = alignmentSteps(source, target);
   for (const step of steps) {
     const store = step.kind === "addLearner" && step.peerId === 0 ? view.stores.get(step.storeId) : undefined;

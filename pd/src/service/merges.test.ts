@@ -10,15 +10,18 @@ import { drainStore } from "./stores-api.js";
 const MINUTE = 60_000;
 const STILL = { regionBalanceLimit: 0, leaderBalanceLimit: 0 };
 
-const inOrder = (world: VirtualCluster) => [...world.regions.values()].sort((a, b) => (a.startKey < b.startKey ? -1 : 1));
-const ask = (world: VirtualCluster, request: AddOperationRequestInit) => addOperation(world.leading, operationRequest(request));
+const inOrder = (world: VirtualCluster) =>
+  [...world.regions.values()].sort((a, b) => (a.startKey < b.startKey ? -1 : 1));
+const ask = (world: VirtualCluster, request: AddOperationRequestInit) =>
+  addOperation(world.leading, operationRequest(request));
 const merge = (world: VirtualCluster, source: VirtualRegion, target?: VirtualRegion) =>
   ask(world, { kind: "merge", regionId: source.regionId, targetRegionId: target?.regionId ?? 0 });
 const endOf = (world: VirtualCluster) => {
   const { state, message } = world.leading.operations.finished().find(({ kind }) => kind === "merge") ?? assert.fail();
   return `${state} ${message}`.trim();
 };
-const recorded = (world: VirtualCluster) => [...world.metadata.keys()].filter((key) => key.startsWith("region/")).length;
+const recorded = (world: VirtualCluster) =>
+  [...world.metadata.keys()].filter((key) => key.startsWith("region/")).length;
 const placesOf = ({ peers }: VirtualRegion) => peers.map(({ storeId, role }) => `${storeId}/${role}`).sort();
 
 function hear(world: VirtualCluster, region: VirtualRegion, more = {}): void {
@@ -53,7 +56,10 @@ describe("merges that someone asks for", () => {
     assert.equal((await merge(world, left, middle)).operation?.operationId, operation?.operationId);
     await world.time.advance(5000);
     assert.equal(endOf(world), "succeeded");
-    assert.deepEqual([middle.startKey, placesOf(middle), world.leading.cluster.regions.size, recorded(world)], ["", places, 2, 2]);
+    assert.deepEqual(
+      [middle.startKey, placesOf(middle), world.leading.cluster.regions.size, recorded(world)],
+      ["", places, 2, 2],
+    );
     assert.equal((await merge(world, left, middle)).alreadyDone, true);
     const refusal = { code: "NOT_FOUND", message: new RegExp(`was merged into region ${middle.regionId}`) };
     await assert.rejects(ask(world, { kind: "split", regionId: left.regionId }), refusal);
@@ -75,8 +81,12 @@ describe("merges that someone asks for", () => {
     const voter = middle.peers[1]!;
     world.leading.cluster.settings = { ...world.leading.cluster.settings, schedulingPaused: true };
     await act({ kind: "replace-peer", regionId: left.regionId, fromStoreId: voter.storeId, storeId });
-    for (const peer of left.peers.filter(({ role }) => role === PeerRole.LEARNER)) await act({ kind: "remove-peer", regionId: left.regionId, peerId: peer.peerId });
-    left.peers = [...left.peers, { peerId: await world.leading.ids.allocate(1), storeId: voter.storeId, role: PeerRole.LEARNER }];
+    for (const peer of left.peers.filter(({ role }) => role === PeerRole.LEARNER))
+      await act({ kind: "remove-peer", regionId: left.regionId, peerId: peer.peerId });
+    left.peers = [
+      ...left.peers,
+      { peerId: await world.leading.ids.allocate(1), storeId: voter.storeId, role: PeerRole.LEARNER },
+    ];
     left.caughtUp.add(learnerOf(left).peerId);
     left.confVer++;
     world.report(left);
@@ -118,7 +128,10 @@ describe("merges that someone asks for", () => {
     await assert.rejects(merge(world, right, middle), { code: "CONF_CHANGE_BUSY" });
     await cancelOperation(world.leading, { header, operationId: operation!.operationId!, origin: "user" });
     await world.time.advance(10_000);
-    assert.deepEqual([world.regions.size, world.isHealthy(), world.leading.operations.of(middle.regionId)], [3, true, undefined]);
+    assert.deepEqual(
+      [world.regions.size, world.isHealthy(), world.leading.operations.of(middle.regionId)],
+      [3, true, undefined],
+    );
   });
 
   for (const afterMs of [0, 150, 300, 380, 700])
@@ -166,7 +179,10 @@ describe("merges that someone asks for", () => {
     await world.time.advance(2000);
     const added = world.leading.operations.finished().find(({ kind }) => kind === "add-peer");
     assert.equal(added?.message, `the region was merged into region ${middle.regionId}`);
-    assert.deepEqual(inOrder(world).map(({ startKey }) => startKey), ["", "k0001x", "k0002"]);
+    assert.deepEqual(
+      inOrder(world).map(({ startKey }) => startKey),
+      ["", "k0001x", "k0002"],
+    );
   });
 });
 
@@ -233,7 +249,10 @@ describe("merges by PD", () => {
     await world.time.advance(1.8 * MINUTE);
     assert.equal(world.regions.size, 4);
     await world.time.advance(2 * MINUTE);
-    assert.deepEqual(inOrder(world).map(({ startKey }) => startKey), ["", "m"]);
+    assert.deepEqual(
+      inOrder(world).map(({ startKey }) => startKey),
+      ["", "m"],
+    );
     await world.time.advance(MINUTE);
     assert.equal(world.regions.size, 1);
   });
@@ -245,7 +264,10 @@ describe("merges by PD", () => {
       if (world.regions.has(right.regionId)) hear(world, right, { keysWritten: 5, intervalEnd: 5000 });
       await world.time.advance(5000);
     }
-    assert.deepEqual(inOrder(world).map(({ startKey }) => startKey), ["", "k0001"]);
+    assert.deepEqual(
+      inOrder(world).map(({ startKey }) => startKey),
+      ["", "k0001"],
+    );
   });
 
   for (const off of [{ mergeLimit: 0 }, { mergeMaxBytes: MIB - 1 }, { mergeMaxKeys: 10 }, { schedulingPaused: true }])
@@ -273,6 +295,9 @@ describe("merges by PD", () => {
     assert.equal(world.leading.operations.of(middle.regionId)?.kind, "merge");
     await ask(world, { kind: "replace-peer", regionId: middle.regionId, fromStoreId: stores[0]!.storeId });
     assert.match(endOf(world), /^replaced/);
-    assert.deepEqual([left, right].flatMap(({ regionId }) => world.leading.operations.of(regionId) ?? []), []);
+    assert.deepEqual(
+      [left, right].flatMap(({ regionId }) => world.leading.operations.of(regionId) ?? []),
+      [],
+    );
   });
 });

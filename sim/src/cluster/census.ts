@@ -38,7 +38,7 @@ export class Census {
   members: readonly { readonly name: string; readonly isVoter: boolean; readonly isLeaving: boolean }[] = [];
   /** Names of all that ever were members of PD. */
   readonly everMembers = new Set<string>();
-  /** The newest descriptor of each region on any store. */
+  /** The newest descriptor of each region on any store, but for those that were merged away. */
   readonly regions = new Map<number, RegionDescriptor>();
   readonly #leaders = new WeakSet<Leader>();
   readonly #storeNames = new Map<number, string>();
@@ -56,6 +56,8 @@ export class Census {
         if (known === undefined || ageOf(descriptor) > ageOf(known)) this.regions.set(descriptor.regionId, descriptor);
       }
     }
+    for (const region of this.regions.values())
+      if ([...this.regions.values()].some((other) => supersedes(other, region))) this.regions.delete(region.regionId);
     return this;
   }
 
@@ -121,6 +123,10 @@ export class Census {
     }));
     for (const { name } of this.members) this.everMembers.add(name);
   }
+}
+
+function supersedes(a: RegionDescriptor, b: RegionDescriptor): boolean {
+  return a.epoch.version > b.epoch.version && (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 }
 
 function ageOf({ epoch }: RegionDescriptor): number {

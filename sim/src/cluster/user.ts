@@ -22,7 +22,8 @@ export function drawSpec({ random }: World, fiveRatio: number, learners: number)
       storage: { size: "10Gi", className },
       ...(random.chance(0.2) ? { logStorage: { size: "2Gi", className } } : {}),
     },
-    regions: { replicas: regionReplicas, ...(learners === 0 ? {} : { learners }) },
+    // Only users merge: a cluster that has settled must stay idle.
+    regions: { replicas: regionReplicas, merge: { limit: 0 }, ...(learners === 0 ? {} : { learners }) },
     failover: {
       deadAfterSeconds: random.between(20, 60),
       maxReplacements: 1 + random.int(regionReplicas === 5 ? 1 : 3),
@@ -96,6 +97,12 @@ export function userActs(first: RheaClusterSpec): Readonly<Record<string, Fault>
 
 const HANDS_ON: Readonly<Record<string, Fault>> = {
   split,
+  merge: (world) => {
+    const regions = [...world.census.look().regions.keys()];
+    const regionId = regions.length > 1 ? world.any(regions) : undefined;
+    if (regionId !== undefined) ask(world.admin.merge(regionId));
+    return regionId?.toString();
+  },
   storeMarked: (world) => {
     const { server, random } = world;
     const name = world.any(server.list(RESOURCES.rheaStores))?.metadata?.name;

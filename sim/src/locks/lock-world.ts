@@ -1,6 +1,6 @@
 /**
  * One seed, one run: clients compete for locks while clocks step, processes pause beyond their leases, leaders change, stores restart and regions
- * split. Then all heals, and every client must get every lock.
+ * split and merge. Then all heals, and every client must get every lock.
  */
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import type { WorldReport } from "../world/sim-world.js";
@@ -54,7 +54,7 @@ const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, pauseClient, cutClient, stepC
 const OFTEN = [
   ...["crash", "kill", "partition", "pause", "loss", "reset", "slowDisk", "split", "split", "transfer", "transfer"],
   ...["move", "pauseClient", "pauseClient", "cutClient", "cutClient", "stepClocks", "stepClocks"],
-  ...["restartAndLead", "restartAndLead"],
+  ...["restartAndLead", "restartAndLead", "merge", "merge"],
 ] as const;
 
 /** Runs one world to its end. Never throws for a finding: the report has it. */

@@ -28,7 +28,7 @@ function deafenClient({ random, stores, walls, later, count }: Site, { nodes }: 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, deafenClient };
 const OFTEN = [
   ...["crash", "kill", "kill", "partition", "pause", "loss", "reset"],
-  ...["split", "transfer", "transfer", "move", "deafenClient", "deafenClient"],
+  ...["split", "split", "merge", "transfer", "transfer", "move", "deafenClient", "deafenClient"],
 ] as const;
 
 /** Runs one world to its end. Never throws for a finding: the report has it. */

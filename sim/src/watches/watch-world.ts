@@ -1,5 +1,5 @@
 /**
- * One seed, one run: clients write and others watch, while stores crash, leaders change, and regions split and move. Then all heals, the watchers
+ * One seed, one run: clients write and others watch, while stores crash, leaders change, and regions split, merge and move. Then all heals, the watchers
  * catch up, and what they saw is judged.
  */
 import { InvariantError } from "@rhea/common";
@@ -86,6 +86,7 @@ const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, powerFailure, cutWatcher };
 const OFTEN = [
   ...["crash", "crash", "kill", "powerFailure", "partition", "pause", "clockJump", "stormyLeader", "loss", "reset"],
   ...["slowDisk", "cutWatcher", "split", "split", "split", "split", "transfer", "transfer", "move", "move", "move"],
+  ...["merge", "merge", "merge", "merge"],
 ] as const;
 
 /** Runs one world to its end. Never throws for a finding: the report has it. Default for `changelog`: by the seed. */

@@ -1,4 +1,4 @@
-/** What people ask of PD while all else goes wrong: splits, moves, leaders elsewhere, drains. */
+/** What people ask of PD while all else goes wrong: splits, merges, moves, leaders elsewhere, drains. */
 import { RheaError } from "@rhea/common";
 import { drawKey } from "./clients.js";
 import { pinStoreOf } from "./learners.js";
@@ -18,6 +18,13 @@ export const ADMIN_FAULTS = {
       leader.pause(random.fraction() * 150);
       count("busySplit");
     });
+  },
+  merge(site) {
+    const at = drawLeader(site);
+    if (at === undefined) return;
+    const { regionId } = at;
+    const { start, end } = at.store.engine?.region(regionId)?.descriptor ?? { start: "", end: "" };
+    if (start !== "" || end !== "") attempt(site, "regionMerge", site.admin.merge(regionId, CALL));
   },
   transfer(site) {
     const at = drawLeader(site);

@@ -1,4 +1,4 @@
-/** A small store world whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split, stores crash and clocks step. */
+/** A small store world whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split and merge, stores crash and clocks step. */
 import { createClient } from "@rhea/client";
 import { InvariantError, sleep } from "@rhea/common";
 import { MIX_PROCEDURE, Mix } from "@rhea/history";
@@ -27,7 +27,7 @@ const OFTEN = [
     "clockJump",
     "clockJump",
   ],
-  ...["split", "split", "busySplit", "transfer", "transfer", "move"],
+  ...["split", "split", "busySplit", "transfer", "transfer", "move", "merge", "merge"],
 ] as const;
 const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };
 const CHAOS_MS = 10_000;
@@ -60,7 +60,7 @@ export async function runMixedWorld(seed: number): Promise<WorldReport> {
 }
 
 /** They begin at once, each with one call at a time. */
-class MixedClients {
+export class MixedClients {
   readonly mix: Mix;
   operations = 0;
   completed = 0;

@@ -13,7 +13,7 @@ const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, ...SITE_FAULTS };
 const ALWAYS = ["crash", "partition", "move", "transfer"] as const;
 const OFTEN = [
   ...["crash", "crash", "kill", "partition", "partition", "oneWay", "reset", "pause", "slowDisk", "loss"],
-  ...["transfer", "move", "move", "split", "busySplit", "busySplit", "clockJump", "drain"],
+  ...["transfer", "move", "move", "split", "busySplit", "busySplit", "clockJump", "drain", "merge", "merge"],
   ...["stormyLeader", "stormyLeader", "storm", "storm", "figureEight", "figureEight", "diskError"],
   ...["siteRestart", "oldDisk", "copiedDisk", "emptyPd", "pdDown", "pdPause", "pdCut"],
 ] as const;

@@ -7,13 +7,16 @@ import { checkEntryRanges } from "./entry-ranges.js";
 import { FINAL, isPlannedFault, SimProcess, type Life } from "./sim-process.js";
 import type { Stage } from "./stage.js";
 
+export type Entry = Parameters<NonNullable<RaftObserver["onCommitted"]>>[3][number];
+
 /** What all stores of a world share. */
 export interface StoreSetting extends Stage {
   readonly safety: ConsensusChecker;
   /** Addresses of PD's members. */
   readonly pd: readonly string[];
   /** Raft's times and limits in this world. */
-  readonly raft: Pick<HostLimits, "tickMs" | "electionTicks" | "heartbeatTicks" | "maxMessageBytes">;
+  readonly raft: Pick<HostLimits, "tickMs" | "electionTicks" | "heartbeatTicks" | "maxMessageBytes"> &
+    Partial<Pick<HostLimits, "maxLogEntries">>;
   /** Ms in which stores compare the replicas of every region; 0: never. */
   readonly compareMs: number;
   /** What a store loads at this start; default: nothing. */
@@ -24,6 +27,8 @@ export interface StoreSetting extends Stage {
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
   onCommitted?(store: SimStore, groupId: number, term: number): void;
+  /** The same with the entries, before they are applied. */
+  readonly onEntries?: ((store: SimStore, groupId: number, entries: readonly Entry[]) => void) | undefined;
 }
 
 export class SimStore extends SimProcess<RunningStore> {
@@ -59,7 +64,7 @@ export class SimStore extends SimProcess<RunningStore> {
       procedures: this.#setting.procedures?.(),
       statusAddress: `${this.node}:7411`,
       onFatal,
-      engine: { raft: { maxMessageBytes: this.#setting.raft.maxMessageBytes }, observer: this.#observer() },
+      engine: { raft: this.#setting.raft, observer: this.#observer() },
     });
     this.storeId = running.storeId;
     if (!isOver()) this.running = running;
@@ -86,6 +91,7 @@ export class SimStore extends SimProcess<RunningStore> {
         const region = this.engine?.region(groupId);
         if (region?.isLeader === true) checkEntryRanges(region.descriptor, entries);
         this.#setting.onCommitted?.(this, groupId, entries[0]?.term ?? 0);
+        this.#setting.onEntries?.(this, groupId, entries);
       },
       // What an older disk remembers regresses; it must keep quiet about it.
       onHardState: (groupId, peerId, { term, vote }) => {

@@ -202,12 +202,13 @@ function drawLimits(random: SimRandom): StoreSetting["raft"] {
   return { tickMs: 100, electionTicks: 8, heartbeatTicks: 2, maxMessageBytes: random.chance(0.5) ? 4096 : 1 << 20 };
 }
 
-/** PD's: some replace a silent store within seconds, some split what has more than a few keys. */
+/** PD's: some replace a silent store within seconds, some split what has more than a few keys, some merge what was quiet for a second. */
 function drawSettings(random: SimRandom) {
   return {
     maxDownTimeMs: random.chance(0.3) ? 8_000 : 30 * 60_000,
     // A store at rest reports every 5 s.
     disconnectedAfterMs: 6_000,
     regionMaxKeys: random.chance(0.3) ? 8 : 960_000,
+    mergeAfterMs: random.chance(0.3) ? 1_000 : 30 * 60_000,
   };
 }

@@ -3,7 +3,7 @@ import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";
 import { createUntil } from "./progress.js";
-import { SimPd } from "./sim-pd.js";
+import { SimPd, type PdSetting } from "./sim-pd.js";
 import { SimStore, type StoreSetting } from "./sim-store.js";
 import type { WorldReport } from "./sim-world.js";
 import type { Site } from "./site.js";
@@ -16,7 +16,10 @@ interface SmallSiteOptions {
   readonly raft: StoreSetting["raft"];
   readonly flags?: StoreSetting["flags"];
   readonly procedures?: StoreSetting["procedures"];
-  readonly settings?: { readonly disconnectedAfterMs: number };
+  readonly settings?: PdSetting["settings"];
+  readonly onEntries?: StoreSetting["onEntries"];
+  /** Default 0: replicas are compared only when somebody asks. */
+  readonly compareMs?: number;
   /** For each wait; default 90,000. */
   readonly limitMs?: number;
 }
@@ -36,12 +39,21 @@ export interface SmallSite extends Site {
 
 /** Resolves when the first region has its replicas, and every command may be used. */
 export async function startSmallSite(stage: Stage, options: SmallSiteOptions): Promise<SmallSite> {
-  const { storeCount, raft, flags, procedures = () => [], settings = {}, limitMs = 90_000 } = options;
+  const {
+    storeCount,
+    raft,
+    flags,
+    procedures = () => [],
+    settings = {},
+    limitMs = 90_000,
+    onEntries,
+    compareMs = 0,
+  } = options;
   const { net, walls } = stage;
   net.faults.unreliable = [RaftMethods.Messages.path];
   const member = new SimPd({ ...stage, settings, clusterId: 1 }, 1);
   const pd = [member.address];
-  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft, flags, procedures, compareMs: 0 };
+  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft, flags, procedures, compareMs, onEntries };
   const stores = Array.from({ length: storeCount }, (_, i) => new SimStore(setting, `s${i + 1}`));
   const nobody = new Clients({ ...stage, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
   const admin = createSimAdmin(stage, pd);

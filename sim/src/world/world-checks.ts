@@ -52,7 +52,7 @@ export function checkWorld(stores: readonly SeenStore[]): void {
 
 /**
  * Whether every region is led, has all its replicas, and together they tile the keyspace: empty if so, else what is missing. "still": also whether
- * all stores are up and have applied what their leaders have.
+ * all stores are up and have applied what their leaders have, and none has a replica left of a region that was merged away.
  */
 export function isConverged(
   stores: readonly SeenStore[],
@@ -84,11 +84,19 @@ export function isConverged(
         return `region ${regionId}: ${store.node} applied ${region.appliedIndex} of ${appliedIndex}`;
     }
   }
+  return how === "still" ? findOrphan(stores, new Set(led.map(({ regionId }) => regionId))) : "";
+}
+
+function findOrphan(stores: readonly SeenStore[], regionIds: ReadonlySet<number>): string {
+  for (const { node, engine } of stores) {
+    const orphan = engine?.regions().find(({ regionId }) => !regionIds.has(regionId));
+    if (orphan !== undefined) return `${node} still has a peer of region ${orphan.regionId}, which is ${orphan.state}`;
+  }
   return "";
 }
 
 /** The leaders' handles in key order; of two that claim a region the newer. */
-function leaders(stores: readonly SeenStore[]): readonly RegionHandle[] {
+export function leaders(stores: readonly SeenStore[]): readonly RegionHandle[] {
   const found = new Map<number, RegionHandle>();
   for (const { engine } of stores)
     for (const region of engine?.regions() ?? [])

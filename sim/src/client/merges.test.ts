@@ -1,0 +1,93 @@
+/** A client whose routes are from before a merge. */
+import assert from "node:assert/strict";
+import { createClient } from "@rhea/client";
+import { KvMethods, type KvRequestsInit } from "@rhea/proto";
+import { createProcessTime } from "@rhea/testkit";
+import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-stage.js";
+import { startSmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
+
+const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };
+const KEYS = ["a", "b", "c", "d", "e", "f"];
+
+/** Three regions of two keys each, all known to the client. */
+async function start() {
+  const site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT });
+  const { queue, random, net, pd, admin } = site;
+  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+  const client = createClient({ pd }, { ...time, net: net.processNet("c", time).net, rng: random });
+  const finish = async <T>(call: Promise<T>): Promise<T> => {
+    let isOver = false;
+    const end = () => (isOver = true);
+    call.then(end, end);
+    assert.ok(await waitFor(site, 20_000, () => isOver));
+    return call;
+  };
+  for (const key of ["c", "e"]) assert.ok(await splitAt(site, key));
+  await finish(client.putAll(KEYS.map((key) => ({ key, value: "0" }))));
+  const mergeAll = async () => {
+    const [left, , right] = regionsOf(site);
+    for (const { regionId } of [left!, right!]) {
+      assert.ok(await ask(site, () => admin.merge(regionId)));
+      assert.ok(await waitFor(site, 5_000, () => regionsOf(site).every((region) => region.regionId !== regionId)));
+    }
+  };
+  return { site, client, finish, mergeAll };
+}
+
+describe("a client after merges", function () {
+  this.timeout(60_000);
+
+  it("is no longer refused an atomic call on keys that were apart", async () => {
+    const { client, finish, mergeAll } = await start();
+    const swap = () => client.compareAndPutAll(["a", "f"].map((key) => ({ key, expect: "0", update: "1" })));
+    await assert.rejects(finish(swap()), { code: "INVALID_ARGUMENT", message: /several regions/ });
+    await mergeAll();
+    assert.equal(await finish(swap()), true);
+  });
+
+  for (const reverse of [false, true])
+    it(`gives each key once in an iteration that began before them, reverse: ${reverse}`, async () => {
+      const { client, finish, mergeAll } = await start();
+      const iterator = client.iterator({ bufSize: 1, reverse });
+      const keys = [String((await finish(iterator.next())).value?.key)];
+      await mergeAll();
+      for (let next; !(next = await finish(iterator.next())).done;) keys.push(String(next.value.key));
+      assert.deepEqual(keys, reverse ? KEYS.toReversed() : KEYS);
+    });
+
+  it("deletes a range that it still takes for three regions", async () => {
+    const { client, finish, mergeAll } = await start();
+    await mergeAll();
+    await finish(client.deleteRange("b", "f"));
+    assert.deepEqual(
+      (await finish(client.scan())).map(({ key }) => String(key)),
+      ["a", "f"],
+    );
+  });
+
+  it("watches the merged region with one request, and misses nothing", async () => {
+    const { site, client, finish, mergeAll } = await start();
+    let marks = 0;
+    const watch = await finish(client.watch({ prefix: "", progressMs: 1_000, onProgress: () => marks++ }));
+    const keys: string[] = [];
+    const loop = (async () => {
+      for await (const { key } of watch) if (keys.push(String(key)) === 6) break;
+    })();
+    await finish(client.putAll(["a", "c", "e"].map((key) => ({ key, value: "1" }))));
+    await mergeAll();
+    await waitFor(site, 6_000, () => false);
+    const ranges = new Set<string>();
+    site.net.tap = (from, _to, path, message) => {
+      if (from !== "c" || path !== KvMethods.Operations.path) return;
+      for (const { read } of ((message as KvRequestsInit).regions ?? []).flatMap(({ operations }) => operations ?? []))
+        if (read?.changes) ranges.add(`${String(read.key)}..${String(read.endKey)}`);
+    };
+    marks = 0;
+    await waitFor(site, 3_000, () => false);
+    assert.deepEqual([[...ranges], marks > 0], [[".."], true]);
+    await finish(client.putAll(["b", "d", "f"].map((key) => ({ key, value: "1" }))));
+    await finish(loop);
+    assert.deepEqual(keys.toSorted(), KEYS);
+  });
+});

@@ -1,0 +1,52 @@
+/** A cluster on real stores is filled until it has split into many regions, and emptied. PD must bring it back to one region by itself. */
+import { createClient } from "@rhea/client";
+import { InvariantError } from "@rhea/common";
+import { createProcessTime } from "@rhea/testkit";
+import type { WorldReport } from "../world/sim-world.js";
+import { startSmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
+import { compareWithPd, isConverged } from "../world/world-checks.js";
+import { regionsOf } from "./merge-stage.js";
+
+const RAFT = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
+const SETTINGS = { regionMaxKeys: 4, mergeAfterMs: 5_000 };
+/** What the default of `mergeAfterMs` leaves of an hour. */
+const LIMIT_MS = 30 * 60_000;
+
+/** Never throws for a finding. The report counts the `regions` that there were, and the `secondsToOne`. */
+export async function runEmptiedWorld(seed: number, regionCount: number): Promise<WorldReport> {
+  const site = await startSmallSite(createStage(seed), {
+    storeCount: 4,
+    raft: RAFT,
+    settings: SETTINGS,
+    limitMs: LIMIT_MS,
+  });
+  const { queue, random, net, pd, until, stores, admin, counts } = site;
+  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+  const client = createClient({ pd, timeoutMs: 60_000 }, { ...time, net: net.processNet("c", time).net, rng: random });
+  const entries = Array.from({ length: regionCount * SETTINGS.regionMaxKeys }, (_, i) => ({
+    key: `k${String(i).padStart(6, "0")}`,
+    value: "v",
+  }));
+  const regions = (isEnough: (count: number) => boolean) => {
+    const { length } = regionsOf(site);
+    return isEnough(length) ? isConverged(stores(), "members") : `${length} regions`;
+  };
+  await until("not filled", () => client.putAll(entries).then(() => ""));
+  await until("too few splits", () => regions((count) => count >= regionCount));
+  counts["regions"] = regionsOf(site).length;
+  await until("not emptied", () => client.deleteRange("k000001", undefined).then(() => ""));
+  const emptiedMs = queue.nowMs;
+  await until("too few merges", () => regions((count) => count === 1));
+  counts["secondsToOne"] = Math.round((queue.nowMs - emptiedMs) / 1000);
+  await until(
+    "no rest",
+    async () => isConverged(stores()) || compareWithPd(stores(), await admin.regions(), await admin.operations()),
+  );
+  await until("no scan", async () => {
+    const left = (await client.scan()).map(({ key }) => key.toString()).join();
+    if (left !== "k000000") site.onViolation(new InvariantError(`the merged region holds ${left || "nothing"}`));
+    return "";
+  });
+  return site.end({ operations: 3, completed: 3, close: () => client.close() });
+}

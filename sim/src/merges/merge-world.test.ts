@@ -1,0 +1,32 @@
+/** `MERGE_SEEDS=100-199` runs other worlds, `EMPTIED_REGIONS=1000` a larger cluster. */
+import assert from "node:assert/strict";
+import { runEmptiedWorld } from "./emptied-world.js";
+import { LIST_SCENES } from "./list-scene.js";
+import { runMergeWorld, SEEDS_PER_ROUND } from "./merge-world.js";
+import { nameOf, SCENES } from "./scenes.js";
+
+const [FIRST = 1, LAST = FIRST] = (process.env["MERGE_SEEDS"] ?? `1-${2 * SEEDS_PER_ROUND}`).split("-").map(Number);
+const REGIONS = Number(process.env["EMPTIED_REGIONS"] ?? 32);
+const SOMETIMES = [...SCENES.map(nameOf), ...LIST_SCENES, "snapshot over both", "takenBack", "verified"];
+
+describe("merge worlds", () => {
+  it("hold through every harm at every moment of a merge", async function () {
+    this.timeout(120_000 * (LAST - FIRST + 1));
+    const seen = new Set<string>();
+    for (let seed = FIRST; seed <= LAST; seed++) {
+      const { failure, faults } = await runMergeWorld(seed);
+      assert.equal(failure, undefined, `MERGE_SEEDS=${seed}: ${failure ?? ""}`);
+      for (const name of Object.keys(faults)) seen.add(name);
+    }
+    const missing = SOMETIMES.filter((name) => !seen.has(name));
+    if (LAST - FIRST >= SEEDS_PER_ROUND) assert.deepEqual(missing, [], "these never happened");
+  });
+
+  it(`a cluster of ${REGIONS} regions that is emptied goes back to one`, async function () {
+    this.timeout(REGIONS * 5_000);
+    const { failure, faults } = await runEmptiedWorld(1, REGIONS);
+    assert.equal(failure, undefined);
+    assert.ok((faults["regions"] ?? 0) >= REGIONS);
+    if (process.env["EMPTIED_REGIONS"] !== undefined) console.log(faults);
+  });
+});

@@ -1,0 +1,93 @@
+/** One seed, one run: regions merge under load, and each merge is hit at a chosen moment. In the end every key has one owner, and nothing is frozen or left behind. */
+import { InvariantError, RheaError } from "@rhea/common";
+import { MIX_PROCEDURE } from "@rhea/history";
+import { compileProcedures } from "@rhea/store";
+import { ADMIN_FAULTS } from "../world/admin-faults.js";
+import { drawKey } from "../world/clients.js";
+import { MixedClients } from "../world/mixed-world.js";
+import type { WorldReport } from "../world/sim-world.js";
+import { startSmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
+import { STORE_FAULTS } from "../world/store-faults.js";
+import { checkWorld, compareReplicas, compareWithPd, isConverged } from "../world/world-checks.js";
+import { playList } from "./list-scene.js";
+import { Moments, regionsOf, splitAt, waitFor, type MergeStage } from "./merge-stage.js";
+import { Owners } from "./owners.js";
+import { play, SCENES } from "./scenes.js";
+
+/** A short log: who is away for a second needs a snapshot. */
+const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096, maxLogEntries: 8 };
+/** So many seeds in a row play every scene. */
+export const SEEDS_PER_ROUND = 4;
+const LEAST_REGIONS = 3;
+const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
+const BESIDE = ["loss", "slowDisk", "pause", "clockJump", "reset", "transfer", "transfer", "move"] as const;
+
+/** Runs one world to its end. Never throws for a finding: the report has it. */
+export async function runMergeWorld(seed: number): Promise<WorldReport> {
+  const stage = createStage(seed);
+  const { random, violations, later } = stage;
+  const moments = new Moments();
+  const small = await startSmallSite(stage, {
+    storeCount: random.pick([3, 4, 4]),
+    raft: RAFT,
+    procedures: () => compileProcedures([{ file: "swap.mjs", text: MIX_PROCEDURE }]),
+    flags: { "sessions.idle-ms": 60_000 },
+    compareMs: random.pick([0, 500]),
+    onEntries: moments.onEntries,
+  });
+  const site = { ...small, moments };
+  const clients = new MixedClients(site);
+  const owners = new Owners(site);
+  let isChaos = true;
+  const look = (): void => {
+    for (const { start } of regionsOf(site)) owners.probe(start === "" ? "a" : start);
+    owners.probe(drawKey(random));
+    try {
+      checkWorld(site.stores());
+    } catch (error) {
+      site.onViolation(RheaError.from(error));
+    }
+    if (isChaos) later(20, 150, look);
+  };
+  look();
+  await playScenes(site);
+  clients.stop();
+  await playList(site, seed, seed % 2 === 0);
+  isChaos = false;
+  await settle(site, clients);
+  const [wrong] = clients.mix.judge();
+  if (wrong !== undefined) violations.push(new InvariantError(`not linearizable: ${wrong.witness}`));
+  return site.end(clients);
+}
+
+async function playScenes(site: MergeStage): Promise<void> {
+  const { seed, random, stores, violations } = site;
+  const scenes = SCENES.filter((_, i) => i % SEEDS_PER_ROUND === seed % SEEDS_PER_ROUND);
+  while (scenes.length > 0 && violations.length === 0) {
+    await waitFor(site, 10_000, () => site.walls.isClear && isConverged(stores(), "members") === "");
+    for (let i = 0; i < 10 && regionsOf(site).length < LEAST_REGIONS; i++) await splitAt(site, drawKey(random));
+    if (random.chance(0.4)) FAULTS[random.pick(BESIDE)](site);
+    await waitFor(site, random.between(50, 300), () => false);
+    const regions = regionsOf(site);
+    const at = random.int(Math.max(1, regions.length - 1));
+    const [source, target] = random.chance(0.5) ? [regions[at], regions[at + 1]] : [regions[at + 1], regions[at]];
+    const [scene] = scenes.splice(random.int(scenes.length), 1);
+    if (source && target && scene) await play(site, { source, target }, scene);
+  }
+}
+
+async function settle(site: MergeStage, clients: MixedClients): Promise<void> {
+  const { until, stores, admin } = site;
+  site.heal();
+  await until("no progress after healing", () => (clients.running > 0 ? `${clients.running} calls go on` : ""));
+  await until("the last reads did not end", () => clients.readBack());
+  await until("the regions did not come to rest", async () => {
+    const [known, operations] = [await admin.regions({ withHealth: true }), await admin.operations()];
+    const bound = known.health.find(({ mergingWith }) => mergingWith !== 0);
+    if (bound !== undefined) return `region ${bound.regionId} is still merging with region ${bound.mergingWith}`;
+    return (
+      isConverged(stores()) || compareWithPd(stores(), known, operations) || compareReplicas(stores()).then(() => "")
+    );
+  });
+}

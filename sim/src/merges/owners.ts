@@ -1,0 +1,38 @@
+/** No key has two serving owners: once a region has answered a linearizable read of a key, no other region of an earlier version answers a later one. */
+import { InvariantError, isInRange } from "@rhea/common";
+import { ReadKind } from "@rhea/proto";
+import type { Site } from "../world/site.js";
+
+interface Owner {
+  readonly regionId: number;
+  readonly version: number;
+}
+
+export class Owners {
+  readonly #site: Site;
+  /** By key: the latest that has answered. */
+  readonly #latest = new Map<string, Owner>();
+
+  constructor(site: Site) {
+    this.#site = site;
+  }
+
+  /** Asks every replica that takes the key for its own. Clients would soon learn the new route, and ask the old owner no more. */
+  probe(key: string): void {
+    const before = this.#latest.get(key);
+    for (const { node, engine } of this.#site.stores()) {
+      for (const region of engine?.regions() ?? []) {
+        const { regionId, start, end, epoch } = region.descriptor;
+        if (region.state !== "live" || !isInRange(key, start, end)) continue;
+        const judge = (): void => {
+          if (epoch.version > (this.#latest.get(key)?.version ?? 0)) this.#latest.set(key, { regionId, ...epoch });
+          if (before === undefined || before.regionId === regionId) return;
+          if (before.version <= region.descriptor.epoch.version) return;
+          const both = `region ${regionId} on ${node} serves it after region ${before.regionId} of version ${before.version} did`;
+          this.#site.onViolation(new InvariantError(`key ${key} has two owners: ${both}`));
+        };
+        region.read({ kind: ReadKind.READ_GET, key: Buffer.from(key) }).then(judge, () => undefined);
+      }
+    }
+  }
+}

@@ -62,7 +62,7 @@ export function asItIs(site: SmallSite, region: RegionDescriptor): RegionDescrip
   return leaderOf(site, region)?.engine?.region(region.regionId)?.descriptor ?? region;
 }
 
-export const pdOf = ({ members }: SmallSite) => members[0]?.running?.pd.leading;
+export const pdOf = ({ members }: SmallSite) => members[0]?.leading;
 
 /** Lets time pass until it is so, `limitMs` at most. Says whether it is. */
 export async function waitFor(

@@ -5,7 +5,7 @@ import { LIST_SCENES } from "./list-scene.js";
 import { runMergeWorld, SEEDS_PER_ROUND } from "./merge-world.js";
 import { nameOf, SCENES } from "./scenes.js";
 
-const [FIRST = 1, LAST = FIRST] = (process.env["MERGE_SEEDS"] ?? `1-${2 * SEEDS_PER_ROUND}`).split("-").map(Number);
+const [FIRST = 1, LAST = FIRST] = (process.env["MERGE_SEEDS"] ?? `1-${SEEDS_PER_ROUND}`).split("-").map(Number);
 const REGIONS = Number(process.env["EMPTIED_REGIONS"] ?? 32);
 const SOMETIMES = [...SCENES.map(nameOf), ...LIST_SCENES, "snapshot over both", "takenBack", "verified"];
 
@@ -19,7 +19,7 @@ describe("merge worlds", () => {
       for (const name of Object.keys(faults)) seen.add(name);
     }
     const missing = SOMETIMES.filter((name) => !seen.has(name));
-    if (LAST - FIRST >= SEEDS_PER_ROUND) assert.deepEqual(missing, [], "these never happened");
+    if (LAST - FIRST + 1 >= SEEDS_PER_ROUND) assert.deepEqual(missing, [], "these never happened");
   });
 
   it(`a cluster of ${REGIONS} regions that is emptied goes back to one`, async function () {

@@ -13,13 +13,14 @@ import { checkWorld, compareReplicas, compareWithPd, isConverged } from "../worl
 import { playList } from "./list-scene.js";
 import { Moments, regionsOf, splitAt, waitFor, type MergeStage } from "./merge-stage.js";
 import { Owners } from "./owners.js";
-import { play, SCENES } from "./scenes.js";
+import { LOG_ENTRIES, nameOf, play, SCENES } from "./scenes.js";
 
-/** A short log: who is away for a second needs a snapshot. */
-const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096, maxLogEntries: 8 };
+const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096, maxLogEntries: LOG_ENTRIES };
 /** So many seeds in a row play every scene. */
 export const SEEDS_PER_ROUND = 4;
 const LEAST_REGIONS = 3;
+/** A scene is played again if the merge did not get to its moment; so many of them in a world at most. */
+const ENCORES = 8;
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
 const BESIDE = ["loss", "slowDisk", "pause", "clockJump", "reset", "transfer", "transfer", "move"] as const;
 
@@ -64,7 +65,7 @@ export async function runMergeWorld(seed: number): Promise<WorldReport> {
 async function playScenes(site: MergeStage): Promise<void> {
   const { seed, random, stores, violations } = site;
   const scenes = SCENES.filter((_, i) => i % SEEDS_PER_ROUND === seed % SEEDS_PER_ROUND);
-  while (scenes.length > 0 && violations.length === 0) {
+  for (let left = scenes.length + ENCORES; left > 0 && scenes.length > 0 && violations.length === 0; left--) {
     await waitFor(site, 10_000, () => site.walls.isClear && isConverged(stores(), "members") === "");
     for (let i = 0; i < 10 && regionsOf(site).length < LEAST_REGIONS; i++) await splitAt(site, drawKey(random));
     if (random.chance(0.4)) FAULTS[random.pick(BESIDE)](site);
@@ -74,6 +75,9 @@ async function playScenes(site: MergeStage): Promise<void> {
     const [source, target] = random.chance(0.5) ? [regions[at], regions[at + 1]] : [regions[at + 1], regions[at]];
     const [scene] = scenes.splice(random.int(scenes.length), 1);
     if (source && target && scene) await play(site, { source, target }, scene);
+    const name = scene && nameOf(scene);
+    const owed = name === "followerAway when committed" ? "snapshot over both" : name;
+    if (scene && site.counts[owed ?? ""] === undefined) scenes.push(scene);
   }
 }
 

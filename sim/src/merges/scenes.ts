@@ -1,6 +1,6 @@
 /** The known bugs of region merges, as harm that is done at a chosen moment of one. */
 import { InvariantError } from "@rhea/common";
-import { StepKind } from "@rhea/proto";
+import { CommandKind, StepKind } from "@rhea/proto";
 import type { RegionDescriptor } from "@rhea/store";
 import type { SimStore } from "../world/sim-store.js";
 import { SITE_FAULTS } from "../world/site-faults.js";
@@ -19,10 +19,15 @@ import {
 } from "./merge-stage.js";
 import type { MergeStage, Moment, Pair } from "./merge-stage.js";
 
+/** A short log: who is away for a second needs a snapshot. */
+export const LOG_ENTRIES = 8;
+
 /** Says whether it was done. */
 type Harm = (site: MergeStage, pair: Pair) => boolean;
 
-const either = ({ random }: MergeStage, { source, target }: Pair) => random.pick([source, target]);
+/** One of the two that has a leader: a source that was taken in has none. */
+const either = (site: MergeStage, { source, target }: Pair) =>
+  site.pickAny([source, target].filter((region) => leaderOf(site, region))) ?? target;
 
 function holders(site: MergeStage, region: RegionDescriptor): SimStore[] {
   const { peers } = asItIs(site, region);
@@ -84,7 +89,7 @@ const HARMS = {
   /** The other way round, or with a third region at either end. */
   secondMerge(site, pair) {
     const one = either(site, pair);
-    const other = site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, one)));
+    const other = site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, asItIs(site, one))));
     if (other === undefined) return false;
     const isSame = (a: RegionDescriptor, b: RegionDescriptor) =>
       a.regionId === pair.source.regionId && b.regionId === pair.target.regionId;
@@ -140,7 +145,7 @@ export async function play(site: MergeStage, pair: Pair, scene: Scene): Promise<
       moment === "takenBack" ? ({ harm: random.pick(["restart", "powerLoss"] as const), moment } as const) : scene;
     if (moment !== now.moment) return;
     // Not from within the store. Without a delay, nothing of the command is on disk or on its way.
-    queue.plan(random.chance(0.4) ? 0 : random.fraction() ** 2 * 20, () => {
+    queue.plan(now.harm === "followerAway" || random.chance(0.4) ? 0 : random.fraction() ** 2 * 20, () => {
       if (HARMS[now.harm](site, pair)) count(nameOf(now));
     });
   };
@@ -168,7 +173,14 @@ async function awaitReturn(site: MergeStage, pair: Pair): Promise<void> {
   if (away === undefined) return;
   const merged = asItIs(site, pair.target);
   const third = site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, merged)));
-  const dice = random.int(4);
+  for (let i = 0; i < 2 * LOG_ENTRIES; i++) {
+    const noop = leaderOf(site, merged)?.engine?.region(merged.regionId)?.execute({ kind: CommandKind.CMD_NOOP });
+    noop?.catch(() => undefined); // it only makes the log longer
+    await waitFor(site, 1, () => false);
+  }
+  await waitFor(site, 400, () => false); // a log is cut only below what is on disk
+  for (const { engine } of site.stores()) engine?.host.group(merged.regionId)?.snapshot().catch(() => undefined);
+  const dice = random.int(5);
   if (dice === 0 && third !== undefined)
     strayMerge(
       site,

@@ -1,4 +1,5 @@
 /** Planted bugs that only whole stores with PD show. */
+import { MERGE_MUTANTS } from "./merge-mutants.js";
 import type { Mutant } from "./mutant.js";
 
 const PROPOSALS = "store/src/region/proposals.ts";
@@ -91,4 +92,5 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     flavour: "twoClusters",
     caughtWithin: 10,
   },
+  ...MERGE_MUTANTS,
 ];

@@ -1,6 +1,6 @@
 /** One PD member of a world: the real process logic on a virtual disk, network and clock. */
 import { RheaError } from "@rhea/common";
-import { DEFAULT_SETTINGS, startMember, type ClusterSettings, type RunningPd } from "@rhea/pd";
+import { DEFAULT_SETTINGS, startMember, type ClusterSettings, type Pd, type RunningPd } from "@rhea/pd";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
 import { isPlannedFault, SimProcess, type Life } from "./sim-process.js";
@@ -16,11 +16,17 @@ export interface PdSetting extends Stage {
 export class SimPd extends SimProcess<RunningPd> {
   readonly address = `${this.node}:7400`;
   readonly #setting: PdSetting;
+  #member: (() => Pd | undefined) | undefined;
 
   /** Members count from 1; the others join the first. */
   constructor(setting: PdSetting, ordinal: number) {
     super(setting, `pd${ordinal}`, 0.01);
     this.#setting = setting;
+  }
+
+  /** Its engine, while it runs and leads. */
+  get leading(): Pd["leading"] {
+    return this.running === undefined ? undefined : this.#member?.()?.leading;
   }
 
   protected async open({ env, isOver, onFatal }: Life): Promise<void> {
@@ -42,7 +48,10 @@ export class SimPd extends SimProcess<RunningPd> {
       {
         env,
         openKv: (directory) => openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }),
-        openStatus: () => Promise.resolve({ address: `${node}:7401`, close: () => Promise.resolve() }),
+        openStatus: (member) => {
+          if (!isOver()) this.#member = member;
+          return Promise.resolve({ address: `${node}:7401`, close: () => Promise.resolve() });
+        },
         onFatal,
         onLogLevel: () => undefined,
       },

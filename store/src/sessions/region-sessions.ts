@@ -19,6 +19,15 @@ const BORDER_BYTES = 512;
 /** A merged region's records have ids that are longer than any client's: the table's position in so many digits, a colon, then the id within the table. */
 const POSITION_DIGITS = 16;
 
+/** Comparisons are divided too, with `perRegion`. */
+const DIVISIBLE: ReadonlySet<CommandKind> = new Set([
+  CommandKind.CMD_PUT_LIST,
+  CommandKind.CMD_DELETE_LIST,
+  CommandKind.CMD_DELETE_RANGE,
+  CommandKind.CMD_COMPARE_AND_PUT_ALL,
+  CommandKind.CMD_COMPARE_AND_WRITE_ALL,
+]);
+
 /** A table for the keys from `start` up to the next one's. The first is also for those before. */
 interface Part {
   readonly table: SessionTable;
@@ -220,9 +229,7 @@ function uniteAt(parts: Part[], at: number): void {
 
 /** Whether clients divide it between regions (`client/src/calls/fan-out.ts`). */
 function isDivisible({ kind }: Command): boolean {
-  return (
-    kind === CommandKind.CMD_PUT_LIST || kind === CommandKind.CMD_DELETE_LIST || kind === CommandKind.CMD_DELETE_RANGE
-  );
+  return DIVISIBLE.has(kind);
 }
 
 function checksumOf({ key, endKey, entries }: Command): Buffer {

@@ -834,6 +834,10 @@ export interface ClusterConfig {
   logLevel: string | null;
   users: Users | null;
   learners: number | null;
+  mergeMaxBytes: number | null;
+  mergeMaxKeys: number | null;
+  mergeAfterMs: number | null;
+  mergeLimit: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -849,6 +853,10 @@ export interface ClusterConfigInit {
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
   readonly learners?: number | null | undefined;
+  readonly mergeMaxBytes?: number | null | undefined;
+  readonly mergeMaxKeys?: number | null | undefined;
+  readonly mergeAfterMs?: number | null | undefined;
+  readonly mergeLimit?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -1376,6 +1384,7 @@ export interface RegionHealth {
   traffic: RegionTraffic | null;
   wantedLearners: number;
   pinnedPeerIds: number[];
+  mergingWith: number;
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1389,6 +1398,7 @@ export interface RegionHealthInit {
   readonly traffic?: RegionTrafficInit | null | undefined;
   readonly wantedLearners?: number | undefined;
   readonly pinnedPeerIds?: readonly number[] | undefined;
+  readonly mergingWith?: number | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
 export interface RegionTraffic {
@@ -1569,6 +1579,7 @@ export interface AddOperationRequest {
   splitKey: Uint8Array;
   origin: string;
   reason: string;
+  targetRegionId: number;
 }
 export interface AddOperationRequestInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -1580,6 +1591,7 @@ export interface AddOperationRequestInit {
   readonly splitKey?: Uint8Array | undefined;
   readonly origin?: string | undefined;
   readonly reason?: string | undefined;
+  readonly targetRegionId?: number | undefined;
 }
 export declare const AddOperationRequest: MessageCodec<AddOperationRequest, AddOperationRequestInit>;
 export interface AddOperationResponse {

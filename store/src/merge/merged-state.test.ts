@@ -71,7 +71,10 @@ describe("what two regions held, after their merge", function () {
     const list = (seq: number, ...keys: string[]): CommandInit => ({
       kind: CommandKind.CMD_PUT_LIST,
       entries: keys.map((key) => ({ key: bytes(key), value: bytes("listed") })),
-      ...{ clientId: Buffer.alloc(16, 7), seq, lowestOutstanding: 1, issuedAt: 1 },
+      clientId: Buffer.alloc(16, 7),
+      seq,
+      lowestOutstanding: 1,
+      issuedAt: 1,
     });
     // The first was applied whole; of the second only the part on the left, after the split.
     await stores.execute(1, list(1, "a", "n"));

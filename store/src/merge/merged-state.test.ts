@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { toLatin1 } from "@rhea/common";
-import { CommandKind, ReadKind, type ChangeMark, type CommandInit } from "@rhea/proto";
+import { CommandKind, KvMethods, ReadKind, type ChangeMark, type CommandInit } from "@rhea/proto";
 import { bytes, refused } from "../testing/test-engine.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 
@@ -57,6 +57,42 @@ describe("what two regions held, after their merge", function () {
         assert.ok(applied && revision > Math.max(...tokens));
     });
   }
+
+  it("counts in the merged region's size", async () => {
+    const stores = await new VirtualStores().begin("m");
+    await stores.put(1, "a", "x".repeat(1_000));
+    await stores.put(2, "n", "x".repeat(5_000));
+    await stores.merge(1, 2);
+    await stores.becomes("1[,)");
+    const { approximateSize, approximateKeys } = stores.replica(1, 2).load;
+    assert.deepEqual([Math.floor(approximateSize / 1_000), approximateKeys], [6, 2]);
+  });
+
+  it("is not waited for at the source any more: watches and those who want a lock ask again", async () => {
+    const stores = await new VirtualStores().begin("m");
+    const lock = { acquirer: Buffer.alloc(16), claim: 1, leaseMs: 20_000 };
+    await stores.execute(2, { kind: CommandKind.CMD_LOCK, key: bytes("n"), lock });
+    const watch = { kind: ReadKind.READ_CHANGES, key: bytes("m") };
+    const from = (await stores.read(2, { ...watch, changes: {} })).changes?.next;
+    const operations = [
+      { id: 1, read: { ...watch, changes: { from, waitMs: 5_000 } } },
+      { id: 2, read: { kind: ReadKind.READ_LOCK, key: bytes("n"), lockWait: { waitMs: 5_000 } } },
+    ];
+    const answered: number[] = [];
+    const stream = stores.net.of("client").connect("store-1:1").stream(KvMethods.Operations);
+    stream.listen({
+      onMessage: ({ results }) => answered.push(...results.map(({ id }) => id)),
+      onClose: () => undefined,
+    });
+    stream.send({ hello: { protocolVersion: 1 }, regions: [{ regionId: 2, confVer: 1, version: 2, operations }] });
+    await stores.time.advance(100);
+    assert.equal(answered.length, 0);
+    await stores.beginMerge(1, 2);
+    await stores.time.until("the prepare", () => stores.replica(2, 1).isFrozen);
+    stores.isolate(3);
+    await stores.time.advance(100);
+    assert.deepEqual([answered.sort(), stores.replica(2, 1).isFrozen], [[1, 2], true]);
+  });
 
   it("is swept when it expires, though the target had nothing that does", async () => {
     const stores = await new VirtualStores().begin("m");

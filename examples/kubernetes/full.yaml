@@ -63,6 +63,11 @@ spec:
     maxBytes: 100663296
     maxKeys: 960000
     loadSplitKeysPerSecond: 10000
+    merge:
+      maxBytes: 20971520
+      maxKeys: 200000
+      afterSeconds: 1800
+      limit: 8
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3

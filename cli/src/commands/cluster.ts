@@ -229,6 +229,7 @@ export function operationJson(operation: Operation): unknown {
         splitKey: keyText(splitKey),
         childRegionId,
       })),
+      ...(step.source ? { targetRegionId: step.regionId } : {}),
     })),
   };
 }

@@ -55,7 +55,7 @@ export class Router {
   readonly #sources: readonly RouteSource[];
   readonly #pausedUntilMs: number[];
   readonly #onStores: (() => void) | undefined;
-  readonly #cache = new RangeCache();
+  readonly #cache = new RangeCache((regionId) => this.#leaders.delete(regionId));
   readonly #leaders = new Map<number, number>();
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Store["labels"]>();

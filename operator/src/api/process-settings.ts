@@ -18,19 +18,20 @@ export function clusterSettings(desired: DesiredCluster) {
     regionMaxKeys: desired.regionMaxKeys,
     loadSplitKeysPerSecond: desired.loadSplitKeysPerSecond,
     operationLimit: desired.operationLimit,
+    mergeMaxBytes: desired.merge.maxBytes,
+    mergeMaxKeys: desired.merge.maxKeys,
+    mergeAfterMs: desired.merge.afterSeconds * 1_000,
+    mergeLimit: desired.merge.limit,
   } satisfies Partial<Record<ClusterSettingName, unknown>>;
 }
 
 export function pdSettings(desired: DesiredCluster): ProcessSettings {
-  // An older image refuses a key that it does not know. The plan sets what is left out here before a region can have stayed hot.
-  const known = {
-    ...clusterSettings(desired),
-    learners: desired.regionLearners || undefined,
-    loadSplitKeysPerSecond: undefined,
-  };
-  const keyed = Object.entries(known).map(
-    ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
-  );
+  // An older image refuses a key that it does not know.
+  const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
+    const row = CLUSTER_SETTINGS[name as ClusterSettingName];
+    const isNew = name === "learners" || /^(merge|loadSplit)/.test(name);
+    return [row.key, isNew && value === row.default ? undefined : value] as const;
+  });
   return { logLevel: desired.logLevel, ...Object.fromEntries(keyed), plugins: desired.plugins.paths };
 }
 

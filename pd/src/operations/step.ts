@@ -1,7 +1,15 @@
 /** Steps of an operation: what each wants, when it is done, what it costs in time. Pure. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { StepKind, type OperationStep, type OperationStepInit } from "@rhea/proto";
-import { isJoint, isVoter, peerById, type RegionDescriptor, type RegionView } from "../cluster/index.js";
+import {
+  isJoint,
+  isVoter,
+  peerById,
+  regionFromProto,
+  regionToProto,
+  type RegionDescriptor,
+  type RegionView,
+} from "../cluster/index.js";
 
 /**
  * A region that splits off. An empty key lets the store choose. A region id of 0 is filled in when the operation is made; the peers, one for each
@@ -24,7 +32,15 @@ export type Step =
   | { readonly kind: "transferLeader"; readonly storeId: number; readonly peerId: number }
   | { readonly kind: "removePeer"; readonly storeId: number; readonly peerId: number }
   | SplitStep
-  | { readonly kind: "leaveJoint" };
+  | { readonly kind: "leaveJoint" }
+  | MergeStep;
+
+/** The last step of an operation on the region that ends. It goes to the leader of the target, with both epochs as they are then. */
+export interface MergeStep {
+  readonly kind: "merge";
+  readonly source: RegionDescriptor;
+  readonly target: Pick<RegionDescriptor, "regionId" | "confVer" | "version">;
+}
 
 /** A split at these ascending keys, or at as many of the store's choice if they are empty. */
 export function splitStep([splitKey = "", ...further]: readonly string[]): Step {
@@ -51,6 +67,7 @@ export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
   removePeer: 60_000,
   split: 60_000,
   leaveJoint: 60_000,
+  merge: 60_000,
 };
 
 /** Whether the region shows that the step is done. `version`: the region's version when the operation was made. */
@@ -70,7 +87,9 @@ export function isStepDone(step: Step, region: RegionView, version: number): boo
     case "removePeer":
       return peerById(region, step.peerId) === undefined;
     case "split":
-      return region.version > version;
+      return region.splitVersion > version;
+    case "merge":
+      return false; // it shows in the target
     case "leaveJoint":
       return !isJoint(region);
   }
@@ -91,6 +110,7 @@ export function changedMembership(step: Step, region: RegionDescriptor): boolean
       return !isJoint(region);
     case "transferLeader":
     case "split":
+    case "merge":
       return false;
   }
 }
@@ -107,6 +127,7 @@ const KINDS: Record<Step["kind"], StepKind> = {
   removePeer: StepKind.REMOVE_PEER,
   split: StepKind.SPLIT,
   leaveJoint: StepKind.LEAVE_JOINT,
+  merge: StepKind.MERGE,
 };
 
 /** Writes a step for the wire, with the epoch that the store must find. */
@@ -135,6 +156,10 @@ export function stepToProto(
       };
     case "leaveJoint":
       return head;
+    case "merge": {
+      const { regionId, confVer, version } = step.target;
+      return { ...head, regionId, epoch: { confVer, version }, source: regionToProto(step.source) };
+    }
     case "addLearner":
       return { ...head, peer: { peerId: step.peerId, storeId: step.storeId, role: 1 } };
     case "promote":
@@ -149,6 +174,12 @@ export function stepFromProto(step: OperationStep): Step | undefined {
   const kind = (Object.keys(KINDS) as Step["kind"][]).find((name) => KINDS[name] === step.kind);
   if (kind === undefined) return undefined;
   if (kind === "leaveJoint") return { kind };
+  if (kind === "merge") {
+    const { regionId, epoch, source } = step;
+    if (source === null || epoch === null) return undefined;
+    const { confVer, version } = epoch;
+    return { kind, source: regionFromProto(source), target: { regionId, confVer, version } };
+  }
   if (kind === "split")
     return { kind, ...childFromProto(step), furtherChildren: step.furtherChildren.map(childFromProto) };
   const { peer } = step;

@@ -9,7 +9,7 @@ export { planLoadSplit } from "./load-split.js";
 export { isWell } from "./move-steps.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";
 export { neighboursOf, sharedByPeer, sharedDomains } from "./placement.js";
-export { isSameRequest, planRequest } from "./requests.js";
+export { isSameRequest, planRequest, unknownRegion } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
 export { checkRegion, proposeBalance } from "./schedule.js";
 export { SCHEDULERS } from "./schedulers/index.js";

@@ -9,11 +9,13 @@ import {
   peerOnStore,
   spareLearners,
   votersOf,
+  type ClusterView,
   type RegionView,
 } from "../cluster/index.js";
 import {
   childrenOf,
   leaderRefusal,
+  mergeOf,
   PRIORITY,
   proveLiveMajority,
   proveRemoval,
@@ -24,6 +26,7 @@ import {
   type Step,
 } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
+import { planRequestedMerge } from "./merge-plan.js";
 import { addPeerSteps, addVoterSteps, planMove, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
 import { changePin, pinChanges, type PinChange } from "./pin-changes.js";
 import { chooseStore, placementRefusal } from "./placement.js";
@@ -41,6 +44,8 @@ export interface OperationRequest {
   readonly splitKey: string;
   /** With `splitKey`, in any order. */
   readonly furtherSplitKeys?: readonly string[];
+  /** Of a merge: the neighbour that stays. */
+  readonly targetRegionId?: number;
   readonly origin: "operator" | "user";
   readonly reason: string;
 }
@@ -53,7 +58,12 @@ export type RequestOutcome =
 /** Judges a request against the region as it is. Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
 export function planRequest(request: OperationRequest, context: ScheduleContext): RequestOutcome {
   const region = context.view.regions.get(request.regionId);
-  if (region === undefined) throw new RheaError("NOT_FOUND", `region ${request.regionId} is unknown to PD`);
+  if (region === undefined) {
+    const heir = context.view.regions.history.mergedInto(request.regionId);
+    if (request.kind === "merge" && heir !== undefined && [0, heir].includes(request.targetRegionId ?? 0))
+      return { kind: "done", fact: `it was merged into region ${heir}` };
+    throw unknownRegion(request.regionId, context.view);
+  }
   const outcome = planKind(request, region, context);
   const changes = outcome.kind === "done" ? (outcome.pins ?? []) : pinChanges(outcome.proposal, context.view);
   for (const { storeId, ranges } of changes) {
@@ -62,6 +72,13 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
     refuse(region, `${counted}: go on next to a range that it has, or use the setting learners`);
   }
   return outcome;
+}
+
+/** The error for an id that PD has no region of. */
+export function unknownRegion(regionId: number, { regions }: ClusterView): RheaError {
+  const heir = regions.history.mergedInto(regionId);
+  const what = heir === undefined ? "is unknown to PD" : `was merged into region ${heir}`;
+  return new RheaError("NOT_FOUND", `region ${regionId} ${what}`, { details: { regionId } });
 }
 
 function planKind(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
@@ -78,6 +95,8 @@ function planKind(request: OperationRequest, region: RegionView, context: Schedu
       return planTransfer(request, region, context);
     case "split":
       return planSplit(request, region, context);
+    case "merge":
+      return planMerge(request, region, context);
     default:
       throw new RheaError(
         "INVALID_ARGUMENT",
@@ -270,6 +289,15 @@ function planSplit(request: OperationRequest, region: RegionView, { view }: Sche
   );
 }
 
+function planMerge(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
+  const { targetRegionId = 0 } = request;
+  const target = context.view.regions.get(targetRegionId);
+  if (target === undefined && targetRegionId !== 0) throw unknownRegion(targetRegionId, context.view);
+  const plan = planRequestedMerge(region, target, context);
+  if (plan.kind === "none") refuse(region, plan.reason);
+  return propose(request, plan.steps, plan.fact);
+}
+
 export function isSameRequest(request: OperationRequest, running: Proposal): boolean {
   if (running.kind !== request.kind) return false;
   const touches = (kind: Step["kind"], storeId: number) =>
@@ -292,6 +320,11 @@ export function isSameRequest(request: OperationRequest, running: Proposal): boo
       return concernsPeer("transferLeader");
     case "split":
       return splitKeysOf(request).every((key) => running.steps.flatMap(childrenOf).some((c) => c.splitKey === key));
+    case "merge":
+      return (
+        running.regionId === request.regionId &&
+        [0, mergeOf(running)?.target.regionId].includes(request.targetRegionId ?? 0)
+      );
     default:
       return false;
   }

@@ -64,7 +64,7 @@ export async function addOperation(
 }
 
 function parseRequest(message: AddOperationRequest): OperationRequest {
-  const { kind, regionId, storeId, fromStoreId, peerId, reason } = message;
+  const { kind, regionId, storeId, fromStoreId, peerId, targetRegionId, reason } = message;
   const origin = message.origin === "" ? "user" : message.origin;
   if (origin !== "operator" && origin !== "user") {
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: origin is ${origin}, allowed: operator or user`);
@@ -72,7 +72,7 @@ function parseRequest(message: AddOperationRequest): OperationRequest {
   if (!isRequestedKind(kind)) {
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: kind is ${kind}, allowed: ${REQUESTED_KINDS.join(", ")}`);
   }
-  return { kind, regionId, storeId, fromStoreId, peerId, ...parseSplitKeys(message), origin, reason };
+  return { kind, regionId, storeId, fromStoreId, peerId, ...parseSplitKeys(message), targetRegionId, origin, reason };
 }
 
 function parseSplitKeys({ splitKey, furtherSplitKeys }: AddOperationRequest) {

@@ -9,6 +9,8 @@ import { regionKey } from "../format/keys.js";
 import { GivenUp } from "../kept/given-up.js";
 import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
+import { holdersAndHeirs } from "../merge/claims.js";
+import { Merges } from "../merge/merges.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { Procedures } from "../procedures/procedures.js";
 import { HotRanges } from "../region/hot-ranges.js";
@@ -78,6 +80,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
+  readonly merges: Merges;
   readonly #addKvService: (server: RpcServer) => void;
   readonly #context: RegionContext;
   /** The first frame that this incarnation writes: its disk was that new when it started. */
@@ -121,6 +124,8 @@ export class StoreEngineCore implements StoreEngine {
       isClosing: () => this.#isClosing,
       onGone: (regionId) => this.#forget(regionId),
     });
+    const held = { ends: this.#ends, ranges: this.#ranges, regions: this.#regions, orphans: this.#orphans };
+    this.merges = new Merges({ ...parts, ...held, isClosing: () => this.#isClosing });
     this.#space = new SpaceWatch({
       env: options.env,
       reserveBytes: limits.reserveBytes,
@@ -293,6 +298,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#addKvService(server);
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
+    this.merges.addService(server);
     this.#context.procedures.addService(server);
   }
 
@@ -381,9 +387,11 @@ export class StoreEngineCore implements StoreEngine {
     if (lifecycle !== undefined && (lifecycle.state !== "destroyed" || lifecycle.peerId >= toPeer)) return;
     if (this.#isClosing || this.#orphans.has(groupId)) return;
     const range = { start: toLatin1(message.startKey), end: toLatin1(message.endKey) };
-    const inTheWay = this.#ranges.overlapping(range);
-    for (const other of inTheWay)
-      if (other.descriptor.epoch.version < epoch.version) this.#ends.inBackground(this.#ends.endIfOutdated(other));
+    const inTheWay = holdersAndHeirs(this.#ranges, range);
+    for (const other of inTheWay.filter(({ descriptor }) => descriptor.epoch.version < epoch.version)) {
+      this.#ends.inBackground(this.#ends.endIfOutdated(other));
+      this.merges.leftovers.onInTheWay(other);
+    }
     if (inTheWay.length > 0) return;
     const peers = [{ peerId: toPeer, storeId: this.storeId, role: PeerRole.LEARNER }];
     const region = this.#register(awaitingState({ regionId: groupId, ...range, epoch, peers }, toPeer));
@@ -491,6 +499,7 @@ export class StoreEngineCore implements StoreEngine {
       changeLogs: this.changeLogs,
       meter: this.meter,
       hotRanges: this.hotRanges,
+      merges: this.merges,
       largeResults: new LargeResults(options.env.clock),
       rangeDeletions: new RangeDeletions(),
       procedures: new Procedures(options),
@@ -518,10 +527,14 @@ export class StoreEngineCore implements StoreEngine {
       onSnapshotApplied: () => this.counters.snapshotsApplied++,
       onLeadership: (region, isLeader, term) => {
         if (isLeader) this.counters.electionsWon++;
+        void this.merges.look(region);
         options.onRegionLeadership?.(region.regionId, isLeader, term);
         options.onRegionChanged?.(region.regionId);
       },
-      onChanged: (region) => options.onRegionChanged?.(region.regionId),
+      onChanged: (region) => {
+        void this.merges.look(region);
+        options.onRegionChanged?.(region.regionId);
+      },
       onFault: (region, error) => {
         options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
         if (error.code === "DISK_FAILED") this.#parts.fatal(error);
@@ -578,6 +591,7 @@ export class StoreEngineCore implements StoreEngine {
       if (this.#isClosing) return;
       Promise.all([this.meter.tick(), this.#space.check()]).catch(this.#warnUnmeasured);
       this.#expireSessions();
+      this.merges.tick();
       this.#sweeper.tick(this.#regions.values());
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();

@@ -5,6 +5,7 @@ import { planRecovery, type GroupLog, type Recovery } from "../engine/recovery.j
 import { REGION_RANGE, applyStateKey, sequenceOfKey } from "../format/keys.js";
 import { decodeApplyState, decodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
+import { mergedEnd } from "../merge/merges.js";
 import { openTurnMarkers } from "../overlay/turn-markers.js";
 import type { StoredRegion } from "../region/region.js";
 import { reasonOf, type Findings } from "./findings.js";
@@ -36,7 +37,12 @@ export async function readRegions(
 ): Promise<StoppedRegion[]> {
   const { stored, unreadable } = await readRecords(kv, findings);
   const markers = await findings.attempt(STORE, "a marker of the engine's batches", () => openTurnMarkers(kv));
-  const logs = (groups ?? stored.map(fittingLog)).map((group) => ({ ...group, entries: () => [] }));
+  const logs: GroupLog[] = [];
+  for (const group of groups ?? stored.map(fittingLog)) {
+    const what = `the tombstone of region ${group.groupId}`;
+    const lifecycle = (await findings.attempt(STORE, what, () => mergedEnd(kv, group))) ?? group.lifecycle;
+    logs.push({ ...group, lifecycle, entries: () => [] });
+  }
   const logOf = new Map(groups?.map((group) => [group.groupId, group]));
   const regions = new Map<number, StoppedRegion>();
   for (const { groupId: regionId, lifecycle } of logs)

@@ -7,6 +7,7 @@ import type { StoreEngineCore } from "../engine/store-engine.js";
 import { NO_LOAD } from "../engine/summaries.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import type { RegionLoad } from "../region/load.js";
+import { partnerOf } from "../merge/rules.js";
 
 /** A peer that was silent for this long is reported as down. */
 const DOWN_AFTER_MS = 10_000;
@@ -80,7 +81,8 @@ export class RegionReports {
     const heedingMs = nowMs - internal.membersSinceMs;
     const state = peersOf(progress, region.peerId, heedingMs);
     const { epoch, peers, start, end } = region.descriptor;
-    const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state]);
+    const mergingWith = internal.bond === undefined ? 0 : partnerOf(internal.bond);
+    const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state, mergingWith]);
     const before = this.#reported.get(region.regionId);
     const nowWallMs = Math.floor(this.#clock.wallMs());
     const isLoadDue = before === undefined || nowMs - before.sinceMs >= LOAD_INTERVAL_MS;
@@ -106,6 +108,7 @@ export class RegionReports {
       region: descriptorToProto(region.descriptor),
       leader: peer(region.peerId),
       term: region.term,
+      mergingWith,
       downPeers: progress
         .filter(({ peerId }) => state.down.includes(peerId))
         .map(({ peerId, lastActiveMs }) => ({

@@ -455,6 +455,7 @@ describe("rheactl", () => {
       members: [],
       version: "0.1.0",
       loss: null,
+      hostClusterId: 0,
       config: { regionMaxKeys: 100, repair: "operator", replicas: null } as never,
     });
     const { out } = await rheactl(["cluster", "--set", "regionMaxKeys=100", "--set", "schedulingPaused=true"]);

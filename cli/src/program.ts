@@ -13,6 +13,7 @@ import { endWait } from "./commands/end-wait.js";
 import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
 import { lock } from "./commands/lock.js";
+import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
 import { rebuild } from "./commands/rebuild.js";
 import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
@@ -261,14 +262,32 @@ function addRepairCommands(program: Command, run: Runner): void {
     )
     .option("--confirm <store>", "the store's id, instead of typing it")
     .action(run(endWait));
-  program
-    .command("pd")
-    .description("manage the placement driver")
-    .command("rebuild")
+  addPdCommands(program, run);
+}
+
+function addPdCommands(program: Command, run: Runner): void {
+  const pd = program.command("pd").description("manage the placement driver");
+  pd.command("rebuild")
     .description("rebuild PD's records from the stores after it has lost all its data; previews and asks first")
     .option("--yes", "do not ask for confirmation")
     .option("--incomplete", "proceed even if stores are silent or key ranges have no leader")
     .action(run(rebuild));
+  const guests = pd.command("clusters").description("manage the other clusters that share this PD");
+  guests.command("list").description("list them").action(run(listGuests));
+  guests
+    .command("add <id>")
+    .description("admit a cluster, or change its name or CAs")
+    .option("--name <name>", "a name for lists")
+    .option("--guest-ca-file <path>", "with TLS: the CAs that sign its certificates")
+    .option("--has-data", "its stores hold data: it is served after its own pd rebuild")
+    .option("--no-has-data", "it is new; a PD that has ever lost its records asks for one of the two")
+    .action(run(addGuest));
+  guests
+    .command("remove <id>")
+    .description("delete a cluster's records, and never serve its id again; asks first")
+    .option("--yes", "do not ask for confirmation")
+    .option("--force", "proceed even if its stores are running")
+    .action(run(removeGuest));
 }
 
 function addKeptCommands(program: Command, run: Runner): void {

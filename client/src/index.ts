@@ -36,6 +36,7 @@ export type {
   PdMemberState,
   StoreWait,
 } from "./admin/admin.js";
+export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";
 export type { StoreKept } from "./admin/store-kept.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
 export { CLUSTER_SETTINGS } from "@rhea/proto";

@@ -8,6 +8,8 @@ export interface Caller {
   readonly name: string;
   /** Whether its certificate is one for this host; absent without TLS. */
   readonly servesAt?: (host: string) => boolean;
+  /** Its cluster is a guest of the PD that it calls, and that guest's CA has signed its certificate. */
+  readonly isGuest?: boolean;
 }
 
 /** Stands in a method's row for "of the same role as who serves it": raft among stores, and among members of PD. */
@@ -40,11 +42,12 @@ export function callerOf(subjectAltName: string | undefined): Caller | undefined
 interface GuardedMethod {
   readonly path: string;
   readonly callers?: readonly string[];
+  readonly isForGuests?: boolean;
 }
 
 /** Why `caller` may not call a method that `own` serves; undefined if it may. A server without a role takes stores and members of PD as its equals. */
 export function whyRefused(
-  { path, callers }: GuardedMethod,
+  { path, callers, isForGuests }: GuardedMethod,
   caller: Caller,
   own: Caller | undefined,
 ): string | undefined {
@@ -54,7 +57,9 @@ export function whyRefused(
     return `${path}: the ${whose} certificate needs ${form}`;
   }
   const refuse = (why: string) => `${path}: ${describe(caller)} may not call it: ${why}`;
-  if (own !== undefined && caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
+  if (caller.isGuest === true) {
+    if (isForGuests !== true) return refuse("its cluster is a guest of this PD, and only the host may");
+  } else if (own !== undefined && caller.clusterId !== own.clusterId) return refuse(`this is cluster ${own.clusterId}`);
   const allowed = callers?.flatMap((role) => (role === SAME_ROLE ? (own?.role ?? ["store", "pd"]) : role));
   if (allowed === undefined || allowed.includes(caller.role)) return undefined;
   return refuse(`it requires the role ${allowed.join(" or ")}`);

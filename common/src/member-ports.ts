@@ -64,6 +64,8 @@ export interface MemberPorts {
   readonly bound: string;
   /** What others are told. */
   readonly advertised: { readonly address: string; readonly raftAddress: string };
+  /** As {@link RpcServer.trustGuests}, on the clients' port alone. */
+  trustGuests(authorities: ReadonlyMap<number, string>): void;
   close(graceMs: number): Promise<void>;
 }
 
@@ -76,6 +78,8 @@ export interface MemberServices {
   readonly hadData: boolean;
   /** Called for each port. Raft's has all methods too: stores of the level before know one address of each other for everything. */
   addTo(server: RpcServer): void;
+  /** The CAs of a shared PD's guests, to be trusted from the first connection on. */
+  readonly guests?: ReadonlyMap<number, string>;
   /** True where nobody would tell the peers of a second port. */
   readonly hasOnePort?: boolean;
   /** True where the level waits for peers that may never answer: a cluster key then holds from the start, unless `insecure` is set too. */
@@ -94,6 +98,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
     isUpgraded: services.hadData && !insistsOnKey && !isGuarded(),
   };
   const clients = services.net.createServer(rules);
+  if (services.guests !== undefined) clients.trustGuests?.(services.guests);
   const peers = services.hasOnePort === true ? undefined : services.net.createServer(rules);
   const close = async (graceMs: number) => {
     await Promise.all([clients.close(graceMs), peers?.close(graceMs)]);
@@ -115,7 +120,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
       const isOwnHost = hostOf(raft) !== hostOf(bound) && !["0.0.0.0", "[::]"].includes(hostOf(raft));
       raftAddress = config.advertiseRaftAddress ?? (isOwnHost ? raft : `${hostOf(address)}:${portOf(raft)}`);
     }
-    return { bound, advertised: { address, raftAddress }, close };
+    return { bound, advertised: { address, raftAddress }, trustGuests: (all) => clients.trustGuests?.(all), close };
   } catch (error) {
     await close(0);
     throw error;

@@ -14,6 +14,8 @@ export interface RpcMethod<ReqInit, Req, ResInit, Res> {
   readonly callers?: readonly string[];
   /** Whether it belongs to raft or membership, which stores and PD serve on a port of their own. */
   readonly isForPeers?: boolean;
+  /** Whether the guests of a shared PD may call it too. */
+  readonly isForGuests?: boolean;
   /** Longer messages are refused unread; default 16 MiB. */
   readonly maxRequestBytes?: number;
   encodeRequest(message: ReqInit): Uint8Array;
@@ -81,6 +83,8 @@ export interface RpcServer {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     handler: (stream: RpcStream<Req, ResInit>) => void,
   ): void;
+  /** Lets in the guests of a shared PD, in the place of those before: by cluster id, the CAs in PEM that vouch for it. Absent where there is no TLS. */
+  trustGuests?(authorities: ReadonlyMap<number, string>): void;
   /** Binds `host:port` (port 0 picks a free one) and returns the bound address. */
   listen(address: string): Promise<string>;
   /** Refuses new calls, waits up to `graceMs` for open unary calls, then cuts everything. */

@@ -726,6 +726,7 @@ export interface ClusterInfoResponse {
   config: ClusterConfig | null;
   version: string;
   loss: PdLoss | null;
+  hostClusterId: number;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -735,6 +736,7 @@ export interface ClusterInfoResponseInit {
   readonly config?: ClusterConfigInit | null | undefined;
   readonly version?: string | undefined;
   readonly loss?: PdLossInit | null | undefined;
+  readonly hostClusterId?: number | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
 export interface PdLoss {
@@ -977,6 +979,86 @@ export interface MemberResponseInit {
   readonly members?: readonly PdMemberInit[] | undefined;
 }
 export declare const MemberResponse: MessageCodec<MemberResponse, MemberResponseInit>;
+export interface AddGuestRequest {
+  header: PdHeader | null;
+  guestId: number;
+  name: string;
+  authorities: string;
+  hasData: boolean | null;
+  origin: string;
+}
+export interface AddGuestRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly guestId?: number | undefined;
+  readonly name?: string | undefined;
+  readonly authorities?: string | undefined;
+  readonly hasData?: boolean | null | undefined;
+  readonly origin?: string | undefined;
+}
+export declare const AddGuestRequest: MessageCodec<AddGuestRequest, AddGuestRequestInit>;
+export interface RemoveGuestRequest {
+  header: PdHeader | null;
+  guestId: number;
+  force: boolean;
+  origin: string;
+}
+export interface RemoveGuestRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly guestId?: number | undefined;
+  readonly force?: boolean | undefined;
+  readonly origin?: string | undefined;
+}
+export declare const RemoveGuestRequest: MessageCodec<RemoveGuestRequest, RemoveGuestRequestInit>;
+export interface ListGuestsRequest {
+  header: PdHeader | null;
+}
+export interface ListGuestsRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+}
+export declare const ListGuestsRequest: MessageCodec<ListGuestsRequest, ListGuestsRequestInit>;
+export interface GuestsResponse {
+  guests: GuestInfo[];
+}
+export interface GuestsResponseInit {
+  readonly guests?: readonly GuestInfoInit[] | undefined;
+}
+export declare const GuestsResponse: MessageCodec<GuestsResponse, GuestsResponseInit>;
+export interface GuestInfo {
+  guest: PdGuestRecord | null;
+  state: string;
+  problem: string;
+  stores: number;
+  connectedStores: number;
+  regions: number;
+  featureLevel: number;
+}
+export interface GuestInfoInit {
+  readonly guest?: PdGuestRecordInit | null | undefined;
+  readonly state?: string | undefined;
+  readonly problem?: string | undefined;
+  readonly stores?: number | undefined;
+  readonly connectedStores?: number | undefined;
+  readonly regions?: number | undefined;
+  readonly featureLevel?: number | undefined;
+}
+export declare const GuestInfo: MessageCodec<GuestInfo, GuestInfoInit>;
+export interface PdGuestRecord {
+  clusterId: number;
+  name: string;
+  authorities: string;
+  origin: string;
+  admittedAt: number;
+  removed: boolean;
+}
+export interface PdGuestRecordInit {
+  readonly clusterId?: number | undefined;
+  readonly name?: string | undefined;
+  readonly authorities?: string | undefined;
+  readonly origin?: string | undefined;
+  readonly admittedAt?: number | undefined;
+  readonly removed?: boolean | undefined;
+}
+export declare const PdGuestRecord: MessageCodec<PdGuestRecord, PdGuestRecordInit>;
 export interface BootstrapRequest {
   header: PdHeader | null;
   store: Store | null;

@@ -1299,6 +1299,7 @@ function readClusterInfoResponse(r) {
   let $config = null;
   let $version = "";
   let $loss = null;
+  let $hostClusterId = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1309,12 +1310,13 @@ function readClusterInfoResponse(r) {
       case 42: { const end = r.enter(); $config = readClusterConfig(r); r.leave(end); break; }
       case 50: $version = r.stringVerify(); break;
       case 58: { const end = r.enter(); $loss = readPdLoss(r); r.leave(end); break; }
+      case 64: $hostClusterId = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss };
+  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId };
 }
-function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss }, w = new Writer()) {
+function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bootstrapped != null && $bootstrapped !== false) w.uint32(16).bool($bootstrapped);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
@@ -1322,6 +1324,7 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
   if ($config != null) writeClusterConfig($config, w.uint32(42).fork()).ldelim();
   if ($version != null && $version !== "") w.uint32(50).string($version);
   if ($loss != null) writePdLoss($loss, w.uint32(58).fork()).ldelim();
+  if ($hostClusterId != null && $hostClusterId !== 0) w.uint32(64).uint64($hostClusterId);
   return w;
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
@@ -1815,6 +1818,165 @@ function writeMemberResponse({ members: $members }, w = new Writer()) {
   return w;
 }
 export const MemberResponse = { encode: writeMemberResponse, decode: (bytes) => readMemberResponse(readerOf(bytes)) };
+
+function readAddGuestRequest(r) {
+  let $header = null;
+  let $guestId = 0;
+  let $name = "";
+  let $authorities = "";
+  let $hasData = null;
+  let $origin = "";
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 16: $guestId = r.uint64(); break;
+      case 26: $name = r.stringVerify(); break;
+      case 34: $authorities = r.stringVerify(); break;
+      case 40: $hasData = r.bool(); break;
+      case 50: $origin = r.stringVerify(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, guestId: $guestId, name: $name, authorities: $authorities, hasData: $hasData, origin: $origin };
+}
+function writeAddGuestRequest({ header: $header, guestId: $guestId, name: $name, authorities: $authorities, hasData: $hasData, origin: $origin }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($guestId != null && $guestId !== 0) w.uint32(16).uint64($guestId);
+  if ($name != null && $name !== "") w.uint32(26).string($name);
+  if ($authorities != null && $authorities !== "") w.uint32(34).string($authorities);
+  if ($hasData != null) w.uint32(40).bool($hasData);
+  if ($origin != null && $origin !== "") w.uint32(50).string($origin);
+  return w;
+}
+export const AddGuestRequest = { encode: writeAddGuestRequest, decode: (bytes) => readAddGuestRequest(readerOf(bytes)) };
+
+function readRemoveGuestRequest(r) {
+  let $header = null;
+  let $guestId = 0;
+  let $force = false;
+  let $origin = "";
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 16: $guestId = r.uint64(); break;
+      case 24: $force = r.bool(); break;
+      case 34: $origin = r.stringVerify(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, guestId: $guestId, force: $force, origin: $origin };
+}
+function writeRemoveGuestRequest({ header: $header, guestId: $guestId, force: $force, origin: $origin }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($guestId != null && $guestId !== 0) w.uint32(16).uint64($guestId);
+  if ($force != null && $force !== false) w.uint32(24).bool($force);
+  if ($origin != null && $origin !== "") w.uint32(34).string($origin);
+  return w;
+}
+export const RemoveGuestRequest = { encode: writeRemoveGuestRequest, decode: (bytes) => readRemoveGuestRequest(readerOf(bytes)) };
+
+function readListGuestsRequest(r) {
+  let $header = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header };
+}
+function writeListGuestsRequest({ header: $header }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const ListGuestsRequest = { encode: writeListGuestsRequest, decode: (bytes) => readListGuestsRequest(readerOf(bytes)) };
+
+function readGuestsResponse(r) {
+  let $guests = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $guests.push(readGuestInfo(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { guests: $guests };
+}
+function writeGuestsResponse({ guests: $guests }, w = new Writer()) {
+  if ($guests != null) for (let i = 0; i < $guests.length; i++) writeGuestInfo($guests[i], w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const GuestsResponse = { encode: writeGuestsResponse, decode: (bytes) => readGuestsResponse(readerOf(bytes)) };
+
+function readGuestInfo(r) {
+  let $guest = null;
+  let $state = "";
+  let $problem = "";
+  let $stores = 0;
+  let $connectedStores = 0;
+  let $regions = 0;
+  let $featureLevel = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $guest = readPdGuestRecord(r); r.leave(end); break; }
+      case 18: $state = r.stringVerify(); break;
+      case 26: $problem = r.stringVerify(); break;
+      case 32: $stores = r.uint32(); break;
+      case 40: $connectedStores = r.uint32(); break;
+      case 48: $regions = r.uint32(); break;
+      case 56: $featureLevel = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { guest: $guest, state: $state, problem: $problem, stores: $stores, connectedStores: $connectedStores, regions: $regions, featureLevel: $featureLevel };
+}
+function writeGuestInfo({ guest: $guest, state: $state, problem: $problem, stores: $stores, connectedStores: $connectedStores, regions: $regions, featureLevel: $featureLevel }, w = new Writer()) {
+  if ($guest != null) writePdGuestRecord($guest, w.uint32(10).fork()).ldelim();
+  if ($state != null && $state !== "") w.uint32(18).string($state);
+  if ($problem != null && $problem !== "") w.uint32(26).string($problem);
+  if ($stores != null && $stores !== 0) w.uint32(32).uint32($stores);
+  if ($connectedStores != null && $connectedStores !== 0) w.uint32(40).uint32($connectedStores);
+  if ($regions != null && $regions !== 0) w.uint32(48).uint32($regions);
+  if ($featureLevel != null && $featureLevel !== 0) w.uint32(56).uint32($featureLevel);
+  return w;
+}
+export const GuestInfo = { encode: writeGuestInfo, decode: (bytes) => readGuestInfo(readerOf(bytes)) };
+
+function readPdGuestRecord(r) {
+  let $clusterId = 0;
+  let $name = "";
+  let $authorities = "";
+  let $origin = "";
+  let $admittedAt = 0;
+  let $removed = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $name = r.stringVerify(); break;
+      case 26: $authorities = r.stringVerify(); break;
+      case 34: $origin = r.stringVerify(); break;
+      case 40: $admittedAt = r.uint64(); break;
+      case 48: $removed = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, name: $name, authorities: $authorities, origin: $origin, admittedAt: $admittedAt, removed: $removed };
+}
+function writePdGuestRecord({ clusterId: $clusterId, name: $name, authorities: $authorities, origin: $origin, admittedAt: $admittedAt, removed: $removed }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($name != null && $name !== "") w.uint32(18).string($name);
+  if ($authorities != null && $authorities !== "") w.uint32(26).string($authorities);
+  if ($origin != null && $origin !== "") w.uint32(34).string($origin);
+  if ($admittedAt != null && $admittedAt !== 0) w.uint32(40).uint64($admittedAt);
+  if ($removed != null && $removed !== false) w.uint32(48).bool($removed);
+  return w;
+}
+export const PdGuestRecord = { encode: writePdGuestRecord, decode: (bytes) => readPdGuestRecord(readerOf(bytes)) };
 
 function readBootstrapRequest(r) {
   let $header = null;

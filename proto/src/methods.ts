@@ -7,6 +7,8 @@ export type Role = "store" | "pd" | "operator" | "admin" | "client" | "same role
 
 /** Who runs the cluster, by hand or by rule. */
 const ADMINS = ["operator", "admin"] as const;
+/** The same, of the cluster to which PD belongs: not of its guests. */
+const HOST_ADMINS = [...ADMINS] as const;
 /** Whoever reads and writes data, and has to find it. */
 const USERS = ["client", ...ADMINS] as const;
 const STORES = ["store"] as const;
@@ -23,6 +25,8 @@ export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
   readonly callers: readonly Role[];
   /** Whether it is served on raft's port alone. */
   readonly isForPeers: boolean;
+  /** Whether PD serves it to its guests too, each about itself. */
+  readonly isForGuests: boolean;
   readonly maxRequestBytes: number;
   encodeRequest(message: Req): Uint8Array;
   decodeRequest(bytes: Uint8Array): ReqMessage;
@@ -34,7 +38,7 @@ export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
 function maxRequestBytes(kind: "unary" | "stream", callers: readonly Role[]): number {
   // What users may ask outside of their stream has two keys at most; an administrator's longest request lists the users.
   if (kind === "unary" && callers.includes("client")) return 16 << 10;
-  return callers === ADMINS ? 2 << 20 : 16 << 20;
+  return callers === ADMINS || callers === HOST_ADMINS ? 2 << 20 : 16 << 20;
 }
 
 function method<Req, ReqInit, Res, ResInit>(
@@ -50,6 +54,7 @@ function method<Req, ReqInit, Res, ResInit>(
     callers,
     // Raft and membership have a port of their own.
     isForPeers: callers === EQUALS || path.startsWith("/rhea.Cli/"),
+    isForGuests: path.startsWith("/rhea.Pd/") && callers !== MEMBERS && callers !== HOST_ADMINS,
     maxRequestBytes: maxRequestBytes(kind, callers),
     encodeRequest: (message: ReqInit) => toBytes(request, message),
     decodeRequest: (bytes: Uint8Array) => request.decode(bytes),
@@ -120,9 +125,12 @@ export const PdMethods = {
     pb.AnnounceMemberResponse,
     MEMBERS,
   ),
-  GetMembers: method("/rhea.Pd/GetMembers", "unary", pb.GetMembersRequest, pb.GetMembersResponse, ADMINS),
-  RemoveMember: method("/rhea.Pd/RemoveMember", "unary", pb.MemberRequest, pb.MemberResponse, ADMINS),
-  TransferPdLeader: method("/rhea.Pd/TransferPdLeader", "unary", pb.MemberRequest, pb.MemberResponse, ADMINS),
+  GetMembers: method("/rhea.Pd/GetMembers", "unary", pb.GetMembersRequest, pb.GetMembersResponse, HOST_ADMINS),
+  RemoveMember: method("/rhea.Pd/RemoveMember", "unary", pb.MemberRequest, pb.MemberResponse, HOST_ADMINS),
+  TransferPdLeader: method("/rhea.Pd/TransferPdLeader", "unary", pb.MemberRequest, pb.MemberResponse, HOST_ADMINS),
+  AddGuest: method("/rhea.Pd/AddGuest", "unary", pb.AddGuestRequest, pb.GuestsResponse, HOST_ADMINS),
+  RemoveGuest: method("/rhea.Pd/RemoveGuest", "unary", pb.RemoveGuestRequest, pb.GuestsResponse, HOST_ADMINS),
+  ListGuests: method("/rhea.Pd/ListGuests", "unary", pb.ListGuestsRequest, pb.GuestsResponse, HOST_ADMINS),
   RebuildRecords: method(
     "/rhea.Pd/RebuildRecords",
     "unary",

@@ -47,6 +47,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
     ["bootstrapped", String(info.bootstrapped)],
     ["version", info.version],
     ...recordsText(info.loss),
+    ...(info.hostClusterId ? [["guest of", String(info.hostClusterId)] satisfies [string, string]] : []),
     ...info.members.map(({ name, memberId, address, leader }): [string, string] => [
       "pd",
       `${name} (${memberId}) ${address}${leader ? " leader" : ""}`,

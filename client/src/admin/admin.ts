@@ -20,6 +20,7 @@ import {
 import { encodeBound, type Key } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { compareRegion, type RegionComparison } from "./compare-region.js";
+import { guestCalls, type GuestAdmin } from "./guests.js";
 import type { PdClient } from "./pd-client.js";
 import { createStoreKept, type StoreKept } from "./store-kept.js";
 
@@ -76,7 +77,7 @@ export interface StoreWait {
 }
 
 /** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
-export interface Admin {
+export interface Admin extends GuestAdmin {
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
   /** Changes the fields given; returns all of the configuration. */
   setClusterConfig(config: ClusterConfigInit, options?: CallOptions): Promise<ClusterConfig>;
@@ -214,6 +215,7 @@ export function createAdminCalls(
   return {
     ...storeCalls(pd, within),
     ...regionCalls(pd, within, scheduler),
+    ...guestCalls(pd, within),
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));
       pd.learn(info.members.map(({ address }) => address));

@@ -1,46 +1,14 @@
 import assert from "node:assert/strict";
-import {
-  X509Certificate,
-  constants,
-  createCipheriv,
-  generateKeyPairSync,
-  sign,
-  type KeyPairKeyObjectResult,
-} from "node:crypto";
+import { X509Certificate, constants, createCipheriv, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectTcp, type AddressInfo, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
 import { CertificateScreen, SCREENED_TLS, expandLabel } from "./certificate-screen.js";
 import { readInTurns } from "./read-turns.js";
+import { certificate, holder, type Holder } from "./testing/certificates.js";
 
-function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
-  const body = Buffer.concat(parts.map((part) => (typeof part === "string" ? Buffer.from(part, "hex") : part)));
-  const { length } = body;
-  return Buffer.concat([Buffer.from(length < 128 ? [tag, length] : [tag, 0x82, length >> 8, length & 255]), body]);
-}
-
-interface Holder {
-  readonly name: string;
-  readonly keys: KeyPairKeyObjectResult;
-  readonly digest?: string;
-  readonly padding?: number;
-}
-
-const holder = (name: string): Holder => ({ name, keys: generateKeyPairSync("ed25519") });
 const curve = (namedCurve: string) => generateKeyPairSync("ec", { namedCurve });
-const IS_CA = der(0xa3, der(0x30, der(0x30, "0603551d130101ff", der(0x04, der(0x30, "0101ff")))));
-
-/** As PEM. It always names Ed25519 as its algorithm, which only OpenSSL's verification would mind. */
-function certificate(subject: Holder, issuer: Holder, extensions = IS_CA): string {
-  const nameOf = ({ name }: Holder) => der(0x30, der(0x31, der(0x30, "0603550403", der(0x0c, Buffer.from(name)))));
-  const [algorithm, time] = [der(0x30, "06032b6570"), der(0x17, Buffer.from("490101000000Z"))];
-  const key = subject.keys.publicKey.export({ type: "spki", format: "der" });
-  const names = [nameOf(issuer), der(0x30, time, time), nameOf(subject)];
-  const signed = der(0x30, "a003020102020101", algorithm, ...names, key, extensions);
-  const signature = sign(issuer.digest, signed, { key: issuer.keys.privateKey, padding: issuer.padding });
-  return new X509Certificate(der(0x30, signed, algorithm, der(0x03, "00", signature))).toString();
-}
 
 describe("the screening of a client's certificates", () => {
   const [root, middle, client, stranger] = [holder("root"), holder("middle"), holder("client"), holder("stranger")];

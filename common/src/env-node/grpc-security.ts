@@ -15,16 +15,24 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 /** Servers: a client without a certificate of a known CA is cut off. New connections get the newest certificate, running ones go on. */
 export class ServerSecurity extends grpc.ServerCredentials {
+  readonly #source: TlsSource;
   readonly #release: () => void;
+  #more: readonly string[] = [];
 
   constructor(source: TlsSource) {
     super(
       { requestCert: true, rejectUnauthorized: true, handshakeTimeout: HANDSHAKE_TIMEOUT_MS },
       source.material.options,
     );
-    this.#release = source.retain(({ options }) => {
-      this.updateSecureContextOptions(options);
-    });
+    this.#source = source;
+    this.#release = source.retain(() => this.trustAlso(this.#more));
+  }
+
+  /** Lets these CAs (PEM) pass the handshake beside those of the source. */
+  trustAlso(more: readonly string[]): void {
+    const { options } = this.#source.material;
+    this.#more = more;
+    this.updateSecureContextOptions({ ...options, ca: [options.ca ?? [], more].flat() });
   }
 
   override _equals(other: grpc.ServerCredentials): boolean {

@@ -16,13 +16,14 @@ import { PROOF_HEADER, type ClusterKey } from "./cluster-key.js";
 import { ConnectionLimit } from "./connection-limit.js";
 import { ServerSecurity } from "./grpc-security.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
+import { GuestTrust, isVouchedFor } from "./guest-trust.js";
 import { readInTurns } from "./read-turns.js";
 import type { SilenceWatch } from "./silence-watch.js";
 import { nodeClock } from "./time.js";
 import type { TlsSource } from "./tls-source.js";
 
 type Call = grpc.ServerDuplexStream<Buffer, Buffer>;
-type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "callers" | "maxRequestBytes">;
+type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "callers" | "isForGuests" | "maxRequestBytes">;
 
 /** Calls of one connection at a time; further ones wait at the caller. */
 const CALLS_PER_CONNECTION = 256;
@@ -59,11 +60,15 @@ function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
 }
 
 /** The stores and PD of this cluster are read without a limit: raft must not wait. */
-function readerOf(socket: TLSSocket, self: Caller | undefined): string | undefined {
-  const caller = callerOf(socket.getPeerCertificate().subjectaltname);
-  if (caller === undefined) return "";
+function readerOf(caller: Caller | RheaError | undefined, self: Caller | undefined): string | undefined {
+  if (caller === undefined || caller instanceof RheaError) return "";
   const isMember = caller.clusterId === self?.clusterId && (caller.role === "store" || caller.role === "pd");
   return isMember ? undefined : callerUri(caller);
+}
+
+/** Whose share of memory a call takes. Names are unique in one cluster only. */
+function shareOf(caller: Caller): string {
+  return caller.isGuest === true ? callerUri(caller) : `${caller.role} ${caller.name}`;
 }
 
 function fail(call: Call, error: unknown): void {
@@ -79,10 +84,11 @@ export class GrpcServer implements RpcServer {
   readonly #options: Options;
   readonly #security: ServerSecurity | undefined;
   readonly #doorkeeper: Doorkeeper;
+  readonly #guests: GuestTrust;
   readonly #flows = new CallFlows();
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNPROVEN_CONNECTIONS);
   /** Reading a certificate takes longer than most calls. */
-  readonly #certified = new WeakMap<Http2Session, Caller | undefined>();
+  readonly #certified = new WeakMap<Http2Session, Caller | RheaError | undefined>();
   readonly #widened = new WeakSet<Http2Session>();
   #openCalls = 0;
   /** Set while it closes. */
@@ -92,6 +98,12 @@ export class GrpcServer implements RpcServer {
     this.#options = options;
     this.#security = options.source === undefined ? undefined : new ServerSecurity(options.source);
     this.#doorkeeper = new Doorkeeper(nodeClock, options);
+    this.#guests = new GuestTrust(options.logger);
+  }
+
+  trustGuests(authorities: ReadonlyMap<number, string>): void {
+    if (this.#security !== undefined && this.#guests.set(authorities))
+      this.#security.trustAlso(this.#guests.all().map(String));
   }
 
   unary<ReqInit, Req, ResInit, Res>(
@@ -163,7 +175,7 @@ export class GrpcServer implements RpcServer {
       const remote = call.getPeer();
       const verdict = this.#judge(call, method);
       const caller = verdict instanceof RheaError ? undefined : verdict;
-      const owner = caller === undefined ? remote.replace(/:\d+$/, "") : `${caller.role} ${caller.name}`;
+      const owner = caller === undefined ? remote.replace(/:\d+$/, "") : shareOf(caller);
       const flow = this.#flows.open(streamOf(call), {
         path,
         maxRequestBytes,
@@ -232,15 +244,34 @@ export class GrpcServer implements RpcServer {
         ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
         : this.#certifiedOn(streamOf(call).session);
     if (proven === undefined) return this.#judgeUnproven(call, method);
-    if (proven instanceof RheaError) return proven;
-    return refusalOf(method, proven, source?.material.owner ?? key?.owner) ?? proven;
+    const own = source?.material.owner ?? key?.owner;
+    // Its cluster or its CA may be admitted later, which only a new connection shows.
+    const isUnknown =
+      proven instanceof RheaError || (proven.isGuest !== true && this.#guests.of(proven.clusterId) !== undefined);
+    if (source !== undefined && isUnknown) streamOf(call).session?.close();
+    return proven instanceof RheaError ? proven : (refusalOf(method, proven, own) ?? proven);
   }
 
-  #certifiedOn(session: Http2Session | undefined): Caller | undefined {
+  /** Who a certificate names, if a CA that may speak for that cluster has signed it. */
+  #vouchedOn(socket: TLSSocket): Caller | RheaError | undefined {
+    if (!this.#guests.hadGuests) return ownerOf(socket.getPeerCertificate());
+    const certificate = socket.getPeerCertificate(true);
+    const named = ownerOf(certificate);
+    const ofGuest = this.#guests.of(named?.clusterId);
+    if (isVouchedFor(certificate, ofGuest ?? this.#options.source?.material.trusted ?? []))
+      return named === undefined || ofGuest === undefined ? named : { ...named, isGuest: true };
+    const who = named === undefined ? "no cluster" : callerUri(named);
+    return new RheaError(
+      "PERMISSION_DENIED",
+      `the caller's certificate names ${who}, and its CA may not vouch for that`,
+    );
+  }
+
+  #certifiedOn(session: Http2Session | undefined): Caller | RheaError | undefined {
     if (session === undefined || this.#security === undefined) return undefined;
     if (!this.#certified.has(session)) {
       const socket = session.socket as TLSSocket;
-      this.#certified.set(session, socket.authorized ? ownerOf(socket.getPeerCertificate()) : undefined);
+      this.#certified.set(session, socket.authorized ? this.#vouchedOn(socket) : undefined);
     }
     return this.#certified.get(session);
   }
@@ -263,8 +294,8 @@ export class GrpcServer implements RpcServer {
           const { source } = this.#options;
           if (source !== undefined) {
             readInTurns(listener, {
-              trusted: () => source.material.trusted,
-              ownerOf: (socket) => readerOf(socket, source.material.owner),
+              trusted: () => [...source.material.trusted, ...this.#guests.all()],
+              ownerOf: (socket) => readerOf(this.#vouchedOn(socket), source.material.owner),
               onRefused: (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
               onEnded,
             });
@@ -275,7 +306,9 @@ export class GrpcServer implements RpcServer {
             listener,
             (session) => {
               const caller = this.#certifiedOn(session);
-              return caller === undefined ? (session.socket.remoteAddress ?? "") : callerUri(caller);
+              return caller === undefined || caller instanceof RheaError
+                ? (session.socket.remoteAddress ?? "")
+                : callerUri(caller);
             },
             onEnded,
             (session) => this.#connections.socketOf(session.socket),

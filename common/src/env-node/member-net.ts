@@ -10,18 +10,26 @@ import { grpcNet } from "./grpc-net.js";
 
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
-/** `refusals`: calls refused because of the caller's identity, by path. Throws INVALID_CONFIG. */
+/** `pdNet`: for calls to PD, which may have CAs of its own. `refusals`: calls refused because of the caller's identity, by path. Throws INVALID_CONFIG. */
 export function memberNet(
-  config: PortsConfig & { readonly name: string },
+  config: PortsConfig & { readonly name: string; readonly "tls.pdCaFile"?: string | undefined },
   role: "store" | "pd",
   logger: Logger,
-): { readonly net: Net; readonly refusals: ReadonlyMap<string, number>; readonly hasDebugPages: boolean } {
+): {
+  readonly net: Net;
+  readonly pdNet: Net;
+  readonly refusals: ReadonlyMap<string, number>;
+  readonly hasDebugPages: boolean;
+} {
   const tls = tlsFiles({
     caFile: config["tls.caFile"],
     certFile: config["tls.certFile"],
     keyFile: config["tls.keyFile"],
   });
   const isPlain = tls === undefined;
+  const pdCaFile = config["tls.pdCaFile"];
+  if (isPlain && pdCaFile !== undefined)
+    throw new RheaError("INVALID_CONFIG", "tls.pdCaFile needs TLS: set tls.caFile, tls.certFile and tls.keyFile too");
   if (isPlain && config.insecure !== true) requireGuarded(config);
   const key =
     isPlain && config.clusterKeyFile !== undefined
@@ -31,8 +39,10 @@ export function memberNet(
   if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
   const refusals = new Map<string, number>();
   const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
+  const net = grpcNet({ tls, key, logger, onRefused });
+  const pdNet = isPlain || pdCaFile === undefined ? net : grpcNet({ tls: { ...tls, caFile: pdCaFile }, logger });
   // In plain text everybody on this machine is an administrator anyway.
-  return { net: grpcNet({ tls, key, logger, onRefused }), refusals, hasDebugPages: config.debugPages ?? isPlain };
+  return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };
 }
 
 function requireGuarded({ address, raftAddress = address, clusterKeyFile }: PortsConfig): void {

@@ -15,6 +15,7 @@ describe("view of PD", () => {
           members: [],
           config: null,
           loss: null,
+          hostClusterId: 0,
           version: "",
         }),
       stores: () => Promise.resolve([]),

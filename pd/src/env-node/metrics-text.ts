@@ -19,6 +19,28 @@ export function countStates(states: readonly string[]): readonly Sample[] {
   return [...new Set(states)].map((state) => [{ state }, states.filter((other) => other === state).length]);
 }
 
+/** Adds to each metric the samples that others have of it, under their labels: a metric's samples must stand together. */
+export function withLabelled(
+  own: readonly string[],
+  others: readonly (readonly [labels: Sample[0], metrics: readonly string[]])[],
+): readonly string[] {
+  const headOf = (metric: string) => metric.slice(0, metric.indexOf("\n"));
+  const all = new Map(own.map((metric) => [headOf(metric), metric]));
+  for (const [labels, metrics] of others) {
+    const added = formatLabels(labels).slice(1, -1);
+    for (const metric of metrics) {
+      const samples = metric
+        .replace(/^#.*\n/gm, "")
+        .replace(
+          /^(\w+)(\{)?/gm,
+          (_, name: string, brace?: string) => `${name}{${added}${brace === undefined ? "}" : ","}`,
+        );
+      all.set(headOf(metric), (all.get(headOf(metric)) ?? metric.replace(/^\w.*\n/gm, "")) + samples);
+    }
+  }
+  return [...all.values()];
+}
+
 function formatLabels(labels: Sample[0]): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;

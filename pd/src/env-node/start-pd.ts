@@ -1,6 +1,14 @@
 /** Puts a PD member together from Node's environment. */
 import { type ConfigOf, type Logger, RheaError } from "@rhea/common";
-import { memberNet, nodeClock, nodeDisk, nodeRng, nodeScheduler, startStatusServer } from "@rhea/common/env-node";
+import {
+  memberNet,
+  nodeClock,
+  nodeDisk,
+  nodeRng,
+  nodeScheduler,
+  readAuthorities,
+  startStatusServer,
+} from "@rhea/common/env-node";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import {
@@ -37,6 +45,7 @@ export async function startPd(
       startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, refusals) }),
     onFatal,
     onLogLevel,
+    checkAuthorities: readAuthorities,
   });
 }
 

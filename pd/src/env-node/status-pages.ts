@@ -2,7 +2,7 @@
 import type { StatusPage } from "@rhea/common/env-node";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd, Readiness } from "../service/index.js";
-import { countStates, counter, gauge } from "./metrics-text.js";
+import { countStates, counter, gauge, withLabelled } from "./metrics-text.js";
 
 /** Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. */
 export function statusPages(
@@ -67,17 +67,29 @@ function pdMetrics(member: Pd | undefined, refusals: ReadonlyMap<string, number>
   return [
     gauge("rhea_pd_is_leader", "1 while this member leads.", leading !== undefined),
     gauge("rhea_pd_is_ready", "1 while this member leads or hears the leader as a voter.", readinessOf(member).isReady),
-    ...(leading === undefined ? [] : leaderMetrics(leading)),
+    ...(leading === undefined ? [] : sharedMetrics(leading, member?.guests ?? [])),
     counter("rhea_pd_refused_calls_total", "Calls refused as unauthorized.", refused),
+  ];
+}
+
+/** A guest's series are those of the host, with the label `guest`. */
+function sharedMetrics(host: Coordinator, guests: Pd["guests"]): readonly string[] {
+  const members = host.members.list().map(({ state, healthy }) => (healthy === true ? (state ?? "") : "unreachable"));
+  const served = guests.map(({ clusterId, coordinator }) => ({ labels: { guest: String(clusterId) }, coordinator }));
+  const ofGuests = served.map(
+    ({ labels, coordinator }) => [labels, coordinator ? leaderMetrics(coordinator) : []] as const,
+  );
+  const isServed = served.map(({ labels, coordinator }) => [labels, Number(coordinator !== undefined)] as const);
+  return [
+    gauge("rhea_pd_members", "PD's members by state; unreachable: no recent contact.", countStates(members)),
+    gauge("rhea_pd_guest_served", "1 while a cluster that shares this PD is served.", isServed),
+    ...withLabelled(leaderMetrics(host), ofGuests),
   ];
 }
 
 function leaderMetrics(coordinator: Coordinator): readonly string[] {
   const { cluster, counters, loss, operations, pipeline, writeBehind } = coordinator;
   const nowMs = coordinator.nowMs();
-  const members = coordinator.members
-    .list()
-    .map(({ state, healthy }) => (healthy === true ? (state ?? "") : "unreachable"));
   const stores = cluster.stores
     .all()
     .map((store) => (store.lifecycle === "up" ? storeHealth(store, nowMs, cluster.settings) : store.lifecycle));
@@ -85,7 +97,6 @@ function leaderMetrics(coordinator: Coordinator): readonly string[] {
   const totals = operations.totals().map(({ kind, state, count }) => [{ kind, state }, count] as const);
   return [
     gauge("rhea_pd_records_lost", "1 while PD has lost its records: run rheactl pd rebuild.", loss.isOpen),
-    gauge("rhea_pd_members", "PD's members by state; unreachable: no recent contact.", countStates(members)),
     gauge("rhea_pd_feature_level", "Feature level in force.", coordinator.featureLevel()),
     gauge("rhea_pd_regions", "Regions known.", cluster.regions.size),
     gauge(

@@ -3,6 +3,7 @@
  * leadership begins, changes are written as they happen. It decides nothing and caches nothing.
  */
 export { openEngineMetadata } from "./engine-metadata.js";
+export { GuestMetadata } from "./guest-metadata.js";
 export { IdSource } from "./id-source.js";
 export type { EngineMetadataOptions, EngineMetadataStore } from "./engine-metadata.js";
 export { FIRST_MEMBER, markReady, openMemberIdentity, setMemberId, verifyMemberIdentity } from "./member-identity.js";

@@ -1,10 +1,11 @@
-/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `store/ID`, `pins/ID`, `region/ID`, `operation/ID`, `member/ID` (ids as 16 hexadecimal digits). */
+/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `store/ID`, `pins/ID`, `region/ID`, `operation/ID`, `member/ID`, `guest/ID`, `former/ID` (ids as 16 hexadecimal digits). */
 import { InvariantError, RheaError } from "@rhea/common";
 import {
   ClusterConfig,
   Operation,
   PdBootstrapRecord,
   PdFeatureLevel,
+  PdGuestRecord,
   PdIdWindow,
   PdLoss,
   PdMemberRecord,
@@ -26,6 +27,7 @@ import {
 } from "../cluster/index.js";
 import { memberFromRecord, memberToRecord, type MemberRecord } from "../members/index.js";
 import { operationFromProto, operationToProto, type OperationView } from "../operations/index.js";
+import { guestPrefix } from "./guest-metadata.js";
 import type { MetadataEntry, MetadataStore } from "./metadata-store.js";
 
 const CLUSTER_KEY = "cluster";
@@ -39,7 +41,7 @@ const FIRST_ID = 2;
 /** Regions per write: below the message limit by far. */
 const BATCH = 1000;
 
-const idKey = (kind: "store" | "pins" | "region" | "operation" | "member", id: number) =>
+const idKey = (kind: "store" | "pins" | "region" | "operation" | "member" | "guest" | "former", id: number) =>
   `${kind}/${id.toString(16).padStart(16, "0")}`;
 
 /** Everything that was persisted. */
@@ -201,6 +203,39 @@ export class Records {
 
   async removeOperation(operationId: number): Promise<void> {
     await this.#delete([idKey("operation", operationId)]);
+  }
+
+  /** The guests as applied here, also those whose removal is under way. */
+  async guests(): Promise<readonly PdGuestRecord[]> {
+    return (await this.#metadata.scan("guest/")).map(({ value }) => PdGuestRecord.decode(value));
+  }
+
+  /** The CAs of the guests that have any, by cluster id, as applied here. */
+  async guestAuthorities(): Promise<ReadonlyMap<number, string>> {
+    const guests = (await this.guests()).filter(({ authorities }) => authorities !== "");
+    return new Map(guests.map(({ clusterId, authorities }) => [clusterId, authorities]));
+  }
+
+  async wasGuest(clusterId: number): Promise<boolean> {
+    return (await this.#metadata.scan(idKey("former", clusterId))).length > 0;
+  }
+
+  /** In the same write: the loss with which a guest begins, and for a removed one that its id is used up. */
+  async saveGuest(guest: PdGuestRecord, loss?: PdLoss): Promise<void> {
+    const { clusterId, removed } = guest;
+    const value = PdGuestRecord.encode(guest).finish();
+    await this.#put([
+      { key: idKey("guest", clusterId), value },
+      ...(removed ? [{ key: idKey("former", clusterId), value }] : []),
+      ...(loss === undefined ? [] : [{ key: guestPrefix(clusterId) + LOSS_KEY, value: PdLoss.encode(loss).finish() }]),
+    ]);
+  }
+
+  /** Deletes the records of a removed guest, its own last: cut short, the next leader goes on. */
+  async purgeGuest(clusterId: number): Promise<void> {
+    const keys = (await this.#metadata.scan(guestPrefix(clusterId))).map(({ key }) => key);
+    keys.push(idKey("guest", clusterId));
+    for (let at = 0; at < keys.length; at += BATCH) await this.#delete(keys.slice(at, at + BATCH));
   }
 
   /** Refuses all further writes with NOT_LEADER. Resolves when those under way have ended. */

@@ -18,6 +18,7 @@ import type { ClusterSettings } from "../cluster/index.js";
 import { Announcer, joinMembers, MemberBook } from "../members/index.js";
 import {
   FIRST_MEMBER,
+  Records,
   markReady,
   openEngineMetadata,
   openMemberIdentity,
@@ -64,6 +65,8 @@ export interface MemberDependencies {
   readonly onFatal: (error: RheaError) => void;
   /** The cluster's log level, "" for the process's own; told when it changes. */
   readonly onLogLevel: (level: string) => void;
+  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM. Absent where there is no TLS. */
+  readonly checkAuthorities?: (pem: string) => unknown;
 }
 
 export interface RunningPd {
@@ -102,7 +105,9 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
       statusAddress: claimed.statusAddress,
       ready,
       close: async () => {
-        await member.leading?.writeBehind.flush().catch(() => undefined); // it is flushed again, with its error, at the end
+        const coordinators = [member.leading, ...member.guests.map(({ coordinator }) => coordinator)];
+        // They are flushed again at the end, the host's with its error.
+        await Promise.allSettled(coordinators.flatMap((one) => one?.writeBehind.flush() ?? []));
         await metadata.handOver(HAND_OVER_MS);
         announcer.close();
         await closers.close();
@@ -193,7 +198,7 @@ async function openMetadata(
 /** Makes the service and opens its ports. */
 async function serve(
   config: MemberConfig,
-  { env, onFatal, onLogLevel }: MemberDependencies,
+  { env, onFatal, onLogLevel, checkAuthorities }: MemberDependencies,
   { identity, book }: Claimed,
   metadata: EngineMetadataStore,
   closers: Closers,
@@ -229,12 +234,15 @@ async function serve(
     onLogLevel,
     announce: () => announcer.announce(),
     askElder: (address) => announcer.ask(address),
+    trustGuests: (authorities) => ports?.trustGuests(authorities),
+    checkAuthorities,
     beginsWithoutRecords: config.beginsWithoutRecords === true,
   });
   closers.keep(member);
   ports = await openMemberPorts(config, {
     ...env,
     hadData: identity.isReady,
+    guests: await new Records(metadata).guestAuthorities(),
     featureLevel: () => metadata.featureLevel,
     addTo: (server) => {
       member.serve(server);

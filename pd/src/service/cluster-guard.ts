@@ -1,19 +1,44 @@
-/** PD answers its own cluster alone, on whatever address: checked before anything else, so that no stranger hears even where the leader is. */
+/** PD answers its own cluster and its guests, each about itself alone: checked before anything else, so that no stranger hears even where the leader is. */
 import { RheaError, requireOwnName, type Caller, type RpcServer } from "@rhea/common";
-import { PdMethods, type PdHeader } from "@rhea/proto";
+import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
 
-/** Throws CLUSTER_MISMATCH unless the request is for this cluster. */
-export function requireCluster(header: PdHeader | null, clusterId: number): void {
+/** The clusters that a member knows of. */
+export interface Served {
+  readonly hostId: number;
+  /** Undefined: it is not admitted. */
+  guest(clusterId: number): Promise<PdGuestRecord | undefined>;
+}
+
+/** Every request to PD. */
+export interface Addressed {
+  readonly header: PdHeader | null;
+}
+
+/** Returns the id of the cluster that a request is for. Throws CLUSTER_MISMATCH unless that is served here, and the caller belongs to it. */
+export async function requireCluster(
+  { header }: Addressed,
+  caller: Caller | undefined,
+  served: Served,
+): Promise<number> {
+  const { hostId } = served;
   const named = header?.clusterId ?? 0;
-  if (named === clusterId) return;
-  if (named === 0) {
-    throw new RheaError("CLUSTER_MISMATCH", `the request names no cluster, this PD serves cluster ${clusterId}`);
+  // Only a certificate names a cluster.
+  const certified = caller?.clusterId ?? 0;
+  const refuse = (why: string) => new RheaError("CLUSTER_MISMATCH", why);
+  if (named === 0) throw refuse(`the request names no cluster, this PD serves cluster ${certified || hostId}`);
+  const isGuestCalling = certified !== 0 && certified !== hostId;
+  const notOwn = () => refuse(`the request is for cluster ${named}, the caller's certificate for cluster ${certified}`);
+  if (isGuestCalling && named !== certified) throw notOwn();
+  if (named === hostId) return named;
+  const guest = await served.guest(named);
+  if (guest === undefined) {
+    throw refuse(
+      `the request is for cluster ${named}, this PD serves cluster ${hostId}; one that takes the place of a PD whose data was lost ` +
+        `is started with an empty dataDir, clusterId ${named} and initialState lost; a guest is admitted by rheactl pd clusters add`,
+    );
   }
-  throw new RheaError(
-    "CLUSTER_MISMATCH",
-    `the request is for cluster ${named}, this PD serves cluster ${clusterId}; one that takes the place of a PD whose data was lost ` +
-      `is started with an empty dataDir, clusterId ${named} and initialState lost`,
-  );
+  if (certified === (guest.authorities === "" ? 0 : named)) return named;
+  throw certified === 0 ? refuse(`cluster ${named} is served only to callers whose certificate names it`) : notOwn();
 }
 
 /** Throws PERMISSION_DENIED where a store or a member speaks for another one. */
@@ -23,15 +48,25 @@ function requireOwn(request: object, caller: Caller | undefined): void {
   if (caller?.role === "pd" && name !== undefined) requireOwnName(caller, { ...request, name });
 }
 
-/** Has every unary call of a server checked. Who does not know the cluster yet may ask for it: ClusterInfo alone takes an id of 0. */
-export function guardCluster(server: RpcServer, clusterId: number): Pick<RpcServer, "unary"> {
+/**
+ * Has every unary call of a server checked. Who does not know the cluster yet may ask for it: ClusterInfo alone takes an id of 0, which then stands for the
+ * cluster of the caller's certificate, or else the host.
+ */
+export function guardCluster(server: RpcServer, served: Served): Pick<RpcServer, "unary"> {
   return {
     unary: (method, handler) => {
-      server.unary(method, async (request, context) => {
-        const { header = null } = request as { readonly header?: PdHeader | null };
-        const isQuestion = method.path === PdMethods.ClusterInfo.path && (header?.clusterId ?? 0) === 0;
-        if (!isQuestion) requireCluster(header, clusterId);
-        requireOwn(request as object, context.caller);
+      server.unary(method, async (asked, context) => {
+        const { caller } = context;
+        const isQuestion = method.path === PdMethods.ClusterInfo.path && !(asked as Addressed).header?.clusterId;
+        const request = isQuestion
+          ? { ...asked, header: { clusterId: (caller?.clusterId ?? 0) || served.hostId } }
+          : asked;
+        const clusterId = await requireCluster(request as Addressed, caller, served);
+        if (clusterId !== served.hostId && method.isForGuests !== true) {
+          const why = `cluster ${clusterId} is a guest: only cluster ${served.hostId}, to which PD belongs, may call it`;
+          throw new RheaError("PERMISSION_DENIED", `${method.path}: ${why}`);
+        }
+        requireOwn(request as object, caller);
         return handler(request, context);
       });
     },

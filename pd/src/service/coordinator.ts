@@ -51,10 +51,30 @@ export interface CoordinatorOptions extends Pick<Environment, "clock" | "schedul
   /** PD's group, and this member in it. */
   readonly group: MemberGroup;
   readonly self: () => ProvenMember;
+  /** Of a guest: PD's members, which the host's coordinator keeps. */
+  readonly hostMembers?: MemberKeeper;
+  /** Of the host: its guests, which hear of members too and need a feature level of them. */
+  readonly guests?: () => { requiredLevel(): number; coordinators(): readonly Coordinator[] } | undefined;
   /** Handlers added from outside, in front of the one named. */
   readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
   /** The records say something else now: another coordinator must take over from them. */
   readonly onRecordsReplaced: () => void;
+}
+
+/** The keeper of PD's members, for the coordinator of the cluster to which PD belongs. */
+function keepMembers(host: Coordinator, options: CoordinatorOptions): MemberKeeper {
+  const { persisted, records, guests } = options;
+  return new MemberKeeper({
+    ...options,
+    records: persisted.members,
+    save: (record) => records.saveMember(record),
+    allocateId: () => host.ids.allocate(1),
+    featureLevel: () => Math.max(host.requiredLevel(), guests?.()?.requiredLevel() ?? 0),
+    onChanged: () => {
+      const members = host.members.list();
+      for (const { sessions } of [host, ...(guests?.()?.coordinators() ?? [])]) sessions.broadcastMembers(members);
+    },
+  });
 }
 
 /** The leader's engine. Made when leadership is confirmed and everything is loaded; closed when it ends. */
@@ -114,18 +134,7 @@ export class Coordinator {
       () => this.#onLevelRaised(),
       logger,
     );
-    this.members = new MemberKeeper({
-      group: options.group,
-      self: options.self,
-      records: persisted.members,
-      clock: options.clock,
-      scheduler,
-      logger,
-      save: (record) => records.saveMember(record),
-      allocateId: () => this.ids.allocate(1),
-      featureLevel: () => this.#level.required,
-      onChanged: () => this.sessions.broadcastMembers(this.members.list()),
-    });
+    this.members = options.hostMembers ?? keepMembers(this, options);
     this.loss = new RecordsLoss({
       clusterId: this.clusterId,
       cluster: this.cluster,
@@ -169,6 +178,11 @@ export class Coordinator {
   /** The feature level in force: all stores and members speak it; it never falls. */
   featureLevel(): number {
     return this.#level.inForce;
+  }
+
+  /** What a newcomer must speak: also the level that is about to be in force. */
+  requiredLevel(): number {
+    return this.#level.required;
   }
 
   /**
@@ -417,7 +431,7 @@ export class Coordinator {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.writeBehind.close();
-    this.members.close();
+    if (this.#options.hostMembers === undefined) this.members.close();
     this.sessions.closeAll(error);
     this.loss.testimonies.closeAll(error);
   }

@@ -3,19 +3,22 @@ import { RheaError, requireOwnName, type RpcStream } from "@rhea/common";
 import type { PdToStoreInit, StoreToPd } from "@rhea/proto";
 import { identityFromProto, type StoreIdentity } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
-import { requireCluster } from "./cluster-guard.js";
+import { requireCluster, type Served } from "./cluster-guard.js";
 import type { Listener } from "./sessions.js";
 
-/** Serves one stream. `leading` throws PD_NOT_LEADER where this member does not lead. */
+/** Serves one stream. `leading` throws PD_NOT_LEADER where this member does not lead. `onThrown`: a coordinator has thrown on a message. */
 export function serveHeartbeats(
   stream: RpcStream<StoreToPd, PdToStoreInit>,
-  clusterId: number,
-  leading: () => Coordinator,
+  served: Served,
+  leading: (clusterId: number) => Coordinator,
+  onThrown: (coordinator: Coordinator, thrown: unknown) => void,
 ): void {
   const sender = { send: (message: PdToStoreInit) => stream.send(message), close: () => stream.close() };
   let admitted: Listener | undefined;
+  let serving: Coordinator | undefined;
   let isAdmitting = false;
   let isClosed = false;
+  const isOpen = () => !isClosed;
   const early: StoreToPd[] = [];
 
   const refuse = (thrown: unknown) => {
@@ -25,9 +28,10 @@ export function serveHeartbeats(
     stream.close();
   };
   const admit = async (first: StoreToPd) => {
-    requireCluster(first.header, clusterId);
+    const clusterId = await requireCluster(first, stream.caller, served);
+    if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
-    const coordinator = leading();
+    const coordinator = (serving = leading(clusterId));
     if (coordinator.loss.isOpen) {
       // It registered before the loss was known, so it does not say what it remembers: it comes again.
       if (first.featureLevel === 0) coordinator.loss.requireRecords();
@@ -35,9 +39,10 @@ export function serveHeartbeats(
     } else {
       const identity = requireRegistered(identityOf(first), coordinator);
       await coordinator.putStore(identity);
-      if (isClosed) return;
+      if (!isOpen()) return;
       // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
-      if (leading() !== coordinator) throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
+      if (leading(clusterId) !== coordinator)
+        throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
       coordinator.openSession(identity, sender);
       const { storeId } = identity;
       admitted = {
@@ -50,8 +55,12 @@ export function serveHeartbeats(
 
   stream.listen({
     onMessage(message) {
-      if (admitted !== undefined) {
-        admitted.onMessage(message);
+      if (admitted !== undefined && serving !== undefined) {
+        try {
+          admitted.onMessage(message);
+        } catch (thrown) {
+          onThrown(serving, thrown);
+        }
       } else if (isAdmitting) {
         early.push(message);
       } else {

@@ -1,14 +1,22 @@
 /** One PD member: follows the leadership of its metadata region, and serves the API while it leads. */
 import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
-import { PdMethods, type ClusterInfoResponseInit, type PdLoss } from "@rhea/proto";
+import {
+  PdMethods,
+  type ClusterInfoResponseInit,
+  type GuestsResponseInit,
+  type PdGuestRecord,
+  type PdLoss,
+} from "@rhea/proto";
 import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
 import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
 import { beginAnew } from "./begin-anew.js";
 import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
-import { guardCluster } from "./cluster-guard.js";
+import { guardCluster, type Addressed } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
+import type { Guest } from "./guest.js";
+import { Guests } from "./guests.js";
 import { serveHeartbeats } from "./heartbeats.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
@@ -43,6 +51,10 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly announce?: () => void;
   /** Asks a member that is not in the records whether PD is where it is: then this one has to stop. */
   readonly askElder?: (address: string) => void;
+  /** Told again and again the CAs of all guests that have any, by cluster id. */
+  readonly trustGuests?: (authorities: ReadonlyMap<number, string>) => void;
+  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM. Absent where there is no TLS. */
+  readonly checkAuthorities?: ((pem: string) => unknown) | undefined;
 }
 
 /** Whether a member serves, and why not. */
@@ -55,6 +67,8 @@ export interface Pd {
   registerHandler(handler: HeartbeatHandler, before?: string): void;
   /** The leader's engine, or undefined while this member does not lead. */
   readonly leading: Coordinator | undefined;
+  /** The other clusters that it serves; none while it does not lead. */
+  readonly guests: readonly Pick<Guest, "clusterId" | "coordinator">[];
   /** It leads, or is a voter and hears the leader. */
   readonly readiness: Readiness;
   /** Resolves when this member is ready for the first time, or rejects when it is closed first. */
@@ -82,6 +96,8 @@ class PdMember implements Pd {
   readonly #handlers: { handler: HeartbeatHandler; before: string | undefined }[] = [];
   readonly #waiting: { resolve: () => void; reject: (error: RheaError) => void }[] = [];
   #leading: Coordinator | undefined;
+  /** Present with {@link PdMember.#leading}. */
+  #guests: Guests | undefined;
   /** Those of the present reign, from its take-over on. */
   #records: Records | undefined;
   /** Rises with every change of leadership: a take-over that it passes by is dropped. */
@@ -104,9 +120,14 @@ class PdMember implements Pd {
     return this.#leading;
   }
 
+  get guests(): readonly Guest[] {
+    return this.#guests?.all() ?? [];
+  }
+
   registerHandler(handler: HeartbeatHandler, before?: string): void {
     this.#handlers.push({ handler, before });
     this.#leading?.pipeline.registerHandler(handler, before);
+    for (const { pipeline } of this.#guests?.coordinators() ?? []) pipeline.registerHandler(handler, before);
   }
 
   get readiness(): Readiness {
@@ -137,72 +158,112 @@ class PdMember implements Pd {
     this.#look?.cancel();
     const closing = new RheaError("SHUTTING_DOWN", `PD ${this.#options.self().name} is shutting down`);
     for (const { reject } of this.#waiting.splice(0)) reject(closing);
-    const coordinator = this.#leading;
-    this.#leading = undefined;
+    const [coordinator, guests] = [this.#leading, this.#guests];
+    this.#leading = this.#guests = undefined;
     if (coordinator === undefined) return;
     try {
+      // What a guest could not write, its stores report again.
+      await Promise.allSettled((guests?.coordinators() ?? []).map(({ writeBehind }) => writeBehind.flush()));
       await coordinator.writeBehind.flush();
     } finally {
       coordinator.close({ code: "PD_NOT_LEADER", message: closing.message });
+      await guests?.close(closing.message);
     }
   }
 
   serve(bare: RpcServer): void {
     const { book, clock, clusterId } = this.#options;
-    const server = guardCluster(bare, clusterId);
+    const served = { hostId: clusterId, guest: (id: number) => this.#guestRecord(id) };
+    const server = guardCluster(bare, served);
     const m = PdMethods;
-    const leading = () => this.#requireLeading();
-    server.unary(m.ClusterInfo, async (_request, { caller }) => this.#clusterInfo(caller?.role));
-    server.unary(m.SetClusterConfig, (request) => this.#answer((pd) => setClusterConfig(pd, request)));
-    server.unary(m.Bootstrap, (request) => this.#answer((pd) => bootstrap(pd, request, clock.wallMs())));
-    server.unary(m.AllocId, (request) => this.#answer((pd) => allocId(pd, request)));
+    const leading = (id: number) => this.#requireLeading(id);
+    const onThrown = (coordinator: Coordinator, thrown: unknown) => this.#contain(coordinator, thrown);
+    server.unary(m.ClusterInfo, (request, { caller }) =>
+      this.#answerAlways(request, (pd) => this.#clusterInfo(pd, caller?.role)),
+    );
+    server.unary(m.AddGuest, (request, { caller }) => this.#onGuests(request, (all) => all.add(request, caller)));
+    server.unary(m.RemoveGuest, (request) => this.#onGuests(request, (all) => all.remove(request)));
+    server.unary(m.ListGuests, (request) => this.#onGuests(request));
+    server.unary(m.SetClusterConfig, (request) => this.#answer(request, (pd) => setClusterConfig(pd, request)));
+    server.unary(m.Bootstrap, (request) => this.#answer(request, (pd) => bootstrap(pd, request, clock.wallMs())));
+    server.unary(m.AllocId, (request) => this.#answer(request, (pd) => allocId(pd, request)));
     server.unary(m.PutStore, (request) =>
-      this.#withConfirmedRefusal(() => this.#answer((pd) => putStore(pd, request))),
+      this.#withConfirmedRefusal(request, () => this.#answer(request, (pd) => putStore(pd, request))),
     );
-    bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, clusterId, leading));
-    server.unary(m.GetRegion, (request) => this.#answer((pd) => getRegion(pd, request)));
-    server.unary(m.ScanRegions, (request) => this.#answer((pd) => scanRegions(pd, request)));
-    server.unary(m.GetStores, (request) => this.#answerAlways((pd) => getStores(pd, request)));
-    server.unary(m.DrainStore, (request) => this.#answer((pd) => drainStore(pd, request)));
-    server.unary(m.CancelDrain, (request) => this.#answer((pd) => cancelDrain(pd, request)));
-    server.unary(m.RemoveStore, (request) => this.#answer((pd) => removeStore(pd, request)));
-    server.unary(m.ReportDiskLost, (request) => this.#answer((pd) => reportDiskLost(pd, request)));
-    server.unary(m.BeginAnew, (request) => this.#answer((pd) => beginAnew(pd, request)));
-    server.unary(m.EvictLeaders, (request) => this.#answer((pd) => evictLeaders(pd, request)));
-    server.unary(m.SetStoreLabels, (request) => this.#answer((pd) => setStoreLabels(pd, request)));
-    server.unary(m.AddOperation, (request) => this.#answer((pd) => addOperation(pd, request)));
-    server.unary(m.ListOperations, (request) => this.#answer((pd) => listOperations(pd, request)));
-    server.unary(m.CancelOperation, (request) => this.#answer((pd) => cancelOperation(pd, request)));
-    server.unary(m.RebuildRecords, (request) => this.#answerAlways((pd) => rebuildRecords(pd, request)));
+    bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, served, leading, onThrown));
+    server.unary(m.GetRegion, (request) => this.#answer(request, (pd) => getRegion(pd, request)));
+    server.unary(m.ScanRegions, (request) => this.#answer(request, (pd) => scanRegions(pd, request)));
+    server.unary(m.GetStores, (request) => this.#answerAlways(request, (pd) => getStores(pd, request)));
+    server.unary(m.DrainStore, (request) => this.#answer(request, (pd) => drainStore(pd, request)));
+    server.unary(m.CancelDrain, (request) => this.#answer(request, (pd) => cancelDrain(pd, request)));
+    server.unary(m.RemoveStore, (request) => this.#answer(request, (pd) => removeStore(pd, request)));
+    server.unary(m.ReportDiskLost, (request) => this.#answer(request, (pd) => reportDiskLost(pd, request)));
+    server.unary(m.BeginAnew, (request) => this.#answer(request, (pd) => beginAnew(pd, request)));
+    server.unary(m.EvictLeaders, (request) => this.#answer(request, (pd) => evictLeaders(pd, request)));
+    server.unary(m.SetStoreLabels, (request) => this.#answer(request, (pd) => setStoreLabels(pd, request)));
+    server.unary(m.AddOperation, (request) => this.#answer(request, (pd) => addOperation(pd, request)));
+    server.unary(m.ListOperations, (request) => this.#answer(request, (pd) => listOperations(pd, request)));
+    server.unary(m.CancelOperation, (request) => this.#answer(request, (pd) => cancelOperation(pd, request)));
+    server.unary(m.RebuildRecords, (request) => this.#answerAlways(request, (pd) => rebuildRecords(pd, request)));
     server.unary(m.AddMember, (request) =>
-      this.#withConfirmedRefusal(() => this.#answerAlways((pd) => addMember(pd, request))),
+      this.#withConfirmedRefusal(request, () => this.#answerAlways(request, (pd) => addMember(pd, request))),
     );
-    server.unary(m.GetMembers, () => this.#answerAlways((pd) => getMembers(pd)));
-    server.unary(m.RemoveMember, (request) => this.#answerAlways((pd) => removeMember(pd, request)));
-    server.unary(m.TransferPdLeader, (request) => this.#answerAlways((pd) => transferPdLeader(pd, request)));
+    server.unary(m.GetMembers, (request) => this.#answerAlways(request, (pd) => getMembers(pd)));
+    server.unary(m.RemoveMember, (request) => this.#answerAlways(request, (pd) => removeMember(pd, request)));
+    server.unary(m.TransferPdLeader, (request) => this.#answerAlways(request, (pd) => transferPdLeader(pd, request)));
     server.unary(m.AnnounceMember, (request) => {
       const place = { book, leading: this.#leading, onElder: (address: string) => (this.#elder = address) };
-      return this.#withConfirmedRefusal(() => announceMember(place, request));
+      return this.#withConfirmedRefusal(request, () => announceMember(place, request));
     });
   }
 
+  /** A follower knows guests by its records, so that it can tell them where the leader is. */
+  async #guestRecord(clusterId: number): Promise<PdGuestRecord | undefined> {
+    if (this.#guests !== undefined) return this.#guests.recordOf(clusterId);
+    const guests = await new Records(this.#options.metadata).guests();
+    return guests.find((guest) => guest.clusterId === clusterId && !guest.removed);
+  }
+
+  /** Answers with the guests, after a change of them. */
+  #onGuests(request: Addressed, change?: (guests: Guests) => Promise<void>): Promise<GuestsResponseInit> {
+    return this.#answerAlways(request, async () => {
+      const guests = this.#guests;
+      if (guests === undefined) throw this.#notLeader();
+      if (change !== undefined) await change(guests).then(() => this.#trustGuests());
+      return { guests: guests.list() };
+    });
+  }
+
+  async #trustGuests(): Promise<void> {
+    const { metadata, trustGuests } = this.#options;
+    trustGuests?.(await new Records(metadata).guestAuthorities());
+  }
+
+  /** What a guest's coordinator throws ends that coordinator. The host's ends the process: PD's members depend on it. */
+  #contain(coordinator: Coordinator, thrown: unknown): void {
+    if (coordinator.clusterId === this.#options.clusterId) throw thrown;
+    const guest = this.#guests?.get(coordinator.clusterId);
+    if (guest?.coordinator === coordinator) guest.fail(thrown);
+  }
+
   /** Refusing an identity ends its process. A leader that was deposed unawares does not know who came and went since, so it checks that it still leads. */
-  async #withConfirmedRefusal<T>(admit: () => T | Promise<T>): Promise<T> {
+  async #withConfirmedRefusal<T>(request: Addressed, admit: () => T | Promise<T>): Promise<T> {
     const { metadata } = this.#options;
-    const leading = this.#leading;
+    const serving = () => this.#coordinatorOf(request.header?.clusterId ?? 0);
+    const leading = serving();
     try {
       return await admit();
     } catch (refusal) {
       const { code } = RheaError.from(refusal);
       if (leading === undefined || (code !== "STALE_IDENTITY" && code !== "DISK_LOST")) throw refusal;
-      await this.#answerAlways(() => metadata.confirmLeadership());
-      throw metadata.isLeader && this.#leading === leading ? refusal : this.#notLeader();
+      await this.#answerAlways(request, () => metadata.confirmLeadership());
+      throw metadata.isLeader && serving() === leading ? refusal : this.#notLeader();
     }
   }
 
   /** As {@link PdMember.#answerAlways}, by a PD that has its records; else PD_RECORDS_LOST. */
-  #answer<T>(work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
-    return this.#answerAlways(async (coordinator) => {
+  #answer<T>(request: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+    return this.#answerAlways(request, async (coordinator) => {
       coordinator.loss.requireRecords();
       const answer = await work(coordinator);
       coordinator.loss.requireRecords(); // it may have been found out meanwhile: no id may leave then
@@ -210,10 +271,10 @@ class PdMember implements Pd {
     });
   }
 
-  /** Answers from the leader's engine; losing the metadata region's leadership on the way reads as PD_NOT_LEADER. */
-  async #answerAlways<T>(work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+  /** Answers from the leader's engine for the cluster that the guard has checked; losing the metadata region's leadership on the way reads as PD_NOT_LEADER. */
+  async #answerAlways<T>({ header }: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
     try {
-      return await work(this.#requireLeading());
+      return await work(this.#requireLeading(header?.clusterId ?? 0));
     } catch (thrown) {
       const error = RheaError.from(thrown);
       if (error.code !== "NOT_LEADER" && error.code !== "LEADER_NOT_AVAILABLE") throw error;
@@ -221,9 +282,16 @@ class PdMember implements Pd {
     }
   }
 
-  #requireLeading(): Coordinator {
-    if (this.#leading === undefined) throw this.#notLeader();
-    return this.#leading;
+  #coordinatorOf(clusterId: number): Coordinator | undefined {
+    return clusterId === this.#options.clusterId ? this.#leading : this.#guests?.get(clusterId)?.coordinator;
+  }
+
+  #requireLeading(clusterId: number): Coordinator {
+    const coordinator = this.#coordinatorOf(clusterId);
+    if (coordinator !== undefined) return coordinator;
+    const problem = this.#guests?.get(clusterId)?.problem ?? "";
+    if (problem === "") throw this.#notLeader();
+    throw new RheaError("UNAVAILABLE", `PD failed to serve cluster ${clusterId}, and tries again: ${problem}`);
   }
 
   #notLeader(cause?: RheaError): RheaError {
@@ -241,11 +309,11 @@ class PdMember implements Pd {
     });
   }
 
-  #clusterInfo(callerRole: string | undefined): ClusterInfoResponseInit {
-    const { clusterId } = this.#options;
-    const coordinator = this.#requireLeading();
+  #clusterInfo(coordinator: Coordinator, callerRole: string | undefined): ClusterInfoResponseInit {
+    const { clusterId } = coordinator;
     return {
       clusterId,
+      hostClusterId: coordinator === this.#leading ? 0 : this.#options.clusterId,
       bootstrapped: coordinator.isBootstrapped,
       featureLevel: coordinator.featureLevel(),
       members: coordinator.members.list(),
@@ -273,15 +341,15 @@ class PdMember implements Pd {
   async #endReign(): Promise<void> {
     this.#reign++;
     this.#retry?.cancel();
+    let guestsWritten: Promise<void> | undefined;
     if (this.#leading !== undefined) {
+      const message = `PD ${this.#options.self().name} is no longer the leader`;
       this.#options.logger.log("info", "lost PD leadership", {});
-      this.#leading.close({
-        code: "PD_NOT_LEADER",
-        message: `PD ${this.#options.self().name} is no longer the leader`,
-      });
-      this.#leading = undefined;
+      this.#leading.close({ code: "PD_NOT_LEADER", message });
+      guestsWritten = this.#guests?.close(message);
+      this.#leading = this.#guests = undefined;
     }
-    await this.#records?.close();
+    await Promise.all([this.#records?.close(), guestsWritten]);
   }
 
   async #takeOver(reign: number): Promise<void> {
@@ -290,6 +358,7 @@ class PdMember implements Pd {
     try {
       await metadata.confirmLeadership();
       const loaded = await records.load(clock.monotonicMs());
+      const guests = await records.guests();
       const loss = this.#lossAtFirst(loaded);
       if (loss !== undefined) await records.saveLoss(loss);
       const persisted = loss === undefined ? loaded : { ...loaded, loss };
@@ -317,8 +386,10 @@ class PdMember implements Pd {
         scheduler,
         logger,
         extraHandlers,
+        guests: () => this.#guests,
         onRecordsReplaced: () => void this.#reload(),
       });
+      this.#guests = new Guests({ ...this.#options, extraHandlers, host: this.#leading }, guests);
       logger.log("info", "PD leads", { stores: persisted.stores.length, regions: persisted.regions.length });
       this.#leading.members.step();
       this.noteChange();
@@ -350,7 +421,7 @@ class PdMember implements Pd {
     });
   }
 
-  /** What every member takes from the records as applied here: where the others are, and the log level. */
+  /** What every member takes from the records as applied here: where the others are, the guests' CAs, and the log level. */
   async #lookAtRecords(): Promise<void> {
     const { metadata, book, self, onLogLevel, announce, askElder } = this.#options;
     this.noteChange();
@@ -364,6 +435,7 @@ class PdMember implements Pd {
     const members = await records.members();
     const { logLevel } = await records.config();
     book.learn(members);
+    await this.#trustGuests();
     const own = self();
     const recorded = members.find(({ memberId }) => memberId === own.memberId);
     const isCurrent = recorded !== undefined && !hasNews(recorded, own);

@@ -8,7 +8,10 @@ import type { Procedure } from "../procedures/compile.js";
 import type { Reach } from "../service/grants.js";
 
 /** What the engine takes from outside. */
-export type StoreEnvironment = Environment;
+export type StoreEnvironment = Environment & {
+  /** For calls to a PD that has other CAs than the stores; default `net`. */
+  readonly pdNet?: Environment["net"];
+};
 
 /** Limits of an engine; all optional in {@link StoreEngineOptions}. */
 export interface StoreLimits {

@@ -39,8 +39,8 @@ export async function storeMain(context: MainContext): Promise<void> {
 
 async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
-  const { net, refusals, hasDebugPages } = memberNet(config, "store", logger);
-  const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };
+  const { net, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger);
+  const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, pdNet, logger };
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
   const served: { store?: RunningStore } = {};
   let phase = "begins";

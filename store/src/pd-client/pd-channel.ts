@@ -16,6 +16,8 @@ const RETRY_MS = 200;
 export interface PdChannelOptions extends Pick<Environment, "net" | "clock" | "scheduler" | "logger"> {
   /** `host:port` of PD members; at least one. */
   readonly addresses: readonly string[];
+  /** Where PD is reached otherwise than stores are; default `net`. */
+  readonly pdNet?: Environment["net"];
 }
 
 /** One connection at a time, to the member believed to lead. */
@@ -116,11 +118,11 @@ export class PdChannel {
 
   #open(): RpcChannel {
     if (this.#channel !== undefined) return this.#channel;
-    const { net } = this.#options;
+    const { net, pdNet = net } = this.#options;
     const addresses = [...this.#options.addresses, ...this.#learned];
     const address = this.#hint ?? addresses[this.#at % addresses.length];
     if (address === undefined) throw new RheaError("INVALID_CONFIG", "no PD address is configured");
-    this.#channel = net.connect(address);
+    this.#channel = pdNet.connect(address);
     return this.#channel;
   }
 }

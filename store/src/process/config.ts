@@ -46,6 +46,10 @@ export const STORE_CONFIG = {
     doc: "minimum log level",
   },
   ...MEMBER_CONFIG,
+  "tls.pdCaFile": {
+    type: "string",
+    doc: "PEM file of the CAs to verify PD with, if PD belongs to another cluster; default: tls.caFile",
+  },
   "raft.tickMs": { type: "integer", default: 75, min: 1, max: 10_000, doc: "ms per raft tick" },
   "raft.electionTicks": {
     type: "integer",

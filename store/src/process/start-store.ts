@@ -81,7 +81,7 @@ const SERVER_GRACE_MS = 200;
 /** Starts a store and resolves once it serves (and, at its very first start, once PD has accepted it). */
 export async function startStore(config: StoreConfig, dependencies: StoreDependencies): Promise<RunningStore> {
   const { env, fakePd, onPhase } = dependencies;
-  const { disk, net, clock, scheduler, logger } = env;
+  const { disk, net, scheduler, logger } = env;
   const dataDirectory = `${config.dataDir}/data`;
   const places: IdentityDirectories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
   if (fakePd === undefined && config.pd.length === 0) {
@@ -90,7 +90,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
   const replaces = await prepareDirectories(config, places);
   onPhase?.("opening its data");
   const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
-  const pd = fakePd === undefined ? new PdChannel({ net, clock, scheduler, logger, addresses: config.pd }) : undefined;
+  const pd = fakePd === undefined ? new PdChannel({ ...env, addresses: config.pd }) : undefined;
   return withClosers(async (closers) => {
     closers.keep(kv);
     closers.add(() => pd?.close());

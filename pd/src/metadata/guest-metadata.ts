@@ -1,0 +1,88 @@
+/** A guest's part of PD's metadata, for as long as one coordinator serves it: the same keys as the host's, behind `of/ID/`. */
+import { RheaError } from "@rhea/common";
+import type { MemberGroup } from "../members/index.js";
+import type { MetadataEntry, MetadataStore } from "./metadata-store.js";
+
+/** Where a guest's records begin. */
+export const guestPrefix = (clusterId: number): string => `of/${clusterId.toString(16).padStart(16, "0")}/`;
+
+/** Reaches no key of the host or of another guest, and nothing that belongs to PD's group as a whole. */
+export class GuestMetadata implements MetadataStore {
+  readonly #whole: MetadataStore;
+  readonly #prefix: string;
+  #listener: ((isLeader: boolean) => void) | undefined;
+  #lastWrite: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(whole: MetadataStore, clusterId: number) {
+    this.#whole = whole;
+    this.#prefix = guestPrefix(clusterId);
+  }
+
+  get isLeader(): boolean {
+    return !this.#isClosed && this.#whole.isLeader;
+  }
+
+  get leaderAddress(): string {
+    return this.#whole.leaderAddress;
+  }
+
+  get group(): MemberGroup {
+    return this.#whole.group;
+  }
+
+  async confirmLeadership(): Promise<void> {
+    await this.#whole.confirmLeadership();
+    this.#requireOpen();
+  }
+
+  async scan(prefix: string): Promise<readonly MetadataEntry[]> {
+    const entries = await this.#whole.scan(this.#prefix + prefix);
+    return entries.map(({ key, value }) => ({ key: key.slice(this.#prefix.length), value }));
+  }
+
+  put(entries: readonly MetadataEntry[]): Promise<void> {
+    return this.#write(() => this.#whole.put(entries.map(({ key, value }) => ({ key: this.#prefix + key, value }))));
+  }
+
+  delete(keys: readonly string[]): Promise<void> {
+    return this.#write(() => this.#whole.delete(keys.map((key) => this.#prefix + key)));
+  }
+
+  compareAndPut(key: string, expect: Uint8Array | undefined, value: Uint8Array): Promise<boolean> {
+    return this.#write(() => this.#whole.compareAndPut(this.#prefix + key, expect, value));
+  }
+
+  async raiseFeatureLevel(): Promise<void> {
+    // The format of PD's own log follows the host's level.
+  }
+
+  onLeadership(listener: (isLeader: boolean) => void): void {
+    this.#listener = listener;
+    listener(this.isLeader);
+  }
+
+  async handOver(): Promise<void> {
+    // Who leads PD is the host's business.
+  }
+
+  /** Refuses all further writes with NOT_LEADER. Resolves when those under way have ended. */
+  async close(): Promise<void> {
+    if (!this.#isClosed) {
+      this.#isClosed = true;
+      this.#listener?.(false);
+    }
+    await this.#lastWrite.catch(() => undefined); // its caller has the error
+  }
+
+  async #write<T>(write: () => Promise<T>): Promise<T> {
+    this.#requireOpen();
+    const written = write();
+    this.#lastWrite = written;
+    return written;
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new RheaError("NOT_LEADER", "PD stopped serving this cluster meanwhile: retry");
+  }
+}

@@ -1,0 +1,122 @@
+/** One guest while this member leads. Whatever its coordinator throws ends that coordinator alone, and another takes over from the records. */
+import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
+import { DEFAULT_SETTINGS } from "../cluster/index.js";
+import { GuestMetadata, Records, type MetadataStore } from "../metadata/index.js";
+import { Coordinator, type CoordinatorOptions } from "./coordinator.js";
+
+/** After a failure it is tried again after so long, ms: doubled with each one that follows soon. */
+const RETRY = { firstMs: 100, maxMs: 30_000 } as const;
+
+/** What all guests of one leadership share. */
+export interface GuestOptions extends Pick<
+  CoordinatorOptions,
+  "clock" | "scheduler" | "logger" | "self" | "extraHandlers"
+> {
+  readonly metadata: MetadataStore;
+  readonly host: Coordinator;
+}
+
+export class Guest {
+  readonly clusterId: number;
+  /** Undefined while it loads, and after a failure. */
+  coordinator: Coordinator | undefined;
+  /** Why it is not served; empty if nothing has failed. */
+  problem = "";
+  /** Its feature level, as last known. */
+  #level = 0;
+  readonly #options: GuestOptions;
+  readonly #logger: Logger;
+  /** Of the present attempt: an earlier one can write no more. */
+  #metadata: GuestMetadata | undefined;
+  #written: Promise<unknown> = Promise.resolve();
+  #retry: TimerHandle | undefined;
+  #retryMs: number = RETRY.firstMs;
+  #failedAtMs = -Infinity;
+
+  constructor(clusterId: number, options: GuestOptions) {
+    this.clusterId = clusterId;
+    this.#options = options;
+    this.#logger = options.logger.child({ guest: clusterId });
+  }
+
+  /** What a member of PD must speak to serve it. */
+  get requiredLevel(): number {
+    return this.coordinator?.requiredLevel() ?? this.#level;
+  }
+
+  /** Takes over from the records, anew if it is served. Never rejects. */
+  async start(): Promise<void> {
+    const { clusterId } = this;
+    const { host, clock } = this.#options;
+    const written = this.stop("PD is loading this cluster's records again");
+    const metadata = (this.#metadata = new GuestMetadata(this.#options.metadata, clusterId));
+    try {
+      await written;
+      const records = new Records(metadata);
+      const persisted = await records.load(clock.monotonicMs());
+      if (this.#metadata !== metadata) return;
+      this.#level = persisted.featureLevel;
+      const own = { ...this.#options, metadata };
+      this.coordinator = new Coordinator({
+        ...own,
+        clusterId,
+        // The flags of the process are the host's settings.
+        settings: { ...DEFAULT_SETTINGS, locationLabels: host.cluster.settings.locationLabels },
+        records,
+        persisted,
+        group: metadata.group,
+        hostMembers: host.members,
+        scheduler: this.#contained(metadata),
+        logger: this.#logger,
+        onRecordsReplaced: () => {
+          if (this.#metadata === metadata) void this.start();
+        },
+      });
+      this.problem = "";
+    } catch (thrown) {
+      if (this.#metadata === metadata) this.fail(thrown);
+    }
+  }
+
+  /** Ends its sessions with these words. Resolves when the writes that it has begun have ended. */
+  async stop(message: string): Promise<void> {
+    const { coordinator } = this;
+    this.#level = this.requiredLevel;
+    this.#retry?.cancel();
+    this.#written = Promise.all([this.#written, this.#metadata?.close()]).then(() => undefined);
+    this.#metadata = undefined;
+    this.coordinator = undefined;
+    coordinator?.close({ code: "PD_NOT_LEADER", message });
+    await this.#written;
+  }
+
+  /** Its coordinator has thrown, so nothing in its memory is believed any more. */
+  fail(thrown: unknown): void {
+    const { clock, scheduler } = this.#options;
+    const { code, message } = RheaError.from(thrown);
+    const nowMs = clock.monotonicMs();
+    this.#retryMs =
+      nowMs - this.#failedAtMs > 2 * RETRY.maxMs ? RETRY.firstMs : Math.min(2 * this.#retryMs, RETRY.maxMs);
+    this.#failedAtMs = nowMs;
+    this.problem = `${code}: ${message}`;
+    this.#logger.log("error", "serving a guest failed, retrying", { code, error: message, inMs: this.#retryMs });
+    void this.stop("PD failed to serve this cluster, and tries again");
+    this.#retry = scheduler.setTimer(this.#retryMs, () => void this.start());
+  }
+
+  /** Timers of one attempt: what they throw stays here. */
+  #contained(attempt: GuestMetadata): Scheduler {
+    const { scheduler } = this.#options;
+    const contain = (run: () => void) => (): void => {
+      try {
+        run();
+      } catch (thrown) {
+        if (this.#metadata === attempt) this.fail(thrown);
+      }
+    };
+    return {
+      setTimer: (delayMs, run) => scheduler.setTimer(delayMs, contain(run)),
+      nextTurn: (run) => scheduler.nextTurn(contain(run)),
+    };
+  }
+}

@@ -1,0 +1,203 @@
+/** The clusters that PD serves beside its own, during one leadership: who is admitted, and who is gone for good (docs/design/0025-shared-pd.md). */
+import { RheaError, type Caller } from "@rhea/common";
+import type { AddGuestRequest, GuestInfoInit, PdGuestRecord, PdLoss, RemoveGuestRequest } from "@rhea/proto";
+import type { Coordinator } from "./coordinator.js";
+import { Guest, type GuestOptions } from "./guest.js";
+
+/** Members below it would turn guests away. */
+const GUESTS_LEVEL = 6;
+/** Each costs a timer, a set of metrics, and its CAs in every handshake. */
+const MAX_GUESTS = 100;
+const MAX_AUTHORITIES_BYTES = 32 << 10;
+const NAME = /^[a-z0-9.-]{0,63}$/;
+
+export interface GuestsOptions extends GuestOptions {
+  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM. */
+  readonly checkAuthorities?: ((pem: string) => unknown) | undefined;
+}
+
+export class Guests {
+  readonly #options: GuestsOptions;
+  readonly #admitted = new Map<number, { readonly record: PdGuestRecord; readonly guest: Guest }>();
+  #tail: Promise<unknown> = Promise.resolve();
+  /** One is being written down: from then on members must be able to serve it. */
+  #isAdmitting = false;
+  #isClosed = false;
+
+  /** Begins to load each guest; none waits for another. */
+  constructor(options: GuestsOptions, records: readonly PdGuestRecord[]) {
+    this.#options = options;
+    for (const record of records) {
+      const { clusterId } = record;
+      if (!record.removed) void this.#admit(record);
+      else
+        this.#inLine(() => options.host.records.purgeGuest(clusterId)).catch((thrown: unknown) => {
+          const { message: error } = RheaError.from(thrown);
+          options.logger.log("warn", "a removed guest's records are left to the next leader", { clusterId, error });
+        });
+    }
+  }
+
+  /** Undefined: it is not admitted. */
+  recordOf(clusterId: number): PdGuestRecord | undefined {
+    return this.#admitted.get(clusterId)?.record;
+  }
+
+  get(clusterId: number): Guest | undefined {
+    return this.#admitted.get(clusterId)?.guest;
+  }
+
+  all(): readonly Guest[] {
+    return [...this.#admitted.values()].map(({ guest }) => guest);
+  }
+
+  /** The coordinators of those that are served now. */
+  coordinators(): readonly Coordinator[] {
+    return this.all().flatMap(({ coordinator }) => coordinator ?? []);
+  }
+
+  /** The feature level that a member of PD must speak for the guests' sake. */
+  requiredLevel(): number {
+    const least = this.#isAdmitting || this.#admitted.size > 0 ? GUESTS_LEVEL : 0;
+    return Math.max(least, ...this.all().map(({ requiredLevel }) => requiredLevel));
+  }
+
+  list(): GuestInfoInit[] {
+    return [...this.#admitted.values()].map(({ record, guest: { coordinator, problem } }) => ({
+      guest: record,
+      state: stateOf(coordinator, problem),
+      problem,
+      stores: coordinator?.cluster.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone").length ?? 0,
+      connectedStores: coordinator === undefined ? 0 : connectedStores(coordinator),
+      regions: coordinator?.cluster.regions.size ?? 0,
+      featureLevel: coordinator?.featureLevel() ?? 0,
+    }));
+  }
+
+  /** Admits a cluster, durably. Of one that is admitted it replaces name and CAs. */
+  add(request: AddGuestRequest, caller: Caller | undefined): Promise<void> {
+    const { host, logger, clock } = this.#options;
+    const { guestId: clusterId, name, authorities, origin } = request;
+    this.#check(request, caller);
+    return this.#inLine(async () => {
+      const known = this.#admitted.get(clusterId);
+      if (known !== undefined) {
+        if (known.record.name === name && known.record.authorities === authorities) return;
+        const record = { ...known.record, name, authorities };
+        await host.records.saveGuest(record);
+        this.#admitted.set(clusterId, { ...known, record });
+        logger.log("info", "a guest's name or CAs changed", { clusterId, name, origin });
+        return;
+      }
+      if (await host.records.wasGuest(clusterId)) {
+        const why = `cluster ${clusterId} was removed from this PD for good`;
+        throw new RheaError("OPERATION_REFUSED", `${why}: give its stores a new clusterId, and copyOf ${clusterId}`);
+      }
+      this.#requireRoom();
+      const admittedAt = Math.floor(clock.wallMs());
+      const record = { clusterId, name, authorities, origin, admittedAt, removed: false };
+      const loss = lossAtAdmission(request, host, admittedAt);
+      this.#isAdmitting = true;
+      try {
+        await host.records.saveGuest(record, loss);
+        logger.log("info", "admitted a guest", { clusterId, name, origin, hasData: loss !== undefined });
+        if (!this.#isClosed) await this.#admit(record);
+      } finally {
+        this.#isAdmitting = false;
+      }
+    });
+  }
+
+  /** Ends a guest for good, and deletes its records. Repeating it changes nothing. */
+  remove({ guestId: clusterId, force, origin }: RemoveGuestRequest): Promise<void> {
+    const { host, logger } = this.#options;
+    return this.#inLine(async () => {
+      const known = this.#admitted.get(clusterId);
+      if (known === undefined && !(await host.records.wasGuest(clusterId)))
+        throw new RheaError(
+          "NOT_FOUND",
+          `cluster ${clusterId} is not a guest of this PD: see rheactl pd clusters list`,
+        );
+      if (known !== undefined) {
+        const { record, guest } = known;
+        const connected = guest.coordinator === undefined ? 0 : connectedStores(guest.coordinator);
+        if (connected > 0 && !force) {
+          const why = `cluster ${clusterId} has ${connected} stores that are running`;
+          throw new RheaError("OPERATION_REFUSED", `${why}: stop them first, or force the removal`);
+        }
+        await host.records.saveGuest({ ...record, authorities: "", removed: true });
+        this.#admitted.delete(clusterId);
+        await guest.stop(`cluster ${clusterId} was removed from this PD`);
+        logger.log("warn", "removed a guest", { clusterId, name: record.name, origin });
+      }
+      await host.records.purgeGuest(clusterId);
+    });
+  }
+
+  /** Ends all sessions with these words. Resolves when the writes that guests have begun have ended. */
+  async close(message: string): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.all().map((guest) => guest.stop(message)));
+  }
+
+  #admit(record: PdGuestRecord): Promise<void> {
+    const guest = new Guest(record.clusterId, this.#options);
+    this.#admitted.set(record.clusterId, { record, guest });
+    return guest.start();
+  }
+
+  #check({ guestId, name, authorities, origin }: AddGuestRequest, caller: Caller | undefined): void {
+    const { host, checkAuthorities } = this.#options;
+    const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `cluster ${guestId} cannot be a guest: ${why}`);
+    if (!Number.isSafeInteger(guestId) || guestId < 1) throw refuse("an id is a whole number from 1 to 2^53 - 1");
+    if (guestId === host.clusterId) throw refuse("PD belongs to it");
+    if (!NAME.test(name) || !NAME.test(origin))
+      throw refuse("its name has up to 63 lower-case letters, digits, dots and dashes");
+    if (authorities.length > MAX_AUTHORITIES_BYTES)
+      throw refuse(`its CAs have ${authorities.length} bytes, ${MAX_AUTHORITIES_BYTES} are allowed`);
+    // Only a certificate names a cluster.
+    if (caller !== undefined && caller.clusterId !== 0 && authorities === "")
+      throw refuse("this PD uses TLS, so give the CA that signs the guest's certificates");
+    if (caller?.clusterId === 0 && authorities !== "") throw refuse("this PD does not use TLS, so give no CA");
+    if (authorities !== "") checkAuthorities?.(authorities);
+  }
+
+  #requireRoom(): void {
+    const { host, self } = this.#options;
+    const old = [...host.members.present(), self()].find(({ featureLevel }) => featureLevel < GUESTS_LEVEL);
+    if (old !== undefined) {
+      const why = `PD member ${old.name} speaks feature level ${old.featureLevel}, guests need ${GUESTS_LEVEL}`;
+      throw new RheaError("OPERATION_REFUSED", `${why}: upgrade all members first`);
+    }
+    if (this.#admitted.size >= MAX_GUESTS)
+      throw new RheaError("OPERATION_REFUSED", `PD has ${MAX_GUESTS} guests, and takes no more: use another PD`);
+  }
+
+  /** One change after the other. */
+  #inLine<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#tail.then(work);
+    this.#tail = result.catch(() => undefined);
+    return result;
+  }
+}
+
+function stateOf(coordinator: Coordinator | undefined, problem: string): string {
+  if (coordinator === undefined) return problem === "" ? "loading" : "failed";
+  return coordinator.loss.isOpen ? "records-lost" : coordinator.isBootstrapped ? "serving" : "new";
+}
+
+function connectedStores({ loss, sessions }: Coordinator): number {
+  return loss.isOpen ? loss.testimonies.stores().length : sessions.size;
+}
+
+/** A guest that has data begins with lost records: else an empty store that comes first would begin a second cluster over it. */
+function lossAtAdmission({ guestId, hasData }: AddGuestRequest, host: Coordinator, since: number): PdLoss | undefined {
+  if (hasData === null && host.loss.state !== undefined) {
+    throw new RheaError(
+      "OPERATION_REFUSED",
+      `this PD has lost its records before, so cluster ${guestId} may be a guest that it forgot: say whether its stores hold data (--has-data or --no-has-data)`,
+    );
+  }
+  if (hasData !== true) return undefined;
+  return { since, evidence: "the cluster had data before this PD admitted it", rebuiltAt: 0, whole: false };
+}

@@ -307,6 +307,13 @@ spec:
               pd:
                 description: PdSpec configures the placement driver (PD).
                 properties:
+                  cluster:
+                    description: Name of another RheaCluster in this namespace whose
+                      PD this cluster uses. Immutable. If unset, the cluster has a
+                      PD of its own.
+                    maxLength: 40
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
                   nodeSelector:
                     additionalProperties:
                       maxLength: 63
@@ -477,6 +484,13 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .cluster
+                  message: 'pd.cluster excludes all other fields of pd: set them on
+                    the RheaCluster that it names'
+                  rule: '!has(self.cluster) || !(has(self.replicas) || has(self.storage)
+                    || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector)
+                    || has(self.tolerations))'
               procedures:
                 description: ProceduresSpec names the modules of the procedures that
                   clients can execute. Stores load them when they start, and a change
@@ -990,6 +1004,12 @@ spec:
                 ? self.pd.storage.className : '''') == (has(oldSelf.pd) && has(oldSelf.pd.storage)
                 && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className
                 : '''')'
+            - fieldPath: .pd.cluster
+              message: 'pd.cluster is immutable: a running cluster cannot move to
+                another PD'
+              rule: '(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '''')
+                == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster
+                : '''')'
           status:
             default:
               observedGeneration: -1
@@ -1329,6 +1349,10 @@ spec:
         - message: 'metadata.name must have at most 40 characters: stores and volumes
             are named after it'
           rule: self.metadata.name.size() <= 40
+        - message: 'pd.cluster must name another RheaCluster: remove it for a PD of
+            this cluster''s own'
+          rule: '!has(self.spec.pd) || !has(self.spec.pd.cluster) || self.spec.pd.cluster
+            != self.metadata.name'
         - message: 'metadata.name must be lower-case letters, digits and dashes and
             begin with a letter: Services and host names are named after it'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
@@ -1522,7 +1546,7 @@ rules:
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [rheakv.io]
     resources: [rheastores]
     verbs: [get, list, watch, create, patch, delete]
@@ -1779,4 +1803,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428
+# checksum: 18396f49683a71f1bfc39509988971cca9fe3dc74604c17aa6ea9da68459121c

@@ -66,6 +66,8 @@ spec:
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40
               message: "metadata.name must have at most 40 characters: stores and volumes are named after it"
+            - rule: "!has(self.spec.pd) || !has(self.spec.pd.cluster) || self.spec.pd.cluster != self.metadata.name"
+              message: "pd.cluster must name another RheaCluster: remove it for a PD of this cluster's own"
             - rule: "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')"
               message: "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
           properties:
@@ -109,6 +111,9 @@ spec:
                 - rule: "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')"
                   message: "pd.storage.className is immutable: a volume cannot change its StorageClass"
                   fieldPath: .pd.storage.className
+                - rule: "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')"
+                  message: "pd.cluster is immutable: a running cluster cannot move to another PD"
+                  fieldPath: .pd.cluster
               properties:
                 version:
                   description: Tag of the operator's image to run. Mutually exclusive with image. If neither is set, existing pods keep their image and new pods use the operator's.
@@ -143,7 +148,16 @@ spec:
                 pd:
                   description: PdSpec configures the placement driver (PD).
                   type: object
+                  x-kubernetes-validations:
+                    - rule: "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))"
+                      message: "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names"
+                      fieldPath: .cluster
                   properties:
+                    cluster:
+                      description: Name of another RheaCluster in this namespace whose PD this cluster uses. Immutable. If unset, the cluster has a PD of its own.
+                      type: string
+                      maxLength: 40
+                      pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$"
                     replicas:
                       description: Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3.
                       type: integer

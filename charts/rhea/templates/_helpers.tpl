@@ -73,7 +73,7 @@ seccompProfile:
 {{- define "rhea.namespacedRules" -}}
 - apiGroups: [rheakv.io]
   resources: [rheaclusters]
-  verbs: [get, list, watch]
+  verbs: [get, list, watch, patch]
 - apiGroups: [rheakv.io]
   resources: [rheastores]
   verbs: [get, list, watch, create, patch, delete]

@@ -63,7 +63,10 @@ export async function listRheaStores(
 }
 
 /** Reads the cluster's pods, by name. */
-export async function listPods(kube: KubeAccess, { name, namespace }: FoundCluster): Promise<readonly Pod[]> {
+export async function listPods(
+  kube: KubeAccess,
+  { name, namespace }: Pick<FoundCluster, "name" | "namespace">,
+): Promise<readonly Pod[]> {
   const { items } = await kube.client.list(RESOURCES.pods, { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` });
   return items.toSorted(byName);
 }

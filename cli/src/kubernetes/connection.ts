@@ -92,8 +92,10 @@ function bound(of: object, key: string | symbol): unknown {
 /** The members' own addresses: a tunnel leads to one pod each. */
 async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
   const pods = await listPods(kube, cluster);
+  const host = cluster.object.spec.pd?.cluster;
+  const pdPods = host === undefined ? pods : await listPods(kube, { ...cluster, name: host });
   const addressesWith = (component: string, port: number) =>
-    pods
+    (component === "pd" ? pdPods : pods)
       .filter(({ metadata }) => metadata?.labels?.["app.kubernetes.io/component"] === component)
       .filter(({ status }) => status?.phase === "Running")
       .map(({ metadata, spec }) => `${metadata?.name ?? ""}.${spec?.subdomain ?? ""}.${cluster.namespace}.svc:${port}`);
@@ -101,7 +103,7 @@ async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
   if (pd.length === 0) {
     throw new RheaError(
       "UNAVAILABLE",
-      `cluster ${cluster.name}: no placement driver pod is running: see kubectl rhea explain ${cluster.name}`,
+      `cluster ${cluster.name}: no placement driver pod is running: see kubectl rhea explain ${host ?? cluster.name}`,
     );
   }
   return { pd, stores: addressesWith("store", STORE_PORT) };

@@ -138,7 +138,7 @@ describe("the operator in one file", () => {
       `networking.k8s.io/networkpolicies: ${WRITE}`,
       `policy/poddisruptionbudgets: ${WRITE}`,
       "rheakv.io/rheaclusters/status: patch",
-      `rheakv.io/rheaclusters: ${READ}`,
+      `rheakv.io/rheaclusters: ${READ} patch`,
       "rheakv.io/rheastores/status: patch",
       `rheakv.io/rheastores: ${WRITE}`,
       `storage.k8s.io/storageclasses: ${READ}`,

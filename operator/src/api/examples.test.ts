@@ -42,7 +42,7 @@ describe("examples", () => {
     const { spec } = RHEA_CLUSTER_SCHEMA["properties"] as Readonly<Record<string, Node>>;
     assert.ok(spec);
     const missing = leaves(spec, "spec").filter((path) => valuesAt(full, path.split(".")).length === 0);
-    assert.deepEqual(missing, ["spec.image"], "image excludes version");
+    assert.deepEqual(missing, ["spec.image", "spec.pd.cluster"], "they exclude version, and the rest of pd");
   });
 
   it("the first of them fits on one node with 2 CPUs", () => {

@@ -7,6 +7,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "image",
   "imagePullPolicy",
   "imagePullSecrets",
+  "pd.cluster",
   "pd.storage",
   "pd.resources",
   "pd.topologyKeys",

@@ -72,6 +72,12 @@ const SPECS: Rows = [
   ["no stores", undefined, { stores: { replicas: 0 } }, "schema"],
   ["a hundred stores", undefined, { stores: { replicas: 100 } }, "schema"],
   ["an even number of peers", undefined, { regions: { replicas: 2 } }, "schema"],
+  ["the PD of another cluster", undefined, { pd: { cluster: "main" } }, ACCEPTED],
+  ["the PD of itself", undefined, { pd: { cluster: NAME } }, "pd.cluster must name another"],
+  ["members for a shared PD", undefined, { pd: { cluster: "main", replicas: 3 } }, "pd.cluster excludes"],
+  ["a guest that grows", { pd: { cluster: "main" } }, { pd: { cluster: "main" }, stores: { replicas: 4 } }, ACCEPTED],
+  ["a guest that moves", { pd: { cluster: "main" } }, { pd: { cluster: "other" } }, "pd.cluster is immutable"],
+  ["a cluster that gives up its PD", {}, { pd: { cluster: "main" } }, "pd.cluster is immutable"],
   ["two members", undefined, { pd: { replicas: 2 } }, "schema"],
   ["five members", { pd: { replicas: 1 } }, { pd: { replicas: 5 } }, ACCEPTED],
 

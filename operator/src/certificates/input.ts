@@ -27,6 +27,8 @@ export const DEFAULT_CERTIFICATE_POLICY: CertificatePolicy = {
 export interface WantedLeaf extends CertificateRequest {
   /** Name of its Secret. */
   readonly name: string;
+  /** CAs of another cluster, in PEM, that its ca.crt holds beside this one's. Only for who never serves. */
+  readonly alsoTrusts?: string | undefined;
 }
 
 /** Everything the decision needs. */
@@ -41,6 +43,8 @@ export interface CertificateInput {
   readonly policy: CertificatePolicy;
   /** The Secret with the user's own authority, where one is named. */
   readonly given?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
+  /** Others that check this cluster's certificates, with the CAs that they trust: a new CA is used only when all have it. */
+  readonly elsewhere?: readonly { readonly who: string; readonly pem: string }[];
   /** The cluster's annotation `rheakv.io/rotate-ca`: each new value asks for a new CA once. */
   readonly rotateCa?: string | undefined;
   /** The cluster's annotation `rheakv.io/rotate-certificates`: each new value asks for new certificates once. */

@@ -94,6 +94,30 @@ describe("the plan of certificates", function () {
     },
   });
 
+  describe("with a shared PD", () => {
+    it("uses a new CA only when the other cluster has it", () => {
+      const ca = caSecret({
+        "ca.crt": a.certPem,
+        "ca.key": a.keyPem,
+        "next-ca.crt": b.certPem,
+        "next-ca.key": b.keyPem,
+      });
+      const withOther = (pem: string) =>
+        plan(ca, trusting(byA, [a.certPem, b.certPem]), { elsewhere: [{ who: "guest x", pem }] });
+      assert.deepEqual(words(withOther(a.certPem)), []);
+      assert.match(withOther("").blocked ?? "", /once it has reached guest x/);
+      assert.deepEqual(words(withOther(a.certPem + b.certPem)), ["activate"]);
+    });
+
+    it("gives clients the host's CA, which never becomes one of the guest's own", () => {
+      const more = { wanted: [{ ...wanted, alsoTrusts: user.certPem }] };
+      const rewritten = only(plan(caSecret({ "ca.crt": a.certPem, "ca.key": a.keyPem }), byA, more));
+      assert.equal(rewritten.data["ca.crt"], a.certPem + user.certPem);
+      const anew = only(plan(undefined, trusting(byA, [a.certPem, user.certPem]), more));
+      assert.ok(!Object.values(anew.data).join("").includes(user.certPem));
+    });
+  });
+
   describe("absent", () => {
     it("makes a CA, then certificates", async () => {
       const first = plan(undefined, undefined);

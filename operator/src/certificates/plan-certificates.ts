@@ -18,7 +18,7 @@
  * in everybody's file, also in those that kubelet has not refreshed yet. An authority that has expired is no reason to wait: nothing verifies.
  */
 import type { Authority } from "./authority.js";
-import { bundle, isSameAuthority, readAuthority, readCertificates, readGiven } from "./authority.js";
+import { bundle, isSameAuthority, isSameBundle, readAuthority, readCertificates, readGiven } from "./authority.js";
 import type { CertificateInput, CertificatePolicy } from "./input.js";
 import { ANNOTATIONS, judgeLeaf, type LeafAction } from "./leaf.js";
 
@@ -100,7 +100,9 @@ function decide(input: CertificateInput): CertificatePlan {
   const phase = next !== undefined ? "distributing" : old.length > 0 ? "replacing" : "steady";
   const isDead = active.facts.notAfterMs <= nowMs;
   const trust = bundle(active.certificates, next?.certificates ?? [], old);
-  const leaves = input.wanted.map((wanted) => judgeLeaf(wanted, input, active, trust));
+  const leaves = input.wanted.map((wanted) =>
+    judgeLeaf(wanted, input, active, bundle(trust, readable(wanted.alsoTrusts))),
+  );
   const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
   const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
   const report = { phase, blocked: refusal, caExpiresMs: active.facts.notAfterMs, nextExpiryMs } as const;
@@ -118,8 +120,10 @@ function decide(input: CertificateInput): CertificatePlan {
   if (phase === "distributing") {
     const isKnown = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
     const readyMs = since + policy.propagationMs;
-    if (isKnown && (isDead || readyMs <= nowMs)) return { ...report, actions: [activate(input)], nextMs: nowMs };
-    return { ...report, actions: writes, nextMs: Math.min(readyMs, dueMs) };
+    const isDue = isKnown && (isDead || readyMs <= nowMs);
+    const awaited = isDue && !isDead ? awaitedBy(input, next) : undefined;
+    if (isDue && awaited === undefined) return { ...report, actions: [activate(input)], nextMs: nowMs };
+    return { ...report, blocked: refusal ?? awaited, actions: writes, nextMs: Math.min(readyMs, dueMs) };
   }
   if (phase === "replacing" && writes.length === 0) {
     const isFollowed = leaves.every((leaf) => leaf.isOfActive);
@@ -128,6 +132,19 @@ function decide(input: CertificateInput): CertificatePlan {
     return { ...report, actions: [], nextMs: isFollowed ? Math.min(readyMs, dueMs) : dueMs };
   }
   return { ...report, actions: writes, nextMs: dueMs };
+}
+
+function readable(pem: string | undefined): readonly string[] {
+  const certificates = readCertificates(pem);
+  return typeof certificates === "string" ? [] : certificates;
+}
+
+/** Says who would refuse the certificates of the next CA; undefined: nobody. */
+function awaitedBy({ elsewhere = [] }: CertificateInput, next: Authority | undefined): string | undefined {
+  const lacks = (trusted: readonly string[]) => !isSameBundle(trusted, bundle(trusted, next?.certificates ?? []));
+  const missing = elsewhere.filter(({ pem }) => lacks(readable(pem))).map(({ who }) => who);
+  if (missing.length === 0) return undefined;
+  return `the new CA is used once it has reached ${missing.join(", ")}: check that cluster's mode and status`;
 }
 
 function caDueMs({ facts }: Authority, policy: CertificatePolicy): number {
@@ -164,12 +181,9 @@ function fulfilled({ ca, rotateCa }: CertificateInput): Readonly<Record<string, 
 
 function begin(input: CertificateInput, given: Given): CaAction {
   const common = { kind: "write-ca", name: input.caName, annotations: fulfilled(input) } as const;
-  const found = bundle(
-    ...input.wanted.map(({ name }) => {
-      const certificates = readCertificates(input.leaves.get(name)?.data["ca.crt"]);
-      return typeof certificates === "string" ? [] : certificates;
-    }),
-  );
+  // Another cluster's CA must never pass for one of this.
+  const own = input.wanted.filter(({ alsoTrusts }) => alsoTrusts === undefined);
+  const found = bundle(...own.map(({ name }) => readable(input.leaves.get(name)?.data["ca.crt"])));
   const [first, ...others] = found;
   if (first === undefined) return { ...common, step: "create", reason: "there is none", ...bringIn("ca", given, {}) };
   const data = { "ca.crt": first, ...(others.length === 0 ? {} : { "old-ca.crt": others.join("") }) };

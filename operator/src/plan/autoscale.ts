@@ -1,7 +1,7 @@
 import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
 import { isMember, type Context } from "./judge.js";
 import { outdatedOf } from "./member-facts.js";
-import type { AutoscaleMemory, Observed } from "./observed.js";
+import type { AutoscaleMemory, MemberRecord, Observed } from "./observed.js";
 
 /** A store is taken away only if those that stay then have at most this share of the target. */
 const LOW_RATIO = 0.8;
@@ -76,8 +76,9 @@ function wantedBefore({ observed, stores, desired }: Context, { minReplicas, max
   return Math.min(maxReplicas, Math.max(minReplicas, wanted));
 }
 
-function isNew({ pds }: Observed): boolean {
-  return pds.every(({ initialised }) => !initialised);
+function isNew({ pds, stores, host }: Observed): boolean {
+  const first: readonly MemberRecord[] = host === undefined ? pds : stores;
+  return first.every(({ initialised }) => !initialised);
 }
 
 /** The least number of stores, at most `maxStep` fewer, that stays well below the target. */

@@ -8,6 +8,8 @@ export interface Facts {
   readonly generation: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";
   readonly isSuspended: boolean;
+  /** It is deleted, and stays for the guests of its PD. */
+  readonly isDeleted: boolean;
   readonly hasView: boolean;
   readonly regions: { readonly total: number; readonly underReplicated: number; readonly noQuorum: number } | undefined;
   /** PD's records were rebuilt, and there may be regions that it does not know. */
@@ -67,8 +69,9 @@ export function makeConditions(facts: Facts): readonly TimelessCondition[] {
   ];
 }
 
-function readyReason({ isSuspended, hasView, mode }: Facts, isReady: boolean): string {
+function readyReason({ isSuspended, isDeleted, hasView, mode }: Facts, isReady: boolean): string {
   if (isReady) return "Ready";
+  if (isDeleted) return "DeletedWithGuests";
   if (isSuspended) return "Suspended";
   if (!hasView) return "NoPlacementDriver";
   return mode === "Paused" ? "Paused" : "NotSettled";

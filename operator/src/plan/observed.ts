@@ -219,6 +219,10 @@ export interface Observed {
   readonly view: PdView | undefined;
   /** What kept PD from answering when it was asked last, as `CODE: message`; the same text while the same keeps it. Absent while it answers. */
   readonly pdError?: string;
+  /** Of a guest, which has no members of PD: the cluster whose PD it uses. `obstacle` follows that name in a sentence, and ends in what to do. */
+  readonly host?: { readonly name: string; readonly obstacle?: string };
+  /** The clusters that need this one's PD now; absent: none. A host that is deleted is planned as a suspended one. */
+  readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };
   /** What {@link Plan.autoscale} said at the last look. */
   readonly autoscale?: AutoscaleMemory;
   /** Unix time of this look in ms, for times that users wrote; everything else is on the clock of `now`. */

@@ -11,6 +11,7 @@ import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
 import { planRollout } from "./rollout.js";
 import { planScale } from "./scale.js";
+import { planForGuests, waitForHost } from "./shared-pd.js";
 import { makeStatus, type PlannedStatus } from "./status.js";
 import { keepVolumes } from "./volumes.js";
 
@@ -58,10 +59,13 @@ function decide(context: Context, { wanted }: Scaling): PlanPart {
     const why = reason === "" ? "" : ` (${reason})`;
     return blocked("cluster", `mode is Paused${why}: no action is taken until it is Reconcile`, nextTryMs);
   }
-  if (desired.suspend) return planSuspend(context);
+  if (desired.suspend)
+    return observed.guests === undefined
+      ? planSuspend(context)
+      : reconcileParts(planForGuests(context, observed.guests));
   return reconcileParts(
     joinParts(
-      planPdMembers(context),
+      observed.host === undefined ? planPdMembers(context) : NOTHING,
       planProcesses(context),
       planClusterConfig(context),
       context.view?.isPartial === true ? PARTIAL : changeStores(context, wanted),
@@ -111,8 +115,9 @@ function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluste
 }
 
 function stalePd({ view, pds, desired, observed }: Context): PlanPart {
+  const { pdError, host } = observed;
+  if (host?.obstacle !== undefined) return waitForHost(host, pdError);
   if (view !== undefined) return NOTHING;
-  const { pdError } = observed;
   if (observed.view?.recordsLost !== undefined) {
     return blocked(
       "pd",
@@ -120,6 +125,7 @@ function stalePd({ view, pds, desired, observed }: Context): PlanPart {
         `(${observed.view.recordsLost}) and is rebuilt from the stores; they keep serving, and nothing is changed meanwhile`,
     );
   }
+  if (host !== undefined) return waitForHost(host, pdError);
   const running = pds.filter(({ record }) => record.initialised && record.process.kind === "running");
   const [first] = running;
   if (first === undefined) return NOTHING;

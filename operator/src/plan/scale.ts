@@ -17,8 +17,9 @@ export function planScale(context: Context, wanted: number): PlanPart {
   const missing = wanted - members.length;
   const goal = `${wanted} stores desired, ${members.length} present`;
   if (view === undefined) {
-    // Without PD's view stores are only made where there cannot be a view: before the cluster's first start.
-    const isNew = [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);
+    // Without PD's view stores are only made where there cannot be a view: before the cluster's first start. A guest's would be turned away.
+    const isNew =
+      observed.host === undefined && [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);
     return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : NOTHING;
   }
   const { returning, part: drains } = planDrains(context, view, missing);

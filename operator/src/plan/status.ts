@@ -83,13 +83,15 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
   const acting = part.actions.filter(({ kind }) => kind !== "evictLeaders" && kind !== "releaseLeaders");
   const isConfigured = planClusterConfig(context) === NOTHING; // a paused cluster has no action that would tell
   const leaving = stores.length - members.length;
+  const wantedPds = context.observed.host === undefined ? desired.pdReplicas : 0;
   const isComplete =
-    live === wanted && leaving === 0 && livePds === desired.pdReplicas && pds.length === livePds && outdated === 0;
+    live === wanted && leaving === 0 && livePds === wantedPds && pds.length === livePds && outdated === 0;
   const quorum = view && pdQuorum(view);
   return {
     generation: desired.generation,
     mode: desired.mode,
     isSuspended: desired.suspend,
+    isDeleted: context.observed.guests?.isHostDeleted === true,
     hasView: view !== undefined,
     isPartial: view?.isPartial === true,
     regions,
@@ -105,9 +107,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
     blocked: part.blocked,
     counts: [
       `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,
-      ...(desired.pdReplicas === 1 && pds.length <= 1
-        ? []
-        : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
+      ...(wantedPds <= 1 && pds.length <= 1 ? [] : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
       ...(outdated === 0 ? [] : [`${outdated} pending a restart for changed settings`]),
       ...(regions === undefined
         ? []
@@ -119,7 +119,8 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
 }
 
 function pdMessage({ observed, pds }: Context): string {
-  if (!pds.some(({ record }) => record.process.kind === "running")) return "it is not running";
+  if (observed.host === undefined && !pds.some(({ record }) => record.process.kind === "running"))
+    return "it is not running";
   if (observed.view?.recordsLost !== undefined) return "it has lost its data: see Blocked";
   return observed.view === undefined ? "it has not responded yet" : "it has stopped responding";
 }

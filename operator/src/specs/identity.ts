@@ -14,9 +14,11 @@ export interface ClusterIdentity {
   readonly clusterId: number;
   /** Clusters of which its volumes are copies; absent: none. */
   readonly copyOf?: readonly number[];
+  /** Name of the cluster whose PD it uses; absent: it has its own. */
+  readonly pdCluster?: string;
 }
 
-type Named = Pick<ClusterIdentity, "name">;
+type Named = Pick<ClusterIdentity, "name" | "pdCluster">;
 
 /** The two kinds of processes. */
 export type Component = "store" | "pd";
@@ -105,9 +107,9 @@ export function ordinalOf(cluster: Named, component: Component, name: string): n
   return /^(0|[1-9][0-9]{0,8})$/.test(digits) ? Number(digits) : undefined;
 }
 
-/** Returns the name of the headless service that gives pods their names in DNS. */
+/** Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's. */
 export function serviceName(cluster: Named, component: Component): string {
-  return component === "pd" ? `${cluster.name}-pd` : `${cluster.name}-stores`;
+  return component === "pd" ? `${cluster.pdCluster ?? cluster.name}-pd` : `${cluster.name}-stores`;
 }
 
 /** Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. */
@@ -133,6 +135,11 @@ export function userSecretName(cluster: Named, user: string): string {
 /** Returns the name of the certificate authority's secret. */
 export function caSecretName(cluster: Named): string {
   return `${cluster.name}-ca`;
+}
+
+/** Returns the name of the secret with the CAs by which a guest's stores know the host's PD. */
+export function pdTrustSecretName(cluster: Named): string {
+  return `${cluster.name}-pd-trust`;
 }
 
 /** Returns the address under which all others reach a member; its host is the name in its certificate. */

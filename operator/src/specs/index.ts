@@ -29,6 +29,7 @@ export {
   namedOriginals,
   ordinalOf,
   ownedBy,
+  pdTrustSecretName,
   selectorOf,
   serviceAddress,
   serviceHost,

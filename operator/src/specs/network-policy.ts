@@ -1,18 +1,20 @@
 import type { NetworkPolicy } from "../kube/index.js";
-import { PORTS, metadataOf, selectorOf, type ClusterIdentity } from "./identity.js";
+import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
 
 /** The second one is OpenShift's. Where the resolver runs differs from cluster to cluster. */
 const DNS_PORTS = [53, 5353];
 
 /**
  * Builds the policy of a cluster's pods. In: its own pods alone at raft's ports, clients and the operator at the ports of PD and the stores,
- * everybody at the status ports (probes, metrics; they change nothing). Out: to its own pods, and to DNS.
+ * everybody at the status ports (probes, metrics; they change nothing). Out: to its own pods, and to DNS. A guest's stores reach their host's PD.
  *
  * @param clientNamespaceLabels labels of the namespaces whose pods are clients; absent: all namespaces
+ * @param guests names of the clusters that use this one's PD
  */
 export function buildNetworkPolicy(
   cluster: ClusterIdentity,
   clientNamespaceLabels: Readonly<Record<string, string>> | undefined,
+  guests: readonly string[] = [],
 ): NetworkPolicy {
   const tcp = (port: number) => ({ protocol: "TCP", port });
   const clientPorts = [tcp(PORTS.pd), tcp(PORTS.store)];
@@ -23,6 +25,10 @@ export function buildNetworkPolicy(
     podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } },
   };
   const namespaces = clientNamespaceLabels === undefined ? {} : { matchLabels: { ...clientNamespaceLabels } };
+  const podsOf = (name: string, component: Component) => ({
+    podSelector: { matchLabels: selectorOf({ name }, component) },
+  });
+  const { pdCluster } = cluster;
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -34,10 +40,12 @@ export function buildNetworkPolicy(
         { from: [ownPods], ports: ownPorts },
         { from: [{ namespaceSelector: namespaces }, operator], ports: clientPorts },
         { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
+        ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
       ],
       egress: [
         { to: [ownPods], ports: ownPorts },
         { ports: DNS_PORTS.flatMap((port) => [{ protocol: "UDP", port }, tcp(port)]) },
+        ...(pdCluster === undefined ? [] : [{ to: [podsOf(pdCluster, "pd")], ports: [tcp(PORTS.pd)] }]),
       ],
     },
   };

@@ -9,6 +9,7 @@ import {
   claimName,
   memberAddress,
   metadataOf,
+  pdTrustSecretName,
   selectorOf,
   serviceName,
   tlsSecretName,
@@ -29,6 +30,7 @@ const PATHS = {
   data: "/var/lib/rhea",
   log: "/var/lib/rhea-log",
   tls: "/etc/rhea/tls",
+  pdTrust: "/etc/rhea/pd-trust",
 } as const;
 
 /** Settings that name a pod's certificate. */
@@ -107,8 +109,13 @@ export function buildPod(recipe: PodRecipe): Pod {
   };
 }
 
+function hasPdTrust({ cluster, desired }: PodInput): boolean {
+  return desired.tls.isEnabled && cluster.pdCluster !== undefined;
+}
+
 /** Settings are flags: they are part of the pod and cannot drift away from it. */
-function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): readonly string[] {
+function flagsOf(recipe: PodRecipe): readonly string[] {
+  const { cluster, desired, component, name, settings } = recipe;
   return asFlags({
     clusterId: cluster.clusterId,
     copyOf: cluster.copyOf,
@@ -119,6 +126,7 @@ function flagsOf({ cluster, desired, component, name, settings }: PodRecipe): re
     dataDir: `${PATHS.data}/data`,
     ...settings,
     ...(desired.tls.isEnabled ? TLS_FILES : {}),
+    "tls.pdCaFile": hasPdTrust(recipe) ? `${PATHS.pdTrust}/ca.crt` : undefined,
   });
 }
 
@@ -161,6 +169,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       { name: "data", mountPath: PATHS.data },
       ...(hasLogVolume ? [{ name: "log", mountPath: PATHS.log }] : []),
       ...(desired.tls.isEnabled ? [{ name: "tls", mountPath: PATHS.tls, readOnly: true }] : []),
+      ...(hasPdTrust(recipe) ? [{ name: "pd-trust", mountPath: PATHS.pdTrust, readOnly: true }] : []),
       ...(procedures === undefined ? [] : [{ name: "procedures", mountPath: PROCEDURES_DIRECTORY, readOnly: true }]),
       { name: "tmp", mountPath: "/tmp" },
     ],
@@ -171,7 +180,8 @@ function fromField(name: string, fieldPath: string): NonNullable<Container["env"
   return { name, valueFrom: { fieldRef: { apiVersion: "v1", fieldPath } } };
 }
 
-function volumesOf({ desired, name, hasLogVolume, procedures }: PodRecipe): NonNullable<PodSpec["volumes"]> {
+function volumesOf(recipe: PodRecipe): NonNullable<PodSpec["volumes"]> {
+  const { cluster, desired, name, hasLogVolume, procedures } = recipe;
   const claim = (volume: "data" | "log") => ({
     name: volume,
     persistentVolumeClaim: { claimName: claimName(name, volume) },
@@ -181,6 +191,9 @@ function volumesOf({ desired, name, hasLogVolume, procedures }: PodRecipe): NonN
     ...(hasLogVolume ? [claim("log")] : []),
     ...(desired.tls.isEnabled
       ? [{ name: "tls", secret: { secretName: tlsSecretName(name), defaultMode: 0o440 } }]
+      : []),
+    ...(hasPdTrust(recipe)
+      ? [{ name: "pd-trust", secret: { secretName: pdTrustSecretName(cluster), defaultMode: 0o440 } }]
       : []),
     ...(procedures === undefined ? [] : [{ name: "procedures", configMap: { name: procedures } }]),
     { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },

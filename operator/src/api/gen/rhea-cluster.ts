@@ -79,6 +79,8 @@ export interface Toleration {
 
 /** PdSpec configures the placement driver (PD). */
 export interface PdSpec {
+  /** Name of another RheaCluster in this namespace whose PD this cluster uses. Immutable. If unset, the cluster has a PD of its own. */
+  readonly cluster?: string;
   /** Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3. */
   readonly replicas?: 1 | 3 | 5;
   /** PdStorageSpec configures the volume of each PD member. */
@@ -500,6 +502,11 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "",
+    "rule": "!has(self.spec.pd) || !has(self.spec.pd.cluster) || self.spec.pd.cluster != self.metadata.name",
+    "message": "pd.cluster must name another RheaCluster: remove it for a PD of this cluster's own"
+  },
+  {
+    "path": "",
     "rule": "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
     "message": "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
   },
@@ -556,6 +563,18 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')",
     "message": "pd.storage.className is immutable: a volume cannot change its StorageClass",
     "fieldPath": ".pd.storage.className"
+  },
+  {
+    "path": "spec",
+    "rule": "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')",
+    "message": "pd.cluster is immutable: a running cluster cannot move to another PD",
+    "fieldPath": ".pd.cluster"
+  },
+  {
+    "path": "spec.pd",
+    "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))",
+    "message": "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names",
+    "fieldPath": ".cluster"
   },
   {
     "path": "spec.pd.resources",
@@ -650,6 +669,10 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       "message": "metadata.name must have at most 40 characters: stores and volumes are named after it"
     },
     {
+      "rule": "!has(self.spec.pd) || !has(self.spec.pd.cluster) || self.spec.pd.cluster != self.metadata.name",
+      "message": "pd.cluster must name another RheaCluster: remove it for a PD of this cluster's own"
+    },
+    {
       "rule": "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
       "message": "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
     }
@@ -717,6 +740,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "rule": "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')",
           "message": "pd.storage.className is immutable: a volume cannot change its StorageClass",
           "fieldPath": ".pd.storage.className"
+        },
+        {
+          "rule": "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')",
+          "message": "pd.cluster is immutable: a running cluster cannot move to another PD",
+          "fieldPath": ".pd.cluster"
         }
       ],
       "properties": {
@@ -768,7 +796,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
         "pd": {
           "description": "PdSpec configures the placement driver (PD).",
           "type": "object",
+          "x-kubernetes-validations": [
+            {
+              "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))",
+              "message": "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names",
+              "fieldPath": ".cluster"
+            }
+          ],
           "properties": {
+            "cluster": {
+              "description": "Name of another RheaCluster in this namespace whose PD this cluster uses. Immutable. If unset, the cluster has a PD of its own.",
+              "type": "string",
+              "maxLength": 40,
+              "pattern": "^[a-z]([-a-z0-9]*[a-z0-9])?$"
+            },
             "replicas": {
               "description": "Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3.",
               "type": "integer",

@@ -10,10 +10,18 @@ import type {
 } from "../../certificates/index.js";
 import { RESOURCES, type Secret } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
-import { buildSecret, caSecretName, clientFiles, clientSecretName, userSecretName } from "../../specs/index.js";
+import {
+  buildSecret,
+  caSecretName,
+  clientFiles,
+  clientSecretName,
+  pdTrustSecretName,
+  userSecretName,
+} from "../../specs/index.js";
 import { isForeign, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import { wantedLeaves } from "./leaves.js";
 import type { Pass } from "./pass.js";
+import { pdTrustOf, trustElsewhere } from "./sharing.js";
 import { keep } from "./sync-objects.js";
 import { attempt } from "./writer.js";
 
@@ -38,6 +46,18 @@ const GIVEN_EVERY_MS = 30_000;
  * addresses alone. In modes other than Reconcile nothing is written, only the state is told.
  */
 export async function keepCertificates(pass: Pass): Promise<CertificatesOutcome> {
+  const { deps, objects, writer } = pass;
+  const pdTrust = objects.desired.tls.isEnabled ? pdTrustOf(deps.caches, objects) : undefined;
+  const { state, blocked } = await keepOwn(pass, pdTrust);
+  if (!pdTrust || pass.plan.mode !== "Reconcile") return { state, blocked };
+  const name = pdTrustSecretName(objects.identity);
+  const wanted = buildSecret(objects.identity, name, { "ca.crt": pdTrust });
+  const refused = await attempt(name, () => keep(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
+  return { state, blocked: [...blocked, ...refused] };
+}
+
+/** `pdTrust`: of a guest, the CAs by which its clients know PD. */
+async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<CertificatesOutcome> {
   const { deps, memory, times, objects, writer } = pass;
   const { identity, desired } = objects;
   const mayWrite = pass.plan.mode === "Reconcile";
@@ -50,13 +70,15 @@ export async function keepCertificates(pass: Pass): Promise<CertificatesOutcome>
   }
   const given = await givenAuthority(pass);
   const ofUsers = userSecretsOf(pass);
-  const wanted = wantedLeaves(objects, pass.observed, pass.plan.actions, (name) => ofUsers.has(name));
+  const wanted = wantedLeaves(objects, pass.observed, pass.plan.actions, (name) => ofUsers.has(name)).map((leaf) =>
+    leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf,
+  );
   const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
   const caName = caSecretName(identity);
   const live = secretsOf(pass, [caName, ...wanted.map(({ name }) => name)]);
   const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
     objects.object.metadata?.annotations ?? {};
-  const asked = { caName, wanted, rotateCa, rotateCertificates };
+  const asked = { caName, wanted, rotateCa, rotateCertificates, elsewhere: trustElsewhere(deps, objects) };
   const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
   const basis = JSON.stringify([versions, asked, given?.content, desired.tls, identity.uid]);
   const known = memory.certificates;

@@ -12,6 +12,7 @@ import {
 } from "../../specs/index.js";
 import { clusterIdOf } from "./cluster-id.js";
 import type { Caches, OperatorSettings, RheaClusterObject, RheaStoreObject } from "./deps.js";
+import { guestsOf } from "./guests-of.js";
 
 /** One cluster with its objects, as the caches have them at one moment. */
 export interface ClusterObjects {
@@ -25,6 +26,10 @@ export interface ClusterObjects {
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
   readonly claims: Readonly<Record<Component, ReadonlyMap<string, PersistentVolumeClaim>>>;
+  /** The pods of the PD that serves it: its own, or its host's. */
+  readonly pdPods: ReadonlyMap<string, Pod>;
+  /** The clusters that use its PD. */
+  readonly guests: readonly RheaClusterObject[];
   readonly records: ReadonlyMap<string, RheaStoreObject>;
   /** Names of claims and records that go with an earlier cluster of the same name; they are in none of the maps. */
   readonly leaving: readonly string[];
@@ -60,17 +65,21 @@ export function gatherObjects(
   if (name === undefined || namespace === undefined || uid === undefined)
     throw new RheaError("KUBE_API", `RheaCluster ${key} has no name, namespace or uid`);
   const cluster = { ...object, metadata: { ...object.metadata, name } } as RheaCluster;
-  const desired = resolveCluster(cluster, generation, settings);
-  const ofCluster = <T extends KubeObject>(store: ReadonlyMap<string, T>, component: Component) =>
+  const resolved = resolveCluster(cluster, generation, settings);
+  // Only a host is looked at after its deletion, for the sake of its guests.
+  const desired = object.metadata?.deletionTimestamp === undefined ? resolved : { ...resolved, suspend: true };
+  const pdCluster = object.spec.pd?.cluster;
+  const ofCluster = <T extends KubeObject>(store: ReadonlyMap<string, T>, component: Component, owner = name) =>
     new Map(
       [...store.values()]
         .filter(({ metadata }) => metadata?.namespace === namespace)
-        .filter(({ metadata }) => metadata?.labels?.[CLUSTER_LABEL] === name)
+        .filter(({ metadata }) => metadata?.labels?.[CLUSTER_LABEL] === owner)
         .filter(({ metadata }) => metadata?.labels?.[COMPONENT_LABEL] === component)
         .map((item) => [item.metadata?.name ?? "", item] as const),
     );
   const byComponent = <T extends KubeObject>(store: ReadonlyMap<string, T>) => ({
-    pd: ofCluster(store, "pd"),
+    // A guest leaves alone what an earlier cluster of its name has kept of a PD.
+    pd: pdCluster === undefined ? ofCluster(store, "pd") : new Map<string, T>(),
     store: ofCluster(store, "store"),
   });
   const stays = ([, item]: readonly [string, KubeObject]) => !isOfAnother(item, uid);
@@ -84,10 +93,12 @@ export function gatherObjects(
   return {
     key,
     object,
-    identity: { name, namespace, uid, ...ids },
+    identity: { name, namespace, uid, ...ids, ...(pdCluster === undefined ? {} : { pdCluster }) },
     desired,
     intents: { pd: intentOf(cluster, "pd", desired.image), store: intentOf(cluster, "store", desired.image) },
     pods: byComponent(caches.pods.store),
+    pdPods: ofCluster(caches.pods.store, "pd", pdCluster),
+    guests: guestsOf(caches, object),
     claims: kept,
     records: new Map(records.filter(stays)),
     leaving,

@@ -3,7 +3,7 @@ import type { Scheduler } from "@rhea/common";
 import { RESOURCES, Informer, type Change, type KubeObject, type Node, type Resource } from "../../kube/index.js";
 import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";
 import { CLUSTER_LABEL, MANAGED_BY, MANAGER } from "../../specs/index.js";
-import { CLUSTERS, STORES, type PlatformDeps } from "./deps.js";
+import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
 
@@ -95,7 +95,20 @@ function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
     const namespace = resource.namespaced ? options.namespace : undefined;
     return new Informer({ client, resource, clock, scheduler, rng, logger, namespace, labelSelector, onChange });
   };
-  const rheaclusters = informer(CLUSTERS, ({ key }) => queue.add(key));
+  const rheaclusters: Informer<RheaClusterObject> = informer(CLUSTERS, ({ key, object: { metadata, spec } }) => {
+    queue.add(key);
+    // A host and its guests follow each other.
+    addCluster(metadata?.namespace, spec.pd?.cluster);
+    for (const [
+      other,
+      {
+        metadata: own,
+        spec: { pd },
+      },
+    ] of rheaclusters.store)
+      if (own?.namespace === metadata?.namespace && pd?.cluster !== undefined && pd.cluster === metadata?.name)
+        queue.add(other);
+  });
   return {
     rheaclusters,
     rheastores: informer(STORES, ({ object }) => addCluster(object.metadata?.namespace, object.spec.clusterName)),

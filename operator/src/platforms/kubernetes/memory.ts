@@ -10,6 +10,14 @@ export interface ContainerRun {
   readonly failingSinceMs: number | undefined;
 }
 
+/** A guest as its host last found it at PD. */
+export interface GuestAtPd {
+  /** The CAs that PD trusts for it; absent: it is not admitted. */
+  readonly authorities?: string;
+  /** Follows the host's name in a sentence. */
+  readonly refusal?: string;
+}
+
 /** What is remembered of a cluster between two passes. All of it may be lost at any time: it only spares work. Times are on the monotonic clock. */
 export class ClusterMemory {
   /** uid of the RheaCluster: nothing of an earlier one of the same name is known of this one. */
@@ -39,6 +47,8 @@ export class ClusterMemory {
   certificates: { readonly basis: string; readonly plan: CertificatePlan } | undefined;
   /** The user's own authority as it was read last. */
   givenCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
+  /** The guests of its PD, by cluster id; absent until PD has been asked. */
+  guests: ReadonlyMap<number, GuestAtPd> | undefined;
   /** Statuses as they were written last, by kind and name. */
   readonly statuses = new Map<string, { readonly text: string; readonly atMs: number }>();
 

@@ -17,10 +17,10 @@ export function observe(
   forgetRuns(objects, memory);
   const sources = { objects, caches, times, runs: memory.runs, goneNodes: memory.goneNodes, view };
   return {
-    pds: pdRecords(sources),
+    pds: objects.identity.pdCluster === undefined ? pdRecords(sources) : [],
     stores: storeRecords(sources),
     nextOrdinal: nextOrdinal(sources, "store"),
-    nextPdOrdinal: nextOrdinal(sources, "pd"),
+    nextPdOrdinal: objects.identity.pdCluster === undefined ? nextOrdinal(sources, "pd") : 0,
     view,
     ...defined({ pdError: memory.pdError?.text, autoscale: autoscaleMemory(objects, times) }),
     wallMs: times.wallMs,

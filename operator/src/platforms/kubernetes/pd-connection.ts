@@ -72,9 +72,9 @@ export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ClusterMemo
 }
 
 function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
-  const { pods, desired } = objects;
+  const { pdPods, desired } = objects;
   if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
-  return [...pods.pd.values()].some(({ status }) => status?.containerStatuses?.[0]?.state?.running !== undefined);
+  return [...pdPods.values()].some(({ status }) => status?.containerStatuses?.[0]?.state?.running !== undefined);
 }
 
 function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): PdTarget {
@@ -94,10 +94,10 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): P
 }
 
 /** Names the members: the ready ones first, of those the one that led last; each failure moves on to the next. */
-function inOrderOfHope({ pods }: ClusterObjects, { view, pdFailures }: ClusterMemory): readonly string[] {
+function inOrderOfHope({ pdPods }: ClusterObjects, { view, pdFailures }: ClusterMemory): readonly string[] {
   const leader = view?.value.members.find(({ isLeader }) => isLeader)?.name;
-  const rank = (name: string) => (isReady(pods.pd.get(name)?.status) ? 0 : 2) + (name === leader ? 0 : 1);
-  const names = [...pods.pd.keys()].sort().sort((a, b) => rank(a) - rank(b));
+  const rank = (name: string) => (isReady(pdPods.get(name)?.status) ? 0 : 2) + (name === leader ? 0 : 1);
+  const names = [...pdPods.keys()].sort().sort((a, b) => rank(a) - rank(b));
   const first = names.length === 0 ? 0 : pdFailures % names.length;
   return [...names.slice(first), ...names.slice(0, first)];
 }

@@ -14,8 +14,10 @@ import { observe } from "./observe.js";
 import type { Pass } from "./pass.js";
 import { pdCalls, pollPd } from "./pd-connection.js";
 import { retainVolumes } from "./retain-volumes.js";
+import { SHARED_PD_FINALIZER, observeSharing } from "./sharing.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 import { clusterStatus, storeStatus } from "./status.js";
+import { holdForGuests, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
@@ -50,7 +52,7 @@ export async function reconcileCluster(
   const seen = liveCluster(caches, key);
   if (seen === undefined) {
     forgetCluster(deps, key);
-    return {}; // what it owned goes with it; nothing of ours holds it back
+    return {}; // what it owned goes with it; only guests hold it back
   }
   const state = expectations.satisfied(key, Object.values(caches));
   if (state.kind === "waiting") return { requeueAfterMs: Math.min(state.retryAfterMs, BUSY_MS) };
@@ -59,13 +61,15 @@ export async function reconcileCluster(
   const writer = new Writer(deps, key, signal);
   const retained = await retainVolumes(before, forUpkeep(writer, clock));
   if (retained.isChanged) return { requeueAfterMs: 0 };
+  const held = await holdForGuests(before, forUpkeep(writer, clock));
+  if (held.isChanged) return { requeueAfterMs: BUSY_MS };
   const memory = memoryOf(deps, before);
   const view = await pollPd(deps, before, memory);
   const object = liveCluster(caches, key); // PD took its time: look again at what is free to read
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
   const times = takeTime(clock);
   const objects = gatherObjects(key, object, caches, deps.settings);
-  const observed = observe(deps, objects, memory, view, times);
+  const observed = { ...observe(deps, objects, memory, view, times), ...observeSharing(deps, objects) };
   const decided = plan(observed, objects.desired, times.nowMs);
   if (decided.mode === "Reconcile" && (await findHiddenClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };
@@ -78,7 +82,7 @@ export async function reconcileCluster(
     if (isNamespaceEnding(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
     throw error;
   }
-  await writeStatus(pass, [...outcome.blocked, ...retained.refused], outcome.certificates);
+  await writeStatus(pass, [...outcome.blocked, ...retained.refused, ...held.refused], outcome.certificates);
   const isSettled =
     decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
@@ -104,7 +108,8 @@ function forUpkeep(writer: Writer, clock: PlatformDeps["clock"]): Writer {
 
 function liveCluster({ rheaclusters }: Pick<Caches, "rheaclusters">, key: string): RheaClusterObject | undefined {
   const object = rheaclusters.store.get(key);
-  return object?.metadata?.deletionTimestamp === undefined ? object : undefined;
+  const { deletionTimestamp, finalizers = [] } = object?.metadata ?? {};
+  return deletionTimestamp === undefined || finalizers.includes(SHARED_PD_FINALIZER) ? object : undefined;
 }
 
 function memoryOf({ memory }: PlatformDeps, { key, identity }: ClusterObjects): ClusterMemory {
@@ -125,8 +130,11 @@ export function forgetCluster({ memory, expectations, metrics }: PlatformDeps, k
   metrics?.forget(namespace, name);
 }
 
-function isAtRest({ objects: { desired, pods }, plan: { mode } }: Pass): boolean {
-  return mode !== "Reconcile" || (desired.suspend && pods.pd.size + pods.store.size === 0);
+function isAtRest({ objects: { desired, pods }, plan: { mode }, observed }: Pass): boolean {
+  return (
+    mode !== "Reconcile" ||
+    (desired.suspend && pods.store.size === 0 && (pods.pd.size === 0 || observed.guests !== undefined))
+  );
 }
 
 interface Outcome {
@@ -151,8 +159,11 @@ async function act(pass: Pass): Promise<Outcome> {
   const actions =
     unremembered.length === 0 ? decided.actions : decided.actions.filter((action) => !forgets(action, observed));
   const failed = await executeAll({ ...pass, pd }, actions);
+  const isPdAnswering = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_PASS_MS;
+  const hasGuestsWaiting =
+    isPdAnswering && (await syncGuests(deps, objects, memory, () => pdCalls(deps, objects, memory)));
   return {
-    failures: failed.length,
+    failures: failed.length + Number(hasGuestsWaiting),
     blocked: [...decided.blocked, ...blocked, ...unremembered, ...others, ...unlabelled, ...failed],
     certificates: state,
   };

@@ -95,7 +95,10 @@ function claimMetadata(
   const labels = labelsOf(identity, component, name);
   const { annotations, ownerReferences = [] } = claim.metadata ?? {};
   // The other way round is the business of retainVolumes.
-  const lacksOwner = desired.deletionPolicy === "Delete" && !ownerReferences.some(({ uid }) => uid === identity.uid);
+  // A host that is deleted and waits for its guests takes back none that its user has orphaned.
+  const isDeleted = objects.object.metadata?.deletionTimestamp !== undefined;
+  const lacksOwner =
+    desired.deletionPolicy === "Delete" && !isDeleted && !ownerReferences.some(({ uid }) => uid === identity.uid);
   // A claim that names another cluster of this very place is a mistake for people to see: the process refuses its data.
   const isOurs = [undefined, identity.clusterId, ...(identity.copyOf ?? [])].includes(namedClusterId(claim));
   const wanted = {

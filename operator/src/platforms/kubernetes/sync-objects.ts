@@ -4,6 +4,7 @@ import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { buildDisruptionBudget, buildNetworkPolicy, buildService } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
+import { nameOf } from "./guests-of.js";
 import { isSubset } from "./subset.js";
 import { attempt, type Writer } from "./writer.js";
 
@@ -14,24 +15,25 @@ export async function syncServices(
   { nextPdOrdinal, nextOrdinal }: Observed,
   writer: Writer,
 ): Promise<readonly Blocked[]> {
-  const wanted = [buildService(identity, "pd", nextPdOrdinal), buildService(identity, "store", nextOrdinal)];
+  const ofPd = identity.pdCluster === undefined ? [buildService(identity, "pd", nextPdOrdinal)] : [];
+  const wanted = [...ofPd, buildService(identity, "store", nextOrdinal)];
   return keepAll(services.store, RESOURCES.services, wanted, writer);
 }
 
 /** Makes the other live objects say what they should; returns what was refused. */
 export async function syncObjects(
   { poddisruptionbudgets, networkpolicies }: Pick<Caches, "poddisruptionbudgets" | "networkpolicies">,
-  { identity, desired }: ClusterObjects,
+  { identity, desired, guests }: ClusterObjects,
   { disruptions }: Pick<Plan, "disruptions">,
   writer: Writer,
 ): Promise<readonly Blocked[]> {
   const budgets = [
-    buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable),
+    ...(identity.pdCluster === undefined ? [buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable)] : []),
     buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable),
   ];
   const refused = await keepAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
   const { isEnabled, clientNamespaceLabels } = desired.networkPolicy;
-  const policies = isEnabled ? [buildNetworkPolicy(identity, clientNamespaceLabels)] : [];
+  const policies = isEnabled ? [buildNetworkPolicy(identity, clientNamespaceLabels, guests.map(nameOf))] : [];
   const live = networkpolicies.store.get(`${identity.namespace}/${identity.name}`);
   return [
     ...refused,

@@ -1,0 +1,73 @@
+/** Three RheaClusters share one PD. A guest is deleted, then the host: the one that is left notices nothing. */
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { conditionOf, runProgram, startLoad, until, useLane } from "../harness/index.js";
+
+const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
+
+describe("clusters that share a placement driver", () => {
+  const lane = useLane({ operator: true });
+  const [host, stays, goes] = ["host", "stays", "goes"].map((name) => () => lane.rheaCluster(name)) as [Get, Get, Get];
+  type Get = () => ReturnType<typeof lane.rheaCluster>;
+  const small = {
+    stores: { replicas: 1, storage: { size: "1Gi" } },
+    regions: { replicas: 1 },
+    deletionPolicy: "Delete",
+  };
+  const guest = { ...small, pd: { cluster: "host" } };
+  const plugin = async (...args: readonly string[]) => {
+    const all = [PLUGIN, "--namespace", lane.namespace, "--timeout", "30000", ...args];
+    const { code, out, err } = await runProgram(process.execPath, all);
+    assert.equal(code, 0, out + err);
+    return out;
+  };
+
+  it("a guest waits for its host, and then runs without PD pods of its own", async () => {
+    await stays().apply(guest);
+    await stays().until(
+      "Blocked names the host",
+      (cluster) => /RheaCluster host, .* does not exist/.test(conditionOf(cluster, "Blocked")?.message ?? ""),
+      60_000,
+    );
+    await host().apply({ ...small, pd: { replicas: 1 } });
+    await goes().apply(guest);
+    for (const cluster of [host, stays, goes]) await cluster().untilReady(180_000);
+    assert.deepEqual(await stays().pods("pd"), []);
+    await plugin("put", "stays", "whose", "stays");
+    assert.equal(await (await host().connect()).get("whose"), undefined);
+  });
+
+  it("a guest notices neither the deletion of another nor that of the host", async () => {
+    const pods = async () =>
+      [...(await stays().pods()), ...(await host().pods("pd"))].map(({ metadata, status }) => [
+        metadata.uid,
+        status?.containerStatuses?.[0]?.restartCount,
+      ]);
+    const before = await pods();
+    const admin = await host().admin();
+    const client = await stays().connect({ pd: [host().pdAddress] });
+    const load = await startLoad(client, { writers: 1, pauseMs: 50 });
+    await Promise.all([goes().remove(), lane.remove("RheaCluster", "host")]);
+    await until(
+      "PD has one guest",
+      async () => (await admin.guests()).map(({ name }) => name).join() === "stays",
+      60_000,
+    );
+    await host().until(
+      "it says why it stays",
+      (one) => conditionOf(one, "Ready")?.reason === "DeletedWithGuests",
+      60_000,
+    );
+    await until("the host's store is stopped", async () => (await host().pods("store")).length === 0, 60_000);
+    const seen = await load.stop();
+    assert.equal(seen.failed, 0, JSON.stringify(seen.errors));
+    assert.equal((await client.admin.stores())[0]?.connected, true);
+    assert.equal(conditionOf(await stays().get(), "Ready")?.status, "True");
+    assert.deepEqual(await pods(), before);
+  });
+
+  it("the host goes with its last guest", async () => {
+    await stays().remove();
+    await until("the host is gone", async () => (await host().get()) === undefined, 60_000);
+  });
+});

@@ -1,0 +1,35 @@
+import { blocked, joinParts, type PlanPart } from "./action.js";
+import type { Context } from "./judge.js";
+import type { Observed } from "./observed.js";
+import { planPdMembers } from "./pd-members.js";
+import { planPdRollout } from "./pd-rollout.js";
+import { planProcesses, planSuspend } from "./processes.js";
+
+/** A host that is suspended or deleted while others use its PD: its stores stop, and PD is looked after as ever. */
+export function planForGuests(context: Context, { names, isHostDeleted }: NonNullable<Observed["guests"]>): PlanPart {
+  const guests = names.join(", ");
+  const why = isHostDeleted
+    ? `it is deleted, and its stores are stopped; its PD, its volumes and this object stay until its guests are deleted too: ${guests}`
+    : `suspend is true: its stores are stopped; its PD runs until its guests are suspended too: ${guests}`;
+  const { actions } = planSuspend({ ...context, pds: [] });
+  return joinParts(
+    {
+      actions: isHostDeleted
+        ? actions.map((stop) => ({ ...stop, reason: "the cluster is deleted", undo: "none" }))
+        : actions,
+      blocked: [],
+    },
+    planPdMembers(context),
+    planProcesses({ ...context, stores: [] }),
+    planPdRollout(context),
+    blocked("cluster", why),
+  );
+}
+
+/** Says why a guest has no answer of PD. */
+export function waitForHost({ name, obstacle }: NonNullable<Observed["host"]>, pdError: string | undefined): PlanPart {
+  if (obstacle !== undefined) return blocked("pd", `RheaCluster ${name}, whose PD this cluster uses, ${obstacle}`);
+  const why = pdError === undefined ? "" : ` (${pdError})`;
+  const reason = `the PD of RheaCluster ${name} does not serve this cluster now${why}: regions and stores are left unchanged until it does`;
+  return blocked("pd", reason, { isWaiting: true });
+}

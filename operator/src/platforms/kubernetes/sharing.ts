@@ -1,0 +1,82 @@
+/** What a host and its guests know of each other, read off the caches. */
+import type { Observed } from "../../plan/index.js";
+import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName } from "../../specs/index.js";
+import type { ClusterObjects } from "./cluster-objects.js";
+import type { Caches, PlatformDeps } from "./deps.js";
+import { misfit, nameOf } from "./guests-of.js";
+import type { GuestAtPd } from "./memory.js";
+
+/** On a host while it has guests: its PD outlives its deletion until they are gone. */
+export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";
+
+type Deps = Pick<PlatformDeps, "caches" | "memory">;
+
+/** What the plan has to know of a shared PD. */
+export function observeSharing(deps: Deps, objects: ClusterObjects): Pick<Observed, "host" | "guests"> {
+  const { identity, object } = objects;
+  if (identity.pdCluster !== undefined) {
+    const obstacle = obstacleOf(deps, objects);
+    return { host: { name: identity.pdCluster, ...(obstacle === undefined ? {} : { obstacle }) } };
+  }
+  const isHostDeleted = object.metadata?.deletionTimestamp !== undefined;
+  const hasPods = (name: string) =>
+    [...deps.caches.pods.store.values()].some(
+      ({ metadata }) => metadata?.namespace === identity.namespace && metadata.labels?.[CLUSTER_LABEL] === name,
+    );
+  const needing = objects.guests.filter(
+    (guest) => isHostDeleted || guest.spec.suspend !== true || hasPods(nameOf(guest)),
+  );
+  return needing.length === 0 ? {} : { guests: { names: needing.map(nameOf), isHostDeleted } };
+}
+
+function obstacleOf(deps: Deps, objects: ClusterObjects): string | undefined {
+  const { identity, object } = objects;
+  const host = deps.caches.rheaclusters.store.get(`${identity.namespace}/${identity.pdCluster ?? ""}`);
+  if (host === undefined) return "does not exist in this namespace: create it";
+  const known = atPd(deps, objects);
+  const { mode = "Reconcile" } = host.spec;
+  const isHeld = mode !== "Reconcile" && known === undefined;
+  return (
+    misfit(host, object) ??
+    known?.refusal ??
+    (isHeld ? `is in mode ${mode}: it admits no guest until it is Reconcile` : undefined)
+  );
+}
+
+/** What the host's last pass found of this guest at PD. */
+function atPd({ memory }: Deps, { identity }: ClusterObjects): GuestAtPd | undefined {
+  return memory.get(`${identity.namespace}/${identity.pdCluster ?? ""}`)?.guests?.get(identity.clusterId);
+}
+
+function secretText({ secrets }: Pick<Caches, "secrets">, namespace: string, name: string, key: string): string {
+  return Buffer.from(secrets.store.get(`${namespace}/${name}`)?.data?.[key] ?? "", "base64").toString("utf8");
+}
+
+/** All CAs of a cluster in PEM, those that come and go by a rotation too; empty while it has none. */
+export function authoritiesOf(caches: Pick<Caches, "secrets">, { identity }: ClusterObjects): string {
+  const { namespace } = identity;
+  return ["ca.crt", "next-ca.crt", "old-ca.crt"]
+    .map((key) => secretText(caches, namespace, caSecretName(identity), key))
+    .join("");
+}
+
+/** Of a guest: the CAs by which it knows PD, in PEM. They are those that the host's own clients trust, or what they were when it last had any. */
+export function pdTrustOf(caches: Pick<Caches, "secrets">, { identity }: ClusterObjects): string | undefined {
+  const { namespace, pdCluster } = identity;
+  if (pdCluster === undefined) return undefined;
+  const ofHost = secretText(caches, namespace, clientSecretName({ name: pdCluster }), "ca.crt");
+  return ofHost || secretText(caches, namespace, pdTrustSecretName(identity), "ca.crt");
+}
+
+/** Who outside this cluster checks its certificates, and by which CAs: PD those of a guest, guests those of their host. */
+export function trustElsewhere(deps: Deps, objects: ClusterObjects): { readonly who: string; readonly pem: string }[] {
+  const { namespace, pdCluster } = objects.identity;
+  if (pdCluster !== undefined) return [{ who: `the PD of ${pdCluster}`, pem: atPd(deps, objects)?.authorities ?? "" }];
+  return objects.guests
+    .map(nameOf)
+    .map((name) => ({
+      who: `guest ${name}`,
+      pem: secretText(deps.caches, namespace, pdTrustSecretName({ name }), "ca.crt"),
+    }))
+    .filter(({ pem }) => pem !== "");
+}

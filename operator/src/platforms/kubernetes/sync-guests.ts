@@ -1,0 +1,122 @@
+/** The host's part in a shared PD: it stays while it has guests, admits them, and removes those of which nothing is left. */
+import type { Admin, GuestCluster } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { RESOURCES, type KubeObject } from "../../kube/index.js";
+import type { Blocked } from "../../plan/index.js";
+import { caSecretName, namedClusterId } from "../../specs/index.js";
+import { gatherObjects, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
+import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "./deps.js";
+import { nameOf } from "./guests-of.js";
+import type { ClusterMemory, GuestAtPd } from "./memory.js";
+import { SHARED_PD_FINALIZER, authoritiesOf } from "./sharing.js";
+import { attempt, type Writer } from "./writer.js";
+
+const CALL = { timeoutMs: 1_500 } as const;
+
+type Deps = Pick<PlatformDeps, "caches" | "kube" | "settings" | "logger" | "isLeader">;
+type GuestCalls = Pick<Admin, "guests" | "addGuest" | "removeGuest">;
+
+/** Has the finalizer there exactly while there are guests, in every mode. `isChanged`: the caches are about to show it. */
+export async function holdForGuests(
+  { object, guests, identity }: ClusterObjects,
+  writer: Pick<Writer, "patch">,
+): Promise<{ readonly isChanged: boolean; readonly refused: readonly Blocked[] }> {
+  const { finalizers: before = [] } = object.metadata ?? {};
+  if (before.includes(SHARED_PD_FINALIZER) === guests.length > 0) return { isChanged: false, refused: [] };
+  const finalizers =
+    guests.length > 0 ? [...before, SHARED_PD_FINALIZER] : before.filter((one) => one !== SHARED_PD_FINALIZER);
+  const refused = await attempt(identity.name, () => writer.patch(CLUSTERS, object, { metadata: { finalizers } }));
+  return { isChanged: refused.length === 0, refused };
+}
+
+/** Makes PD's guests those that name this cluster. Never fails: what PD refuses is left in `memory` for the guest's status. Returns whether something is left to do. */
+export async function syncGuests(
+  deps: Deps,
+  objects: ClusterObjects,
+  memory: ClusterMemory,
+  pd: () => GuestCalls,
+): Promise<boolean> {
+  const { identity } = objects;
+  // Most clusters never have a guest: they ask once.
+  if (identity.pdCluster !== undefined || (objects.guests.length === 0 && memory.guests?.size === 0)) return false;
+  const wanted = objects.guests.map((guest) =>
+    gatherObjects(`${identity.namespace}/${nameOf(guest)}`, guest, deps.caches, deps.settings),
+  );
+  let known: readonly GuestCluster[];
+  try {
+    known = await pd().guests(CALL);
+  } catch (thrown) {
+    if (RheaError.from(thrown).code !== "VERSION_UNSUPPORTED") return wanted.length > 0;
+    const refusal = "runs a version that cannot share its PD: set a newer spec.image or spec.version there";
+    memory.guests = new Map(wanted.map((guest) => [guest.identity.clusterId, { refusal }]));
+    return false;
+  }
+  const found = new Map<number, GuestAtPd>(known.map(({ clusterId, authorities }) => [clusterId, { authorities }]));
+  let isBusy = false;
+  for (const guest of wanted) {
+    const { clusterId } = guest.identity;
+    const now = await admit(deps, guest, found.get(clusterId), pd);
+    if (now === undefined) isBusy = true;
+    else found.set(clusterId, now);
+  }
+  memory.guests = found;
+  const others = known.filter(({ clusterId }) => !wanted.some((guest) => guest.identity.clusterId === clusterId));
+  for (const guest of others) if (guest.origin === "operator") await removeIfGone(deps, objects, guest, pd);
+  return isBusy;
+}
+
+/** Returns how it stands at PD afterwards; undefined: it is to be tried again soon. */
+async function admit(
+  deps: Deps,
+  guest: ClusterObjects,
+  known: GuestAtPd | undefined,
+  pd: () => GuestCalls,
+): Promise<GuestAtPd | undefined> {
+  const { clusterId, name, namespace, uid } = guest.identity;
+  const { isEnabled } = guest.desired.tls;
+  const ca = deps.caches.secrets.store.get(`${namespace}/${caSecretName(guest.identity)}`);
+  if (isEnabled && (ca === undefined || isOfAnother(ca, uid))) return undefined;
+  const authorities = isEnabled ? authoritiesOf(deps.caches, guest) : "";
+  if (known?.authorities === authorities) return known;
+  if (!deps.isLeader()) return undefined;
+  // A guest gets its stores only once PD has answered it. So with any, PD has forgotten it.
+  const hasData = guest.claims.store.size + guest.records.size > 0;
+  try {
+    await pd().addGuest({ clusterId, name, authorities, hasData, origin: "operator" }, CALL);
+    deps.logger.log("info", "guest admitted, or its CAs changed", { cluster: guest.key, clusterId });
+    return { authorities };
+  } catch (thrown) {
+    const { code, message } = RheaError.from(thrown);
+    if (code !== "OPERATION_REFUSED" && code !== "INVALID_ARGUMENT") return undefined;
+    return { ...known, refusal: `does not admit it: ${message}` };
+  }
+}
+
+/** A guest's records stay as long as its volumes do: a RheaCluster of the same name goes on with both. */
+async function removeIfGone(
+  deps: Deps,
+  host: ClusterObjects,
+  { clusterId, name }: GuestCluster,
+  pd: () => GuestCalls,
+): Promise<void> {
+  const { caches, kube, logger } = deps;
+  const { namespace } = host.identity;
+  const isLeft = (clusters: Iterable<RheaClusterObject>, claims: Iterable<KubeObject>) =>
+    [...clusters].some(({ status }) => status?.clusterId === clusterId) ||
+    [...claims].some((claim) => claim.metadata?.namespace === namespace && namedClusterId(claim) === clusterId);
+  if (isLeft(caches.rheaclusters.store.values(), caches.persistentvolumeclaims.store.values())) return;
+  try {
+    // This cannot be undone, and the caches may be late or miss a claim that has lost its labels.
+    const clusters = await kube.list(CLUSTERS, { namespace, ...CALL });
+    const claims = await kube.list(RESOURCES.persistentVolumeClaims, { namespace, ...CALL });
+    if (isLeft(clusters.items, claims.items) || !deps.isLeader()) return;
+    await pd().removeGuest(clusterId, { origin: "operator", ...CALL });
+    logger.log("info", "guest removed", { cluster: host.key, guest: name, clusterId });
+  } catch (thrown) {
+    logger.log("warn", "a guest is not removed yet", {
+      cluster: host.key,
+      guest: name,
+      error: RheaError.from(thrown).message,
+    });
+  }
+}

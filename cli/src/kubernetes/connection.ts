@@ -27,7 +27,7 @@ export async function connectCluster(context: PluginContext, name: string): Prom
   const { kube, cli } = context;
   const cluster = await findRheaCluster(kube, name);
   const { pd, stores } = await addressesOf(kube, cluster);
-  const noPd = `cluster ${name}: no placement driver pod is running: see kubectl rhea explain ${name}`;
+  const noPd = `cluster ${name}: no placement driver pod is running: see kubectl rhea explain ${cluster.object.spec.pd?.cluster ?? name}`;
   if (pd.length + stores.length === 0) throw new RheaError("UNAVAILABLE", noPd);
   if (pd.length === 0) warn(context, `${noPd}; only reads and writes work`);
   const tls = await clientCertificate(kube, cluster);
@@ -96,8 +96,10 @@ function bound(of: object, key: string | symbol): unknown {
 /** The members' own addresses: a tunnel leads to one pod each. */
 async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
   const pods = await listPods(kube, cluster);
+  const host = cluster.object.spec.pd?.cluster;
+  const pdPods = host === undefined ? pods : await listPods(kube, { ...cluster, name: host });
   const addressesWith = (component: string, port: number) =>
-    pods
+    (component === "pd" ? pdPods : pods)
       .filter(({ metadata }) => metadata?.labels?.["app.kubernetes.io/component"] === component)
       .filter(({ status }) => status?.phase === "Running")
       .map(({ metadata, spec }) => `${metadata?.name ?? ""}.${spec?.subdomain ?? ""}.${cluster.namespace}.svc:${port}`);

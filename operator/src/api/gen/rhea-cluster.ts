@@ -79,6 +79,8 @@ export interface Toleration {
 
 /** PdSpec configures the placement driver (PD). */
 export interface PdSpec {
+  /** Name of another RheaCluster in this namespace whose PD this cluster uses. Immutable. If unset, the cluster has a PD of its own. */
+  readonly cluster?: string;
   /** Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3. */
   readonly replicas?: 1 | 3 | 5;
   /** PdStorageSpec configures the volume of each PD member. */
@@ -175,6 +177,8 @@ export interface RegionsSpec {
   readonly maxKeys?: number;
   /** Keys read and written per second on one replica above which a region that stays so busy is split where its load halves. 0 = never. Defaults to 10000. */
   readonly loadSplitKeysPerSecond?: number;
+  /** MergeSpec controls when a small, quiet region is merged into a neighbour. The result stays below maxBytes and maxKeys of regions. */
+  readonly merge?: MergeSpec;
 }
 
 /** FailoverSpec controls when a store is declared dead and replaced. */
@@ -524,6 +528,11 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "",
+    "rule": "!has(self.spec.pd) || !has(self.spec.pd.cluster) || self.spec.pd.cluster != self.metadata.name",
+    "message": "pd.cluster must name another RheaCluster: remove it for a PD of this cluster's own"
+  },
+  {
+    "path": "",
     "rule": "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
     "message": "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
   },
@@ -580,6 +589,18 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')",
     "message": "pd.storage.className is immutable: a volume cannot change its StorageClass",
     "fieldPath": ".pd.storage.className"
+  },
+  {
+    "path": "spec",
+    "rule": "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')",
+    "message": "pd.cluster is immutable: a running cluster cannot move to another PD",
+    "fieldPath": ".pd.cluster"
+  },
+  {
+    "path": "spec.pd",
+    "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))",
+    "message": "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names",
+    "fieldPath": ".cluster"
   },
   {
     "path": "spec.pd.resources",
@@ -674,6 +695,10 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       "message": "metadata.name must have at most 40 characters: stores and volumes are named after it"
     },
     {
+      "rule": "!has(self.spec.pd) || !has(self.spec.pd.cluster) || self.spec.pd.cluster != self.metadata.name",
+      "message": "pd.cluster must name another RheaCluster: remove it for a PD of this cluster's own"
+    },
+    {
       "rule": "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
       "message": "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
     }
@@ -741,6 +766,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "rule": "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')",
           "message": "pd.storage.className is immutable: a volume cannot change its StorageClass",
           "fieldPath": ".pd.storage.className"
+        },
+        {
+          "rule": "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')",
+          "message": "pd.cluster is immutable: a running cluster cannot move to another PD",
+          "fieldPath": ".pd.cluster"
         }
       ],
       "properties": {
@@ -792,7 +822,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
         "pd": {
           "description": "PdSpec configures the placement driver (PD).",
           "type": "object",
+          "x-kubernetes-validations": [
+            {
+              "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))",
+              "message": "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names",
+              "fieldPath": ".cluster"
+            }
+          ],
           "properties": {
+            "cluster": {
+              "description": "Name of another RheaCluster in this namespace whose PD this cluster uses. Immutable. If unset, the cluster has a PD of its own.",
+              "type": "string",
+              "maxLength": 40,
+              "pattern": "^[a-z]([-a-z0-9]*[a-z0-9])?$"
+            },
             "replicas": {
               "description": "Number of PD members. PD is available while a majority is running. Members are added and removed one at a time. Defaults to 3.",
               "type": "integer",
@@ -1390,6 +1433,40 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int32",
               "minimum": 0,
               "maximum": 1000000000
+            },
+            "merge": {
+              "description": "MergeSpec controls when a small, quiet region is merged into a neighbour. The result stays below maxBytes and maxKeys of regions.",
+              "type": "object",
+              "properties": {
+                "maxBytes": {
+                  "description": "Size in bytes up to which a region counts as small. Defaults to 20971520 (20 MiB).",
+                  "type": "integer",
+                  "format": "int64",
+                  "minimum": 0,
+                  "maximum": 17179869184
+                },
+                "maxKeys": {
+                  "description": "Number of keys up to which a region counts as small. Defaults to 200000.",
+                  "type": "integer",
+                  "format": "int64",
+                  "minimum": 0,
+                  "maximum": 1000000000
+                },
+                "afterSeconds": {
+                  "description": "Seconds without a split, load or a new PD leader before regions merge. A split that someone asked for stays twice as long. Defaults to 1800.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 1,
+                  "maximum": 31536000
+                },
+                "limit": {
+                  "description": "Maximum number of concurrent merges that PD starts itself. 0 disables them. Defaults to 8.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 0,
+                  "maximum": 1000
+                }
+              }
             }
           }
         },

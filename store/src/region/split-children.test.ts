@@ -39,10 +39,10 @@ describe("a split with several children", () => {
     const subject = await openAtLevel(FEATURE_LEVEL);
     const { engine, region, kv } = subject;
     await put(subject, "a", "1");
-    const [index, batches] = [region.appliedIndex, engine.overlayBatches];
+    const [index, batches] = [region.appliedIndex, engine.overlayCounts.batches];
     await split(subject, THREE);
     assert.deepEqual(rangesOf(subject), RANGES);
-    assert.deepEqual([region.appliedIndex - index, engine.overlayBatches - batches], [1, 1]);
+    assert.deepEqual([region.appliedIndex - index, engine.overlayCounts.batches - batches], [1, 1]);
     assert.deepEqual(
       engine.regions().map(({ descriptor }) => descriptor.epoch.version),
       [2, 2, 2, 2],

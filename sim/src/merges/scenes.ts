@@ -41,7 +41,7 @@ function bystander(site: MergeStage, { source, target }: Pair): SimStore | undef
 }
 
 function isolate(
-  { walls, stores, later }: MergeStage,
+  { walls, net, stores, later }: MergeStage,
   store: SimStore | undefined,
   fromMs: number,
   toMs: number,
@@ -49,6 +49,8 @@ function isolate(
   if (store === undefined) return false;
   const nodes = stores().map(({ node }) => node);
   later(fromMs, toMs, walls.raiseAround(store.node, nodes));
+  // A wall only holds back what is on its way.
+  for (const node of nodes) net.reset(store.node, node);
   return true;
 }
 

@@ -15,7 +15,7 @@ import { isConverged } from "./world-checks.js";
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
 const OFTEN = [
-  ...["crash", "kill", "partition", "pause", "clockJump", "stormyLeader"],
+  ...["crash", "kill", "kill", "partition", "pause", "clockJump", "stormyLeader"],
   ...["split", "split", "transfer", "transfer", "move", "merge", "merge"],
 ] as const;
 const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };

@@ -181,7 +181,11 @@ async function awaitReturn(site: MergeStage, pair: Pair): Promise<void> {
     await waitFor(site, 1, () => false);
   }
   await waitFor(site, 400, () => false); // a log is cut only below what is on disk
-  for (const { engine } of site.stores()) engine?.host.group(merged.regionId)?.snapshot().catch(() => undefined);
+  for (const { engine } of site.stores())
+    engine?.host
+      .group(merged.regionId)
+      ?.snapshot()
+      .catch(() => undefined);
   const dice = random.int(5);
   if (dice === 0 && third !== undefined)
     strayMerge(

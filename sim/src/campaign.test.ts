@@ -39,6 +39,7 @@ const SOMETIMES = [
     "transfer",
     "move",
     "split",
+    "regionMerge",
     "busySplit",
   ],
   ...["drain", "storm", "stormyLeader", "figureEight4", "cutAtOldCommit", "replaced STALE_IDENTITY", "compared"],

@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
-import type { MergeSpec, RheaCluster } from "./gen/rhea-cluster.js";
+import type { MergeSpec } from "./gen/rhea-cluster.js";
 import { asFlags, clusterSettings, pdSettings } from "./process-settings.js";
 import { resolveCluster } from "./resolve.js";
 
 const desiredWith = (merge: MergeSpec) =>
-  resolveCluster(
-    { metadata: { name: "a" }, spec: { stores: { replicas: 3 }, regions: { merge } } } as RheaCluster,
-    1,
-  );
+  resolveCluster({ metadata: { name: "a" }, spec: { stores: { replicas: 3 }, regions: { merge } } }, 1);
 
 describe("regions.merge", () => {
   it("is kept in force on PD, and gives flags only where it is set: an older image knows none of them", () => {

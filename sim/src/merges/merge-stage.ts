@@ -1,4 +1,5 @@
 /** What scenes about merges are made of: regions as they are, the moments of a merge, and steps that reach a leader behind PD's back. */
+import type { Pd } from "@rhea/pd";
 import { Command, CommandKind, EntryPayload, StepKind, type OperationStepInit } from "@rhea/proto";
 import { descriptorToProto, type RegionDescriptor } from "@rhea/store";
 import type { Entry, SimStore } from "../world/sim-store.js";
@@ -62,7 +63,7 @@ export function asItIs(site: SmallSite, region: RegionDescriptor): RegionDescrip
   return leaderOf(site, region)?.engine?.region(region.regionId)?.descriptor ?? region;
 }
 
-export const pdOf = ({ members }: SmallSite) => members[0]?.leading;
+export const pdOf = ({ members }: SmallSite): Pd["leading"] => members[0]?.leading;
 
 /** Lets time pass until it is so, `limitMs` at most. Says whether it is. */
 export async function waitFor(

@@ -40,6 +40,7 @@ const SOMETIMES = [
     "move",
     "split",
     "multiSplit",
+    "regionMerge",
     "busySplit",
   ],
   ...["drain", "storm", "stormyLeader", "figureEight4", "cutAtOldCommit", "replaced STALE_IDENTITY", "compared"],

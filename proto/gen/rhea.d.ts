@@ -1167,11 +1167,13 @@ export interface PeerProgress {
   peerId: number;
   match: number;
   caughtUp: boolean;
+  snapshotBytes: number;
 }
 export interface PeerProgressInit {
   readonly peerId?: number | undefined;
   readonly match?: number | undefined;
   readonly caughtUp?: boolean | undefined;
+  readonly snapshotBytes?: number | undefined;
 }
 export declare const PeerProgress: MessageCodec<PeerProgress, PeerProgressInit>;
 export interface StoreToPd {
@@ -1971,6 +1973,7 @@ export interface SnapshotChunk {
   dataCrc: number;
   end: boolean;
   totalHash: Uint8Array;
+  transfer: number;
 }
 export interface SnapshotChunkInit {
   readonly handshake?: HandshakeInit | null | undefined;
@@ -1983,6 +1986,7 @@ export interface SnapshotChunkInit {
   readonly dataCrc?: number | undefined;
   readonly end?: boolean | undefined;
   readonly totalHash?: Uint8Array | undefined;
+  readonly transfer?: number | undefined;
 }
 export declare const SnapshotChunk: MessageCodec<SnapshotChunk, SnapshotChunkInit>;
 export interface SnapshotFile {
@@ -2001,12 +2005,14 @@ export interface SnapshotReply {
   error: Error | null;
   writtenBytes: number;
   done: boolean;
+  resumes: boolean;
 }
 export interface SnapshotReplyInit {
   readonly accepted?: boolean | undefined;
   readonly error?: ErrorInit | null | undefined;
   readonly writtenBytes?: number | undefined;
   readonly done?: boolean | undefined;
+  readonly resumes?: boolean | undefined;
 }
 export declare const SnapshotReply: MessageCodec<SnapshotReply, SnapshotReplyInit>;
 export interface CliPeer {

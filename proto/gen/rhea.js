@@ -2177,21 +2177,24 @@ function readPeerProgress(r) {
   let $peerId = 0;
   let $match = 0;
   let $caughtUp = false;
+  let $snapshotBytes = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $peerId = r.uint64(); break;
       case 16: $match = r.uint64(); break;
       case 24: $caughtUp = r.bool(); break;
+      case 32: $snapshotBytes = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { peerId: $peerId, match: $match, caughtUp: $caughtUp };
+  return { peerId: $peerId, match: $match, caughtUp: $caughtUp, snapshotBytes: $snapshotBytes };
 }
-function writePeerProgress({ peerId: $peerId, match: $match, caughtUp: $caughtUp }, w = new Writer()) {
+function writePeerProgress({ peerId: $peerId, match: $match, caughtUp: $caughtUp, snapshotBytes: $snapshotBytes }, w = new Writer()) {
   if ($peerId != null && $peerId !== 0) w.uint32(8).uint64($peerId);
   if ($match != null && $match !== 0) w.uint32(16).uint64($match);
   if ($caughtUp != null && $caughtUp !== false) w.uint32(24).bool($caughtUp);
+  if ($snapshotBytes != null && $snapshotBytes !== 0) w.uint32(32).uint64($snapshotBytes);
   return w;
 }
 export const PeerProgress = { encode: writePeerProgress, decode: (bytes) => readPeerProgress(readerOf(bytes)) };
@@ -3726,6 +3729,7 @@ function readSnapshotChunk(r) {
   let $dataCrc = 0;
   let $end = false;
   let $totalHash = NO_BYTES;
+  let $transfer = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3739,12 +3743,13 @@ function readSnapshotChunk(r) {
       case 64: $dataCrc = r.uint32(); break;
       case 72: $end = r.bool(); break;
       case 82: $totalHash = r.bytes(); break;
+      case 88: $transfer = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash };
+  return { handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash, transfer: $transfer };
 }
-function writeSnapshotChunk({ handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash }, w = new Writer()) {
+function writeSnapshotChunk({ handshake: $handshake, header: $header, files: $files, totalBytes: $totalBytes, fileIndex: $fileIndex, offset: $offset, data: $data, dataCrc: $dataCrc, end: $end, totalHash: $totalHash, transfer: $transfer }, w = new Writer()) {
   if ($handshake != null) writeHandshake($handshake, w.uint32(10).fork()).ldelim();
   if ($header != null) writeRaftMessage($header, w.uint32(18).fork()).ldelim();
   if ($files != null) for (let i = 0; i < $files.length; i++) writeSnapshotFile($files[i], w.uint32(26).fork()).ldelim();
@@ -3755,6 +3760,7 @@ function writeSnapshotChunk({ handshake: $handshake, header: $header, files: $fi
   if ($dataCrc != null && $dataCrc !== 0) w.uint32(64).uint32($dataCrc);
   if ($end != null && $end !== false) w.uint32(72).bool($end);
   if ($totalHash != null && $totalHash.length > 0) w.uint32(82).bytes($totalHash);
+  if ($transfer != null && $transfer !== 0) w.uint32(88).uint64($transfer);
   return w;
 }
 export const SnapshotChunk = { encode: writeSnapshotChunk, decode: (bytes) => readSnapshotChunk(readerOf(bytes)) };
@@ -3787,6 +3793,7 @@ function readSnapshotReply(r) {
   let $error = null;
   let $writtenBytes = 0;
   let $done = false;
+  let $resumes = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3794,16 +3801,18 @@ function readSnapshotReply(r) {
       case 18: { const end = r.enter(); $error = readError(r); r.leave(end); break; }
       case 24: $writtenBytes = r.uint64(); break;
       case 32: $done = r.bool(); break;
+      case 40: $resumes = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done };
+  return { accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done, resumes: $resumes };
 }
-function writeSnapshotReply({ accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done }, w = new Writer()) {
+function writeSnapshotReply({ accepted: $accepted, error: $error, writtenBytes: $writtenBytes, done: $done, resumes: $resumes }, w = new Writer()) {
   if ($accepted != null && $accepted !== false) w.uint32(8).bool($accepted);
   if ($error != null) writeError($error, w.uint32(18).fork()).ldelim();
   if ($writtenBytes != null && $writtenBytes !== 0) w.uint32(24).uint64($writtenBytes);
   if ($done != null && $done !== false) w.uint32(32).bool($done);
+  if ($resumes != null && $resumes !== false) w.uint32(40).bool($resumes);
   return w;
 }
 export const SnapshotReply = { encode: writeSnapshotReply, decode: (bytes) => readSnapshotReply(readerOf(bytes)) };

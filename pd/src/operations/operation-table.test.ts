@@ -143,6 +143,33 @@ describe("OperationTable", () => {
     assert.ok(table.isHeldBack(7, "balance-region", NOW + 50_000 + 9_999));
   });
 
+  it("waits for a new peer as long as it makes headway, and not for one that only begins again", () => {
+    /** The minute in which the step times out; `at` gives the peer's bytes of a snapshot and its index, of the leader's 10,000. */
+    const endOf = (at: (minute: number) => readonly [snapshotBytes: number, match: number]): number => {
+      const { cluster, table } = setUp();
+      addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3], [4]), { pendingPeerIds: [704] });
+      table.add(proposal([{ kind: "addLearner", storeId: 4, peerId: 704 }]), NOW);
+      for (let minute = 1; minute < 30; minute++) {
+        const [snapshotBytes, match] = at(minute);
+        const progress = [
+          { peerId: 701, match: 10_000, caughtUp: true, snapshotBytes: 0 },
+          { peerId: 704, match, caughtUp: false, snapshotBytes },
+        ];
+        table.noteProgress(7, progress, NOW + minute * 60_000);
+        table.tick(NOW + minute * 60_000);
+        if (table.finished()[0]?.state === "timed-out") return minute;
+      }
+      return Infinity;
+    };
+    const minutes = [
+      endOf(() => [0, 0]),
+      endOf((minute) => [Math.min(minute, 12), 0]),
+      endOf((minute) => [minute % 6, 0]),
+      endOf((minute) => [Math.min(minute, 5), minute > 5 ? Math.min(minute, 17) : 0]),
+    ];
+    assert.deepEqual(minutes, [11, 23, 16, 28]);
+  });
+
   it("expires when no leader ever reports, and gives up a new peer on a store that is lost", () => {
     const { cluster, table } = setUp();
     table.add(proposal(move), NOW + 1);

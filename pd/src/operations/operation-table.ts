@@ -3,8 +3,9 @@
  * step to send; it neither decides what to do nor talks to anyone.
  */
 import { ERROR_CODES, isErrorCode } from "@rhea/common";
-import type { OperationStepInit, StepResult } from "@rhea/proto";
+import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
+import { nextHeadway, NO_HEADWAY, type Headway } from "./headway.js";
 import type { OperationKind, OperationState, OperationView, Proposal } from "./operation.js";
 import { judgeProgress, nextCommand } from "./progress.js";
 import { describeStep, stepToProto, STEP_TIMEOUT_MS, type Step } from "./step.js";
@@ -17,6 +18,8 @@ interface OperationRecord extends Mutable<OperationView> {
   heldUntilMs: number;
   /** Since when the new peer has not answered though its store does; 0: it answers. */
   deafSinceMs: number;
+  /** Of the peer that the present step waits for. */
+  headway?: Headway;
 }
 
 type NewPeerStep = Extract<Step, { readonly kind: "addLearner" | "promote" }>;
@@ -188,9 +191,18 @@ export class OperationTable {
         if (progress.currentStep === operation.currentStep) return;
         operation.currentStep = progress.currentStep;
         operation.stepStartedAtMs = nowMs;
+        operation.headway = NO_HEADWAY;
         operation.message = "";
         operation.heldUntilMs = 0;
     }
+  }
+
+  /** Takes in how far the region's peers are: the time of a step that waits for one counts from its last headway. */
+  noteProgress(regionId: number, progress: readonly PeerProgress[], nowMs: number): void {
+    const operation = this.#running.get(regionId);
+    const step = operation?.steps[operation.currentStep];
+    if (operation === undefined || (step?.kind !== "addLearner" && step?.kind !== "promote")) return;
+    operation.headway = nextHeadway(operation.headway ?? NO_HEADWAY, step.peerId, progress, nowMs);
   }
 
   /** The step to send to the region's leader now, if the region has an operation and nothing has to be waited for. */
@@ -256,7 +268,7 @@ export class OperationTable {
     for (const operation of [...this.#running.values()]) {
       const step = operation.steps[operation.currentStep];
       if (step === undefined) continue;
-      const waitedMs = nowMs - operation.stepStartedAtMs;
+      const waitedMs = nowMs - Math.max(operation.stepStartedAtMs, (operation.headway ?? NO_HEADWAY).atMs);
       const region = this.#view.regions.get(operation.regionId);
       if (
         !(region !== undefined && region.reportedAtMs >= operation.createdAtMs) &&

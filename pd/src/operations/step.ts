@@ -22,7 +22,7 @@ export type Step =
     }
   | { readonly kind: "leaveJoint" };
 
-/** How long a step may take before the operation times out, ms. addLearner sends a whole region. */
+/** How long a step may take before the operation times out, ms. For a peer that catches up, it counts from its last headway. */
 export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
   addLearner: 600_000,
   promote: 60_000,

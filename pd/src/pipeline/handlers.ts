@@ -164,8 +164,10 @@ function heldPeers({ takeClaims, sendDestroy, operations }: HandlerPorts): Heart
 function operations(ports: HandlerPorts): HeartbeatHandler {
   return {
     name: "operations",
-    handle({ region, nowMs }) {
-      if (region !== undefined) ports.operations.advance(region, nowMs);
+    handle({ region, stats, nowMs }) {
+      if (region === undefined) return undefined;
+      ports.operations.advance(region, nowMs);
+      ports.operations.noteProgress(region.regionId, stats.progress, nowMs);
       return undefined;
     },
   };

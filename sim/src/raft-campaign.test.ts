@@ -20,7 +20,7 @@ const SOMETIMES = [
   ...["slowDisk", "diskError", "failedSync", "failStop", "tornTailRecovered", "flipBit", "loseDisk", "oldImage"],
   ...["refused DISK_LOST", "refused STALE_IDENTITY", "groupCondemned", "condemnedReplaced", "storeReplaced"],
   ...["learnerAdded", "promoted", "promotedWhileDivided", "removed", "changePeers", "peerDestroyed"],
-  ...["jointEntered", "leaderStruckInJoint", "snapshotLoaded", "transfer", "transferAborted"],
+  ...["jointEntered", "leaderStruckInJoint", "snapshotLoaded", "snapshotResumed", "transfer", "transferAborted"],
   ...["readRefused", "figureEight4", "cutAtOldCommit"],
 ];
 

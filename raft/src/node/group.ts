@@ -12,6 +12,7 @@ import { Contacts } from "./messages/contacts.js";
 import { coreConfig } from "./core-config.js";
 import { GroupAdmin } from "./members/group-admin.js";
 import type { AwaitedAppend, GroupHost, PeerPlace, TurnOutput } from "./group-host.js";
+import { Deliveries, type Delivery } from "./snapshots/deliveries.js";
 import { LogCutter } from "./snapshots/log-cutter.js";
 import { MemberList } from "./members/membership.js";
 import { away, closing, leadershipLost, notLeader, perhapsApplied } from "./node-errors.js";
@@ -47,6 +48,7 @@ export class Group extends NodeCalls implements RaftNode {
   isDirty = false;
   /** Its part in resting. Owned by the host. */
   readonly quiet = new QuietSlot<Group>();
+  readonly deliveries = new Deliveries();
   readonly #logger: Logger;
   readonly #applier: Applier;
   readonly #requests: ClientRequests;
@@ -63,8 +65,6 @@ export class Group extends NodeCalls implements RaftNode {
   readonly #keeper: StateKeeper;
   readonly #started = deferred();
   readonly #ended = deferred();
-  #snapshotsSent = 0;
-  #snapshotsNotSent = 0;
   readonly #role: RoleReports;
   readonly #priority: number;
   readonly #candidacy: Candidacy;
@@ -117,6 +117,10 @@ export class Group extends NodeCalls implements RaftNode {
 
   get isLeader(): boolean {
     return this.#state === "running" && this.#raw?.basicStatus().state === "leader";
+  }
+
+  get isAllQuiet(): boolean {
+    return this.quiet.rest?.kind === "leads" && this.quiet.rest.away.length === 0;
   }
 
   get leaderId(): PeerId {
@@ -186,8 +190,8 @@ export class Group extends NodeCalls implements RaftNode {
       proposals: this.#requests.proposals,
       apply: this.#applier.figures,
       snapshots: this.#keeper.figures,
-      snapshotsSent: this.#snapshotsSent,
-      snapshotsNotSent: this.#snapshotsNotSent,
+      snapshotsSent: this.deliveries.sent,
+      snapshotsNotSent: this.deliveries.notSent,
     };
   }
 
@@ -204,6 +208,7 @@ export class Group extends NodeCalls implements RaftNode {
       confState: this.#applier.confState,
       members: this.members,
       contacts: this.#contacts,
+      deliveries: this.deliveries,
       nowMs: this.host.options.clock.monotonicMs(),
       conditions: this.host.conditions,
     });
@@ -364,14 +369,10 @@ export class Group extends NodeCalls implements RaftNode {
     this.#role.onLost(peerId);
   }
 
-  onSnapshotSent(peerId: PeerId, status: "finish" | "failure"): void {
-    if (status === "finish") this.#snapshotsSent++;
-    else {
-      this.#snapshotsNotSent++;
-      this.#role.onLost(peerId);
-    }
-    if (!this.isLeader) return;
-    this.#raw?.reportSnapshot(peerId, status);
+  onSnapshotSent(delivery: Delivery, status: "finish" | "failure"): void {
+    if (!this.deliveries.end(delivery, status === "failure", this.core?.status())) return;
+    if (status === "failure") this.#role.onLost(delivery.to);
+    this.#raw?.reportSnapshot(delivery.to, status);
     this.host.markDirty(this);
   }
 
@@ -566,7 +567,9 @@ export class Group extends NodeCalls implements RaftNode {
   /** On a leader: its followers that are alive. */
   #followers() {
     if (this.#raw === undefined || !this.isLeader) return undefined;
-    return liveFollowers(this.peerId, this.#raw.status(), this.#contacts);
+    const { peerId: self, deliveries, host } = this;
+    const hasSpace = host.conditions.hasSpace(host.options.storeId);
+    return liveFollowers(this.#raw.status(), { self, contacts: this.#contacts, deliveries, hasSpace });
   }
 
   #endRole(why: string): void {

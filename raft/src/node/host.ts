@@ -27,7 +27,7 @@ import { SaveSlots } from "./saved-snapshots/save-slots.js";
 import { NO_DESCRIPTION, post } from "./messages/sending.js";
 import { resolveSnapshotOptions } from "./saved-snapshots/snapshot-options.js";
 import { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
-import type { SnapshotSource } from "./snapshots/snapshot-source.js";
+import { snapshotJob } from "./snapshots/snapshot-job.js";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.js";
 import { SnapshotSender } from "./snapshots/snapshot-sender.js";
 import { SnapshotStaging } from "./snapshots/snapshot-staging.js";
@@ -306,14 +306,10 @@ class Host implements RaftHost, GroupHost<Group> {
   }
 
   sendSnapshot(group: Group, message: Message): void {
-    const { groupId } = group;
-    if (this.conditions.holdsBack(group, message)) {
-      group.onSnapshotSent(message.to, "failure");
-      return;
-    }
-    const description = group.isInitial(message) ? this.#describe(groupId) : undefined;
-    const open = (): Promise<SnapshotSource> => group.openSnapshot(this.#staging, message.to);
-    this.#sender.send({ groupId, toStore: group.storeOf(message.to), message, open, description });
+    const description = group.isInitial(message) ? this.#describe(group.groupId) : undefined;
+    const job = snapshotJob(group, message, description, this.#staging);
+    if (this.conditions.holdsBack(group, message)) job.onDone("failure");
+    else this.#sender.send(job);
   }
 
   finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void {
@@ -365,6 +361,7 @@ class Host implements RaftHost, GroupHost<Group> {
       flush: () => {
         if (this.#owesDigests) this.#quiet.sendDigests();
         this.#owesDigests = false;
+        this.#quiet.onTurn();
         this.#links.flush();
       },
       onApplied: () => this.options.onTurnApplied?.(),
@@ -463,13 +460,13 @@ class Host implements RaftHost, GroupHost<Group> {
       net,
       scheduler,
       resolve: this.#resolve,
-      onDone: ({ groupId, message }, status) => this.#groups.get(groupId)?.onSnapshotSent(message.to, status),
     });
   }
 
   #createSnapshotReceiver(logger: Logger): SnapshotReceiver {
     return new SnapshotReceiver({
       staging: this.#staging,
+      scheduler: this.options.scheduler,
       identities: this.#identities,
       logger,
       maxSnapshots: this.limits.maxSnapshots,
@@ -518,9 +515,7 @@ class Host implements RaftHost, GroupHost<Group> {
       this.#owesDigests = true;
       this.#schedule();
     }
-    if (this.tick % Math.max(1, Math.round(1_000 / tickMs)) === 0) {
-      for (const group of this.#groups.values()) group.upkeep();
-    }
+    if (this.tick % Math.max(1, Math.round(1_000 / tickMs)) === 0) this.#quiet.upkeep();
     this.#logNews.onTick(this.tick, this.#admission);
   }
 

@@ -55,6 +55,8 @@ export interface PeerStatus extends PeerInfo {
   readonly match: number;
   /** How entries are sent to it. */
   readonly state: "probe" | "replicate" | "snapshot";
+  /** Bytes that it has of a snapshot from this leader; 0 without one, and some time after it has caught up. */
+  readonly snapshotBytes: number;
   /** Ms since it was last heard of; 0 for the leader itself. */
   readonly lastActiveMs: number;
   /** Whether it replicates and is at most a few entries behind the commit index. */
@@ -187,7 +189,7 @@ export interface ChangeOptions {
   readonly withoutCatchUp?: boolean;
   /** Entries that a learner may lack when it is promoted (JRaft's catchupMargin). Default 1,000. */
   readonly catchUpMargin?: number;
-  /** Ms without progress after which a learner is given up; ten times as long while a snapshot is sent to it. Default 10 election timeouts. */
+  /** Ms without progress after which a learner is given up; ten times as long while it waits for a snapshot, whose bytes count as progress. Default 10 election timeouts. */
   readonly catchUpTimeoutMs?: number;
 }
 
@@ -199,6 +201,8 @@ export interface RaftNode {
   readonly peerId: PeerId;
   /** Whether this peer leads, as far as it knows. */
   readonly isLeader: boolean;
+  /** Whether it leads, and rests with all members: they have the whole log and answer, and its status stays as it is until it wakes. */
+  readonly isAllQuiet: boolean;
   /** The leader as far as known; 0: none. */
   readonly leaderId: PeerId;
   /** The current term. */

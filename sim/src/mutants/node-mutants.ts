@@ -100,7 +100,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "snapshotNotSynced",
-    file: `${NODE}/snapshots/snapshot-receiver.ts`,
+    file: `${NODE}/snapshots/reception.ts`,
     find: "      await file.datasync();\n      await file.close();",
     replace: "      await file.close();",
     breaks: "a snapshot is installed whose files are not durable",

@@ -4,7 +4,7 @@
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { appendListModel, checkLinearizable } from "@rhea/history";
-import { RaftMethods, type RaftBatchReplyInit } from "@rhea/proto";
+import { RaftMethods, type RaftBatchReplyInit, type SnapshotReplyInit } from "@rhea/proto";
 import type { ConfState, PeerInfo } from "@rhea/raft";
 import { ConsensusChecker } from "../world/consensus-checker.js";
 import { FigureEight } from "../world/figure-eight.js";
@@ -34,6 +34,7 @@ export interface RaftWorldReport extends Outcome {
 }
 
 const HEAL_LIMIT_MS = 20_000;
+const SNAPSHOT_BREAK_RATIO = 0.15;
 const STEP_MS = 50;
 /** A history whose general check needs more is left to the check against the final lists: many appends are open. */
 const MAX_CHECK_STEPS = 10_000;
@@ -55,6 +56,8 @@ class RaftWorld {
   readonly #nemesis: RaftNemesis;
   readonly #scene: FigureEight;
   readonly #ports = new Map<number, number>();
+  /** By link: the bytes of a snapshot that had come when it was broken. */
+  readonly #brokenAt = new Map<string, number>();
   readonly #met = new Set<string>();
   #stores: RaftProcess[] = [];
   #lastStoreId = 0;
@@ -238,7 +241,20 @@ class RaftWorld {
   }
 
   /** Judges what goes over the wire: votes and acknowledgements must be durable, and stale lives refused. */
+  /** In worlds of snapshots, connections break when a part of one has come. */
+  #onSnapshotReply(from: string, to: string, { writtenBytes = 0 }: SnapshotReplyInit): void {
+    const { queue, random, net, count } = this.#stage;
+    if (this.#shape.flavour !== "snapshots" || this.#isHealing || writtenBytes === 0) return;
+    const link = `${from}>${to}`;
+    if (this.#brokenAt.get(link) === writtenBytes) count("snapshotResumed");
+    this.#brokenAt.delete(link);
+    if (!random.chance(SNAPSHOT_BREAK_RATIO)) return;
+    this.#brokenAt.set(link, writtenBytes);
+    queue.plan(0, () => net.reset(from, to));
+  }
+
   #tap(from: string, to: string, path: string, message: unknown, isAnswer: boolean): void {
+    if (path === RaftMethods.Snapshot.path && isAnswer) this.#onSnapshotReply(from, to, message as SnapshotReplyInit);
     if (path !== RaftMethods.Messages.path) return;
     const { onViolation } = this.#stage;
     const sender = this.#stores.find(({ node }) => node === from);

@@ -15,7 +15,8 @@ import type {
 
 /** Where the files of all groups are. */
 const DATA_DIRECTORY = "/data";
-const SNAPSHOT_FILE = "state";
+/** The state is spread over several files, each a chunk of its own, so that a connection can break in the middle of it. */
+const SNAPSHOT_FILES = ["first", "second", "third"];
 
 /** Everything one replica has. */
 export interface RegisterState {
@@ -142,15 +143,19 @@ export class RegisterMachine implements StateMachine {
   async onSnapshotSave(directory: string): Promise<SavedSnapshot> {
     const { applied: index, appliedTerm: term, confState, peers } = this.state;
     const bytes = encode(this.state);
-    const file = await this.#setting.disk.open(`${directory}/${SNAPSHOT_FILE}`, { create: true });
-    await file.write(0, [bytes]);
-    await file.close();
-    return { index, term, confState, peers, names: [SNAPSHOT_FILE] };
+    const size = Math.ceil(bytes.length / SNAPSHOT_FILES.length);
+    const write = async (name: string, i: number): Promise<void> => {
+      const file = await this.#setting.disk.open(`${directory}/${name}`, { create: true });
+      await file.write(0, [bytes.subarray(i * size, (i + 1) * size)]);
+      await file.close();
+    };
+    await Promise.all(SNAPSHOT_FILES.map(write));
+    return { index, term, confState, peers, names: SNAPSHOT_FILES };
   }
 
   async onSnapshotLoad(files: SnapshotFiles, snapshot: SavedSnapshot): Promise<void> {
-    const path = `${files.directory}/${SNAPSHOT_FILE}`;
-    const loaded = decode(await readWholeFile(this.#setting.disk, path), path);
+    const parts = await Promise.all(SNAPSHOT_FILES.map((name) => files.read(name)));
+    const loaded = decode(Buffer.concat(parts), files.directory);
     if (loaded.applied !== snapshot.index)
       throw new InvariantError(`a snapshot at ${snapshot.index} holds the state at ${loaded.applied}`);
     const { confState, peers, term } = snapshot;

@@ -23,6 +23,7 @@ import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
 import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
+import { Chores } from "./chores.js";
 import { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
@@ -71,6 +72,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly counters = new EngineCounters();
   readonly meter: SizeMeter;
   readonly #sweeper: Sweeper;
+  readonly #chores = new Chores();
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
@@ -445,7 +447,7 @@ export class StoreEngineCore implements StoreEngine {
     // Without its record the peer does not know since when it was a member, and claims nothing either.
     const isDoubtful = region.state === "awaiting" && region.descriptor.epoch.confVer > 0;
     if (isDoubtful || region.hasLeft) this.#ends.inBackground(this.#ends.endIdle(region));
-    this.#parts.options.onRegionChanged?.(region.regionId);
+    this.#context.onChanged(region);
   }
 
   #mayCreateChild({ descriptor, peerId }: ChildPlan): boolean {
@@ -497,9 +499,13 @@ export class StoreEngineCore implements StoreEngine {
       destroyRemoved: (region) => this.#ends.leave(region),
       onLeadership: (region, isLeader, term) => {
         options.onRegionLeadership?.(region.regionId, isLeader, term);
+        this.#context.onChanged(region);
+      },
+      onChanged: (region) => {
+        this.#chores.add(region);
         options.onRegionChanged?.(region.regionId);
       },
-      onChanged: (region) => options.onRegionChanged?.(region.regionId),
+      onStored: (region) => this.#chores.add(region),
       onFault: (region, error) => {
         options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
         if (error.code === "DISK_FAILED") this.#parts.fatal(error);
@@ -539,10 +545,10 @@ export class StoreEngineCore implements StoreEngine {
     this.#parts.options.env.logger.log("warn", "could not collect store statistics", { error: String(error) });
   };
 
-  #expireSessions(): void {
+  #expireSessions(regions: readonly Region[]): void {
     this.#context.largeResults.trim();
     const { limits, options } = this.#parts;
-    const due = planExpiry([...this.#regions.values()], limits.sessionMs, options.env.clock.wallMs());
+    const due = planExpiry(regions, limits.sessionMs, options.env.clock.wallMs());
     // If it fails, or the feature level does not allow it yet, the region is due again in a second.
     for (const { region, idleMs, issuedBefore } of due)
       execute(region, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore }).catch(
@@ -554,9 +560,10 @@ export class StoreEngineCore implements StoreEngine {
     const { env } = this.#parts.options;
     env.scheduler.setTimer(METER_INTERVAL_MS, () => {
       if (this.#isClosing) return;
-      Promise.all([this.meter.run(this.#regions.values()), this.#space.check()]).catch(this.#warnUnmeasured);
-      this.#expireSessions();
-      this.#sweeper.tick(this.#regions.values());
+      const regions = this.#chores.take(this.meter.limit, this.#regions.values());
+      Promise.all([this.meter.run(regions), this.#space.check()]).catch(this.#warnUnmeasured);
+      this.#expireSessions(regions);
+      this.#sweeper.tick(regions);
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();
     });

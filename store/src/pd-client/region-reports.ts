@@ -19,8 +19,8 @@ interface Reported {
   /** When the counters were taken last; Unix ms for PD, monotonic for us. */
   sinceWallMs: number;
   sinceMs: number;
-  /** A peer is down or behind: look again each round. */
-  isUnsettled: boolean;
+  /** All peers had caught up: while the group rests, that is still so. */
+  isWhole: boolean;
 }
 
 /** Remembers what was reported and makes the next reports. */
@@ -29,7 +29,9 @@ export class RegionReports {
   readonly #clock: Clock;
   readonly #reported = new Map<number, Reported>();
   readonly #changed = new Set<number>();
-  #cursor = 0;
+  /** Regions of which a peer is down or behind: they are looked at in each round. */
+  readonly #unsettled = new Set<number>();
+  #cursor = this.#reported.entries();
 
   constructor(engine: StoreEngineCore, clock: Clock) {
     this.#engine = engine;
@@ -49,23 +51,29 @@ export class RegionReports {
 
   /** News since the last call. */
   round(): RegionStatsInit[] {
-    const due = new Set(this.#changed);
+    const due = new Set([...this.#changed, ...this.#unsettled, ...this.#nextToLookAt()]);
     const forced = new Set(this.#changed);
     this.#changed.clear();
-    const ids = [...this.#reported.keys()];
-    for (const [regionId, { isUnsettled }] of this.#reported) if (isUnsettled) due.add(regionId);
-    for (let i = 0; i < Math.min(LOOKS_PER_ROUND, ids.length); i++) {
-      const regionId = ids[this.#cursor++ % ids.length];
-      if (regionId !== undefined) due.add(regionId);
-    }
     return [...due].flatMap((regionId) => {
       const region = this.#engine.region(regionId);
       if (region?.isLeader !== true) {
         this.#reported.delete(regionId);
+        this.#unsettled.delete(regionId);
         return [];
       }
       return this.#report(region, forced.has(regionId)) ?? [];
     });
+  }
+
+  /** Of the regions whose turn it is, those in which something may have changed. */
+  *#nextToLookAt(): Generator<number> {
+    for (let left = Math.min(LOOKS_PER_ROUND, this.#reported.size); left > 0; left--) {
+      const next = this.#cursor.next().value ?? (this.#cursor = this.#reported.entries()).next().value;
+      if (next === undefined) return;
+      const [regionId, { isWhole }] = next;
+      const region = this.#engine.internal(regionId);
+      if (!isWhole || region?.node?.isAllQuiet !== true || region.load.hasTraffic) yield regionId;
+    }
   }
 
   #report(region: RegionHandle, isForced: boolean): RegionStatsInit | undefined {
@@ -94,8 +102,11 @@ export class RegionReports {
       fingerprint,
       sinceWallMs: nowWallMs,
       sinceMs: nowMs,
-      isUnsettled: state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay),
+      isWhole: state.caughtUp.length === peers.length - 1,
     });
+    if (state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay))
+      this.#unsettled.add(region.regionId);
+    else this.#unsettled.delete(region.regionId);
     return {
       region: descriptorToProto(region.descriptor),
       leader: peer(region.peerId),
@@ -108,7 +119,12 @@ export class RegionReports {
       ...internal.load.reported(this.#engine.meter.limit),
       intervalStart: before?.sinceWallMs ?? nowWallMs,
       intervalEnd: nowWallMs,
-      progress: progress.map(({ peerId, match, isCaughtUp }) => ({ peerId, match, caughtUp: isCaughtUp })),
+      progress: progress.map(({ peerId, match, isCaughtUp: caughtUp, snapshotBytes }) => ({
+        peerId,
+        match,
+        caughtUp,
+        snapshotBytes,
+      })),
     };
   }
 }

@@ -62,6 +62,8 @@ export interface RegionContext extends StoreView {
   destroyRemoved(region: Region): void;
   onLeadership(region: Region, isLeader: boolean, term: number): void;
   onChanged(region: Region): void;
+  /** What the region has applied goes into a batch. */
+  onStored(region: Region): void;
   onFault(region: Region, error: RheaError): void;
   /** Ends a peer for good, also over restarts. Called while it applies an entry, which has to throw what is returned. */
   condemn(region: Region, reason: string): RheaError;
@@ -293,6 +295,7 @@ export class Region implements RegionView, OverlayParticipant {
 
   collect(put: (key: string, value: LocalRecord) => void): () => void {
     const index = this.#appliedIndex;
+    this.context.onStored(this);
     if (this.#isRecordDirty) put(regionKey(this.regionId), encodeRegionRecord(this.record()));
     this.#isRecordDirty = false;
     put(applyStateKey(this.regionId), encodeApplyState(this.applyState()));

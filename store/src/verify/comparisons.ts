@@ -30,6 +30,8 @@ export interface Dispute {
 const MAX_RUNNING = 2;
 /** Between two looks at the schedule. */
 const LOOK_MS = 1_000;
+/** A look visits every region, so it is put off by this for each one led here, as long as all still get their turns. */
+const REST_MS_PER_REGION = 5;
 
 export class Comparisons {
   readonly #options: ComparisonsOptions;
@@ -39,6 +41,7 @@ export class Comparisons {
   readonly #waiting: (() => void)[] = [];
   readonly #disputes = new Map<number, string>();
   #active = 0;
+  #restsUntilMs = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
   /** Since the start: comparisons that came to a verdict, and replicas found to differ or to be damaged. */
@@ -126,10 +129,12 @@ export class Comparisons {
   }
 
   #look(): void {
-    const { env } = this.#options;
-    if (this.#active > 0 || this.#options.isBusy()) return;
+    const { env, intervalMs } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    if (this.#active > 0 || nowMs < this.#restsUntilMs || this.#options.isBusy()) return;
     const led = [...this.#options.regions()].filter(({ isLeader }) => isLeader);
-    const regionId = this.#schedule.next(led, env.clock.monotonicMs());
+    this.#restsUntilMs = nowMs + Math.min(REST_MS_PER_REGION * led.length, intervalMs / (2 * led.length));
+    const regionId = this.#schedule.next(led, nowMs);
     if (regionId === undefined) return;
     this.compare(regionId).catch((error: unknown) => {
       const why = RheaError.from(error).message;

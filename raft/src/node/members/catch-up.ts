@@ -1,16 +1,24 @@
 /** Whether learners have enough of the log to become voters, and whether they get anywhere. */
 import type { PeerId, RaftStatus } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
+import type { Deliveries } from "../snapshots/deliveries.js";
 
 /** Entries a learner may lack when it is made a voter. */
 const DEFAULT_MARGIN = 1_000;
 /** Election timeouts without progress after which a learner is given up. */
 const DEFAULT_PATIENCE = 10;
-/** A snapshot on its way shows no progress: it may take this many times as long. */
+/** A snapshot shows no progress while it is saved or waits for its turn: that may take this many times as long. */
 const SNAPSHOT_PATIENCE = 10;
 
+interface Leader {
+  readonly deliveries: Deliveries;
+  silentMs(peerId: PeerId): number;
+}
+
 interface Watched {
+  /** The most that it had, of the log and of a snapshot: one that begins again and again is no progress. */
   match: number;
+  bytes: number;
   /** Tick of the last progress. */
   sinceTick: number;
 }
@@ -41,16 +49,20 @@ export class CatchUp {
   }
 
   /** Says why there is no hope for one of these peers, if so. Called once per tick while they are waited for. */
-  whyHopeless(peers: readonly PeerId[], { progress, lastIndex }: RaftStatus, tick: number): string | undefined {
+  whyHopeless(peers: readonly PeerId[], status: RaftStatus, leader: Leader, tick: number): string | undefined {
+    const { progress, lastIndex, term } = status;
     for (const peerId of peers) {
       const of = progress.get(peerId);
       const match = of?.match ?? 0;
       const watched = this.#watched.get(peerId);
-      if (watched === undefined || match > watched.match) {
-        this.#watched.set(peerId, { match, sinceTick: tick });
+      const bytes = Math.max(leader.deliveries.of(peerId, term)?.writtenBytes ?? 0, watched?.bytes ?? 0);
+      if (watched === undefined || match > watched.match || bytes > watched.bytes) {
+        this.#watched.set(peerId, { match, bytes, sinceTick: tick });
         continue;
       }
-      const patience = this.timeoutTicks * (of?.state === "snapshot" && of.recentActive ? SNAPSHOT_PATIENCE : 1);
+      // Not by `recentActive`: every check of the quorum clears that for a moment.
+      const isThere = leader.silentMs(peerId) <= this.#electionMs;
+      const patience = this.timeoutTicks * (of?.state === "snapshot" && isThere ? SNAPSHOT_PATIENCE : 1);
       const waitedTicks = tick - watched.sinceTick;
       if (waitedTicks < patience) continue;
       const has = match === 0 ? "has no log entries" : `has the log up to ${match} of ${lastIndex}`;

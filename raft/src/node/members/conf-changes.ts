@@ -6,6 +6,7 @@ import { deferred, RheaError, type Deferred } from "@rhea/common";
 import { isJoint, type RawNode } from "../../core/index.js";
 import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
+import type { Deliveries } from "../snapshots/deliveries.js";
 import { CatchUp } from "./catch-up.js";
 import type { Present, Wanted } from "./conf-goals.js";
 import { LEAVE_JOINT, planStep, type Goal, type Position } from "./conf-plan.js";
@@ -17,6 +18,7 @@ export interface ChangeTarget {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly members: MemberList;
+  readonly deliveries: Deliveries;
   readonly confState: ConfState;
   readonly isLeader: boolean;
   /** The highest index the state machine has. */
@@ -201,7 +203,7 @@ export class ConfChanges {
         if (step.adds !== undefined) operation.added.add(step.adds);
         return;
       case "catchUp": {
-        const why = operation.catchUp.whyHopeless(step.peers, raw.status(), tick);
+        const why = operation.catchUp.whyHopeless(step.peers, raw.status(), this.#target, tick);
         if (why === undefined) return;
         const message = `group ${this.#target.groupId}: ${operation.goal.what}: ${why}: no voter was changed`;
         this.#fail(operation, new RheaError("OPERATION_REFUSED", message));

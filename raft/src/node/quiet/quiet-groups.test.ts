@@ -20,6 +20,31 @@ describe("raft host: groups in which nothing happens", () => {
 
   const termsOf = (groups: readonly number[]) => groups.map((groupId) => world.leader(groupId)?.node(groupId).term);
 
+  for (const turnMs of [160, 310, 460]) {
+    it(`come to rest although their followers' processes take ${turnMs} ms to come to their turns`, async () => {
+      const groups = Array.from({ length: 200 }, (_, i) => 100 + i);
+      const { scheduler } = world.time;
+      let isBusy = false;
+      for (const offsetMs of [undefined, 0, turnMs / 2]) {
+        const nextTurn = (run: () => void): void => {
+          if (!isBusy || offsetMs === undefined) scheduler.nextTurn(run);
+          else scheduler.setTimer(turnMs - ((world.time.nowMs + offsetMs) % turnMs), run);
+        };
+        world.hostOptions = { scheduler: { setTimer: (ms, run) => scheduler.setTimer(ms, run), nextTurn } };
+        await world.addStore();
+      }
+      for (const groupId of groups) world.addGroup(groupId);
+      for (const groupId of groups) world.store(1).node(groupId).campaign();
+      await world.time.advance(200);
+      equal(world.store(1).host.stats().leaders, groups.length);
+      isBusy = true;
+      await world.time.advance(6_000);
+      const counts = listen();
+      await world.time.advance(3_000);
+      deepEqual([counts.size, isQuiet()], [0, true]);
+    });
+  }
+
   /** Items and messages that pass from now on, by group. */
   function listen(): Map<number, number> {
     const counts = new Map<number, number>();

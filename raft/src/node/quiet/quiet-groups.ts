@@ -22,6 +22,13 @@ export interface QuietOptions {
 export class QuietGroups {
   readonly #options: QuietOptions;
   readonly #awake = new Set<Group>();
+  /** Groups that have come to rest, and may have a log to cut. */
+  readonly #untidy = new Set<Group>();
+  /** Stores whose offers of rest wait for this turn's answers. */
+  readonly #offering = new Set<number>();
+  /** By store: the turn in which its last digest was passed over for that. What still differs in a later turn does differ. */
+  readonly #passedOver = new Map<number, number>();
+  #turn = 0;
   readonly #led = new Map<number, LedSet<Group>>();
   readonly #followed = new Map<number, FollowedSet<Group>>();
 
@@ -44,6 +51,21 @@ export class QuietGroups {
     this.#awake.delete(group);
   }
 
+  /** About once a second. A group that rests is left alone once its log is cut. */
+  upkeep(): void {
+    for (const group of this.#awake) group.upkeep();
+    for (const group of this.#untidy) {
+      group.upkeep();
+      if (group.truncatedIndex >= group.applied) this.#untidy.delete(group);
+    }
+  }
+
+  /** A turn has answered all offers. */
+  onTurn(): void {
+    this.#turn++;
+    if (this.#offering.size > 0) this.#offering.clear();
+  }
+
   /** Ends a group's rest, and gives its core the time that has passed. `byStore`: a message from there is the reason. */
   wake(group: Group, byStore?: number): void {
     const { quiet, groupId } = group;
@@ -52,6 +74,7 @@ export class QuietGroups {
     const tick = this.#options.tick();
     group.onWake();
     quiet.rest = undefined;
+    this.#untidy.delete(group);
     this.#awake.add(group);
     if (rest.kind === "leads") {
       for (const { set } of rest.entries) set.remove(groupId);
@@ -87,7 +110,6 @@ export class QuietGroups {
     }
     if (tick - quiet.calmSince < this.#options.limits.electionTicks) return;
     this.#tryToRest(group);
-    quiet.agreements = undefined;
     quiet.isOffering = quiet.rest === undefined;
   }
 
@@ -104,8 +126,9 @@ export class QuietGroups {
       if (quiet.rest.kind !== "leads" || commit === 0) return false;
       return quiet.rest.entries.some((e) => e.follower === fromPeer && e.term === term && e.commit === commit);
     }
+    const tick = this.#options.tick();
     if (commit === 0) quiet.agreements?.delete(fromPeer);
-    else (quiet.agreements ??= new Map()).set(fromPeer, { storeId: fromStore, incarnation, term, commit });
+    else (quiet.agreements ??= new Map()).set(fromPeer, { storeId: fromStore, incarnation, term, commit, tick });
     return false;
   }
 
@@ -147,18 +170,26 @@ export class QuietGroups {
   onItem(fromStore: number, incarnation: number, group: Group, item: HeartbeatItem): void {
     const { fromPeer: leader, term, commit, quiet } = item;
     group.quiet.offer = quiet ? { storeId: fromStore, incarnation, leader, term, commit } : undefined;
+    if (quiet) this.#offering.add(fromStore);
   }
 
   /** After a heartbeat's items: compares digests and answers. */
   endHeartbeat(fromStore: number, { items, digest, sentMs }: ProcessHeartbeat): void {
     if (items.length === 0 && digest.length === 0) return;
-    const compared = digest.length > 0;
     const set = this.#followed.get(fromStore);
-    const comparison = compared
-      ? (set ?? new FollowedSet<Group>(fromStore, 0)).compare(digest, this.#options.tick())
-      : undefined;
+    let comparison =
+      digest.length > 0
+        ? (set ?? new FollowedSet<Group>(fromStore, 0)).compare(digest, this.#options.tick())
+        : undefined;
+    // A busy process reads an offer and the next digest in one turn, which lists groups that will rest here when the turn ends. To wake their buckets
+    // would keep it busy for good.
+    const isEarly = comparison !== undefined && comparison.differing.length > 0 && this.#offering.has(fromStore);
+    if (isEarly && (this.#passedOver.get(fromStore) ?? this.#turn) === this.#turn) {
+      this.#passedOver.set(fromStore, this.#turn);
+      comparison = undefined;
+    } else if (comparison !== undefined) this.#passedOver.delete(fromStore);
     if (set !== undefined) for (const { groupId } of comparison?.groups ?? []) this.#dismiss(set, groupId);
-    const differing = comparison?.differing ?? [];
+    const [compared, differing] = [comparison !== undefined, comparison?.differing ?? []];
     this.#options.links.outboxOf(fromStore).answer({ sentMs, compared, differing, left: set?.left ?? [] });
   }
 
@@ -167,6 +198,11 @@ export class QuietGroups {
     const { quiet, core, groupId, peerId: follower } = group;
     const { offer } = quiet;
     quiet.offer = undefined;
+    // The answer to a second heartbeat of one turn must not take the first back.
+    if (quiet.rest?.kind === "follows") {
+      const { entry } = quiet.rest;
+      return message.to === entry.leader && message.term === entry.term ? entry.commit : 0;
+    }
     if (offer === undefined || core === undefined || quiet.rest !== undefined) return 0;
     const { leader, term, commit, storeId, incarnation } = offer;
     const status = core.basicStatus();
@@ -186,6 +222,7 @@ export class QuietGroups {
     set.add(entry);
     quiet.rest = { kind: "follows", entry, set };
     this.#awake.delete(group);
+    this.#untidy.add(group);
     return commit;
   }
 
@@ -230,13 +267,17 @@ export class QuietGroups {
     const { calmTerm: term, calmCommit: commit } = quiet;
     if (core === undefined) return;
     const { voters, learners } = group.confState;
+    // Not only those of the last round: busy followers answer every second one, and need not pick the same.
+    const { electionTicks, heartbeatTicks } = this.#options.limits;
+    const oldestTick = this.#options.tick() - Math.max(heartbeatTicks, electionTicks - heartbeatTicks);
     const resting = new Set<PeerId>([peerId]);
     const agreed: { readonly follower: PeerId; readonly set: LedSet<Group>; readonly incarnation: number }[] = [];
     const away: LedSet<Group>[] = [];
     for (const follower of [...voters, ...learners]) {
       if (follower === peerId) continue;
       const agreement = quiet.agreements?.get(follower);
-      if (agreement?.term === term && agreement.commit === commit && core.isFollowerSettled(follower)) {
+      const isValid = agreement?.term === term && agreement.commit === commit && agreement.tick >= oldestTick;
+      if (isValid && core.isFollowerSettled(follower)) {
         resting.add(follower);
         agreed.push({ follower, set: this.#ledSet(agreement.storeId), incarnation: agreement.incarnation });
         continue;
@@ -258,7 +299,9 @@ export class QuietGroups {
     for (const entry of entries) entry.set.entries.add(entry);
     for (const set of away) set.away.add(group);
     quiet.rest = { kind: "leads", entries, away };
+    quiet.agreements = undefined;
     this.#awake.delete(group);
+    this.#untidy.add(group);
   }
 
   #ledSet(storeId: number): LedSet<Group> {

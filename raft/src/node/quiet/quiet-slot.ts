@@ -9,10 +9,12 @@ export interface Agreement {
   readonly incarnation: number;
   readonly term: number;
   readonly commit: number;
+  /** When it came. */
+  readonly tick: number;
 }
 
 /** A leader's word that its group may rest. */
-export interface Offer extends Agreement {
+export interface Offer extends Omit<Agreement, "tick"> {
   readonly leader: PeerId;
 }
 

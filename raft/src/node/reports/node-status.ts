@@ -5,6 +5,7 @@ import type { GroupLog } from "../../log/api.js";
 import type { NodeStatus, PeerStatus } from "../api.js";
 import type { Contacts } from "../messages/contacts.js";
 import type { MemberList } from "../members/membership.js";
+import type { Deliveries } from "../snapshots/deliveries.js";
 
 /** Entries a peer may lack and still count as caught up, under writes. */
 const CAUGHT_UP_LAG = 256;
@@ -21,6 +22,7 @@ export interface StatusParts {
   readonly confState: ConfState;
   readonly members: MemberList;
   readonly contacts: Contacts;
+  readonly deliveries: Deliveries;
   readonly nowMs: number;
   /** What the members' processes can take on. */
   readonly conditions: { mayGive(storeId: number): boolean; hasSpace(storeId: number): boolean };
@@ -58,7 +60,9 @@ function progressOf(parts: StatusParts, raft: RaftStatus): PeerStatus[] {
     const isCaughtUp = peerId === self || (state === "replicate" && match + CAUGHT_UP_LAG >= raft.commit);
     const storeId = contacts.storeOf(peerId);
     const [takesLeadership, hasSpace] = [conditions.mayGive(storeId), conditions.hasSpace(storeId)];
-    list.push({ ...peer, match, state, lastActiveMs, isCaughtUp, takesLeadership, hasSpace });
+    const snapshotBytes = parts.deliveries.of(peerId, raft.term)?.writtenBytes ?? 0;
+    // The spread comes last: fields after one cost microseconds each.
+    list.push({ match, state, snapshotBytes, lastActiveMs, isCaughtUp, takesLeadership, hasSpace, ...peer });
   }
   return list;
 }

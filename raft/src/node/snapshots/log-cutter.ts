@@ -1,8 +1,7 @@
 /** Decides when and how far one group's log is cut; the record goes with the next turn. */
-import type { ProgressStatus } from "../../core/types.js";
 import type { GroupLog, LogRecord } from "../../log/api.js";
 import type { HostLimits } from "../api.js";
-import { truncationTarget } from "./truncation.js";
+import { truncationTarget, type Follower } from "./truncation.js";
 
 /** Entries that make a cut of the log worth a record at once; fewer are cut when the group has come to rest. */
 const WORTH_CUTTING = 1024;
@@ -34,7 +33,7 @@ export class LogCutter {
    * Looks whether the log can be cut below `durableIndex`; true if it wants to be. `followers` gives a leader's live followers, undefined
    * for a follower; it is asked only where there is something to cut.
    */
-  look(applied: number, durableIndex: number, followers: () => readonly ProgressStatus[] | undefined): boolean {
+  look(applied: number, durableIndex: number, followers: () => readonly Follower[] | undefined): boolean {
     this.#lastLookApplied = applied;
     const { truncatedIndex, liveBytes } = this.#log;
     const durable = Math.min(applied, durableIndex);

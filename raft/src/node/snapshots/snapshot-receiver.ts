@@ -1,26 +1,24 @@
-/** Receives snapshots into staging: every chunk checked, every file synced, then handed to the group, which makes the install durable. */
+/** Takes in the connections that bring snapshots: judges each, and finds the snapshot that it begins or goes on with. */
 import { createHash } from "node:crypto";
-import {
-  crc32,
-  RheaError,
-  type DiskFile,
-  type Logger,
-  type RpcServer,
-  type RpcStream,
-  errorToWire,
-  writeError,
-} from "@rhea/common";
-import { RaftMethods, type RaftMessage, type SnapshotChunk, type SnapshotReplyInit } from "@rhea/proto";
+import { RheaError, type Caller, type Logger, type RpcServer, type Scheduler } from "@rhea/common";
+import { RaftMethods, type Handshake, type RaftMessage, type SnapshotChunk } from "@rhea/proto";
+import { checkSnapshotFileName } from "../../snapshot/snapshot-files.js";
 import type { IdentityBook } from "../../transport/identity.js";
 import type { SavedSnapshot } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 import { snapshotMetaFromWire } from "../messages/message-codec.js";
+import { answerAndClose, Arrival, type ChunkStream } from "./arrival.js";
+import { Reception } from "./reception.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
+
+/** Transfers that are remembered as done, for senders that did not hear it. */
+const DONE_KEPT = 256;
 
 export interface SnapshotReceiveOptions {
   readonly maxSnapshots: number;
   readonly staging: SnapshotStaging;
   readonly identities: IdentityBook;
+  readonly scheduler: Scheduler;
   readonly logger: Logger;
   /** Why this snapshot is not wanted, or undefined. */
   judge(fromStore: number, header: RaftMessage): RheaError | undefined;
@@ -33,13 +31,25 @@ export interface SnapshotReceiveOptions {
   ): void;
 }
 
-type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
+/** What the first message of a connection says. */
+interface Offer {
+  /** The same for all connections of one transfer, and for no other. */
+  readonly key: string;
+  readonly mayResume: boolean;
+  readonly handshake: Handshake;
+  readonly header: RaftMessage;
+  readonly saved: SavedSnapshot;
+  readonly sizes: readonly number[];
+}
 
-/** Receives a limited number of snapshots at once. */
+/** Receives a limited number of snapshots at once, and keeps as many more whose connections broke. */
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiveOptions;
   readonly #streams = new Set<ChunkStream>();
-  #count = 0;
+  /** By key, the oldest first. */
+  readonly #arrivals = new Map<string, Arrival>();
+  readonly #done = new Set<string>();
+  #unnumbered = 0;
 
   constructor(options: SnapshotReceiveOptions) {
     this.#options = options;
@@ -47,7 +57,7 @@ export class SnapshotReceiver {
 
   /** Snapshots being received now. */
   get count(): number {
-    return this.#count;
+    return [...this.#arrivals.values()].filter(({ isInterrupted }) => !isInterrupted).length;
   }
 
   /** Registers the method on the owner's server. */
@@ -56,177 +66,100 @@ export class SnapshotReceiver {
   }
 
   close(): void {
-    for (const stream of this.#streams) stream.close(new RheaError("SHUTTING_DOWN", "the store is closing"));
+    const error = new RheaError("SHUTTING_DOWN", "the store is closing");
+    for (const stream of this.#streams) stream.close(error);
+    for (const arrival of this.#arrivals.values()) arrival.abort(error);
   }
 
   #accept(stream: ChunkStream): void {
     this.#streams.add(stream);
-    let reception: Reception | undefined;
-    let isCounted = false;
-    let isOver = false;
-    let fromStore: number | undefined;
-    // One chunk after the other; the window of the sender bounds what waits here.
-    let tail: Promise<void> = Promise.resolve();
-    const finish = (error: RheaError | undefined): void => {
-      if (isOver) return;
-      isOver = true;
-      this.#streams.delete(stream);
-      if (error === undefined) stream.send({ accepted: true, done: true });
-      else {
-        const { code, message: why } = error;
-        this.#options.logger.log("warn", "receiving a snapshot failed", { fromStore, code, why });
-        stream.send({ error: errorToWire(error) });
-      }
-      stream.close();
-      if (isCounted) this.#count--;
-    };
-    const take = async (chunk: SnapshotChunk): Promise<void> => {
-      if (isOver) return;
-      if (reception === undefined) {
-        fromStore = chunk.handshake?.storeId;
-        if (this.#count >= this.#options.maxSnapshots) {
-          throw new RheaError("SERVER_BUSY", `${this.#count} snapshots are being received: retry later`);
-        }
-        this.#count++;
-        isCounted = true;
-        reception = await this.#open(chunk, stream);
-        return;
-      }
-      if (!chunk.end) {
-        stream.send({ writtenBytes: await reception.write(chunk) });
-        return;
-      }
-      const { header } = reception;
-      this.#options.deliver(reception.fromStore, header, await reception.seal(chunk.totalHash), finish);
-    };
-    const fail = async (thrown: unknown): Promise<void> => {
-      if (isOver) return;
-      finish(writeError("staging a snapshot", thrown));
-      await reception?.discard();
-    };
-    const enqueue = (step: () => Promise<void>): void => {
-      tail = tail.then(step).catch(fail);
-    };
+    let arrival: Arrival | undefined;
+    let isFirst = true;
     stream.listen({
-      onMessage: (chunk) => enqueue(() => take(chunk)),
+      onMessage: (chunk) => {
+        if (isFirst) arrival = this.#greet(stream, chunk);
+        else arrival?.take(stream, chunk);
+        isFirst = false;
+      },
       onClose: (error) => {
-        enqueue(async () => {
-          // Sealed and handed over: the group finishes it even though nobody hears of it.
-          if (reception?.isSealed === true) return;
-          throw error ?? new RheaError("UNAVAILABLE", "the sender closed the stream before the end");
-        });
+        this.#streams.delete(stream);
+        arrival?.detach(stream, error);
       },
     });
   }
 
-  async #open(chunk: SnapshotChunk, { caller }: ChunkStream): Promise<Reception> {
-    const { handshake, header, files } = chunk;
-    const { identities, staging } = this.#options;
+  /** Undefined: the stream has had its last answer. */
+  #greet(stream: ChunkStream, chunk: SnapshotChunk): Arrival | undefined {
+    try {
+      const offer = this.#read(chunk, stream.caller);
+      const arrival = this.#done.has(offer.key) ? undefined : this.#admit(offer);
+      if (arrival === undefined) answerAndClose(stream, undefined);
+      else arrival.attach(stream);
+      return arrival;
+    } catch (thrown) {
+      const error = RheaError.from(thrown);
+      this.#warn(chunk.handshake?.storeId, error);
+      answerAndClose(stream, error);
+      return undefined;
+    }
+  }
+
+  #read({ handshake, header, files, transfer }: SnapshotChunk, caller: Caller | undefined): Offer {
     if (handshake === null || header === null || header.snapshot === null) {
       throw new RheaError("INVALID_ARGUMENT", "a snapshot must begin with a handshake and a header");
     }
-    const refusal = identities.check(handshake, caller) ?? this.#options.judge(handshake.storeId, header);
+    const refusal = this.#options.identities.check(handshake, caller);
     if (refusal !== undefined) throw refusal;
-    await identities.whenNoted(handshake.storeId);
-    for (const { name } of files) {
-      if (!/^[\w.-]+$/.test(name) || name.startsWith(".")) {
-        throw new RheaError("INVALID_ARGUMENT", `a snapshot's file is named ${JSON.stringify(name)}`);
-      }
-    }
+    for (const { name } of files) checkSnapshotFileName(name);
     const saved: SavedSnapshot = { ...snapshotMetaFromWire(header.snapshot), names: files.map(({ name }) => name) };
     const sizes = files.map(({ size }) => size);
-    const name = await staging.receive(sizes.reduce((sum, size) => sum + size, 0));
-    try {
-      return await Reception.open({ staging, name, saved, sizes, fromStore: handshake.storeId, header });
-    } catch (error) {
-      await staging.remove(name);
-      throw error;
+    const life = [handshake.storeId, handshake.incarnation, [...handshake.bootNonce]];
+    const number = transfer > 0 ? transfer : -++this.#unnumbered;
+    const facts = JSON.stringify([life, number, header.groupId, header.toPeer, header.term, saved, sizes]);
+    const key = createHash("sha256").update(facts).digest("base64");
+    return { key, mayResume: transfer > 0, handshake, header, saved, sizes };
+  }
+
+  #admit(offer: Offer): Arrival {
+    const { maxSnapshots } = this.#options;
+    const known = this.#arrivals.get(offer.key);
+    if (known?.isHandedOver === true) return known;
+    if (known === undefined && this.count >= maxSnapshots) {
+      throw new RheaError("SERVER_BUSY", `${this.count} snapshots are being received: retry later`);
     }
-  }
-}
-
-interface ReceptionParts {
-  readonly staging: SnapshotStaging;
-  readonly name: string;
-  readonly saved: SavedSnapshot;
-  readonly sizes: readonly number[];
-  readonly fromStore: number;
-  readonly header: RaftMessage;
-}
-
-/** One snapshot being written. */
-class Reception {
-  readonly #parts: ReceptionParts;
-  readonly #files: readonly DiskFile[];
-  readonly #written: number[];
-  readonly #hash = createHash("sha256");
-  #total = 0;
-  isSealed = false;
-
-  private constructor(parts: ReceptionParts, files: readonly DiskFile[]) {
-    this.#parts = parts;
-    this.#files = files;
-    this.#written = files.map(() => 0);
+    const refusal = this.#options.judge(offer.handshake.storeId, offer.header);
+    if (refusal !== undefined) throw refusal;
+    if (known !== undefined) return known;
+    const replaced = new RheaError("UNAVAILABLE", "its connection broke, and another snapshot has taken its place");
+    const interrupted = () => [...this.#arrivals.values()].filter(({ isInterrupted }) => isInterrupted);
+    for (const arrival of interrupted()) if (arrival.groupId === offer.header.groupId) arrival.abort(replaced);
+    if (this.#arrivals.size >= 2 * maxSnapshots) interrupted()[0]?.abort(replaced);
+    return this.#begin(offer);
   }
 
-  static async open(parts: ReceptionParts): Promise<Reception> {
-    const { staging, name, saved } = parts;
-    const files: DiskFile[] = [];
-    try {
-      for (const file of saved.names) {
-        files.push(await staging.disk.open(`${staging.filesOf(name)}/${file}`, { create: true, exclusive: true }));
-      }
-      return new Reception(parts, files);
-    } catch (error) {
-      for (const file of files) await file.close();
-      throw error;
-    }
+  #begin({ key, mayResume, handshake: { storeId }, header, saved, sizes }: Offer): Arrival {
+    const { staging, identities, scheduler, logger } = this.#options;
+    const arrival = new Arrival({
+      groupId: header.groupId,
+      reception: new Reception(staging, saved, sizes),
+      mayResume,
+      ready: identities.whenNoted(storeId),
+      scheduler,
+      logger,
+      deliver: (staged, done) => this.#options.deliver(storeId, header, staged, done),
+      onEnd: (error) => {
+        this.#arrivals.delete(key);
+        if (error === undefined) this.#done.add(key);
+        else this.#warn(storeId, error);
+        const [oldest = ""] = this.#done;
+        if (this.#done.size > DONE_KEPT) this.#done.delete(oldest);
+      },
+    });
+    this.#arrivals.set(key, arrival);
+    return arrival;
   }
 
-  get fromStore(): number {
-    return this.#parts.fromStore;
-  }
-
-  get header(): RaftMessage {
-    return this.#parts.header;
-  }
-
-  /** Writes a chunk and returns the bytes written so far. */
-  async write({ fileIndex, offset, data, dataCrc }: SnapshotChunk): Promise<number> {
-    const file = this.#files[fileIndex];
-    const expected = this.#written[fileIndex];
-    if (file === undefined || expected !== offset) {
-      const where = `file ${fileIndex}, offset ${offset} instead of ${expected ?? 0}`;
-      throw new RheaError("INVALID_ARGUMENT", `a chunk of a snapshot is out of order: ${where}`);
-    }
-    if (crc32(data) !== dataCrc) {
-      throw new RheaError("CORRUPTION", `a chunk of a snapshot is damaged: file ${fileIndex}, offset ${offset}`);
-    }
-    this.#hash.update(data);
-    await file.write(offset, [data]);
-    this.#written[fileIndex] = offset + data.length;
-    this.#total += data.length;
-    return this.#total;
-  }
-
-  /** Checks that everything came and makes it durable. */
-  async seal(totalHash: Uint8Array): Promise<InstalledSnapshot> {
-    const { staging, name, saved, sizes } = this.#parts;
-    const isComplete = sizes.every((size, i) => size === this.#written[i]);
-    if (!isComplete || Buffer.compare(this.#hash.digest(), totalHash) !== 0) {
-      throw new RheaError("CORRUPTION", `a snapshot of ${this.#total} bytes is incomplete or damaged`);
-    }
-    for (const file of this.#files) {
-      await file.datasync();
-      await file.close();
-    }
-    const sealed = await staging.seal(name, saved);
-    this.isSealed = true;
-    return sealed;
-  }
-
-  async discard(): Promise<void> {
-    for (const file of this.#files) await file.close();
-    await this.#parts.staging.remove(this.#parts.name);
+  #warn(fromStore: number | undefined, { code, message: why }: RheaError): void {
+    this.#options.logger.log("warn", "receiving a snapshot failed", { fromStore, code, why });
   }
 }

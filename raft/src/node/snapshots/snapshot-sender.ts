@@ -1,27 +1,17 @@
-/** Sends snapshots, each on a connection of its own: saved by the state machine, read in chunks, a bounded window ahead of the receiver. */
-import { createHash } from "node:crypto";
-import {
-  crc32,
-  RheaError,
-  type DiskFile,
-  type Environment,
-  type RpcStream,
-  type Scheduler,
-  errorFromWire,
-} from "@rhea/common";
-import { RaftMethods, type RaftMessageInit, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
+/** Sends snapshots, a limited number at once: each is saved once by the state machine, and kept until its transfer is over. */
+import { RheaError, type DiskFile, type Environment } from "@rhea/common";
+import type { RaftMessageInit } from "@rhea/proto";
 import type { Message } from "../../core/types.js";
 import type { IdentityBook } from "../../transport/identity.js";
 import type { GroupDescription } from "../api.js";
-import { SendingPace } from "./sending-pace.js";
 import { messageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
+import type { Delivery } from "./deliveries.js";
+import { SendingPace } from "./sending-pace.js";
 import type { SnapshotSource } from "./snapshot-source.js";
+import { Transfer, type SentFile } from "./transfer.js";
 
-const CHUNK_BYTES = 256 * 1024;
-/** What may be on its way, unacknowledged. */
-const WINDOW_BYTES = 4 * 1024 * 1024;
-/** A transfer in which nothing moves for so long has failed. */
-const STALL_MS = 30_000;
+/** A transfer that is stuck for so long gives its place up to one for another store. */
+const GIVES_WAY_MS = 30_000;
 /** After a transfer for which there was no room nothing is saved for that store for so long: each save writes the whole state. */
 const FULL_PAUSE_MS = 5_000;
 
@@ -32,12 +22,10 @@ export interface SnapshotJob {
   /** Gives what is sent. */
   open(): Promise<SnapshotSource>;
   readonly description: GroupDescription | undefined;
-}
-
-interface SentFile {
-  readonly name: string;
-  readonly file: DiskFile;
-  readonly size: number;
+  readonly delivery: Delivery;
+  /** Whether its leader still waits for it. */
+  isWanted(): boolean;
+  onDone(status: "finish" | "failure"): void;
 }
 
 export interface SnapshotSendOptions extends Pick<Environment, "clock" | "net" | "scheduler" | "logger"> {
@@ -46,17 +34,17 @@ export interface SnapshotSendOptions extends Pick<Environment, "clock" | "net" |
   readonly maxBytesPerSecond: number;
   readonly identities: IdentityBook;
   resolve(storeId: number): string | undefined;
-  onDone(job: SnapshotJob, status: "finish" | "failure"): void;
 }
 
 /** Sends a limited number of snapshots at once. */
 export class SnapshotSender {
   readonly #options: SnapshotSendOptions;
-  readonly #transfers = new Set<Transfer>();
+  readonly #transfers = new Map<Transfer, SnapshotJob>();
   readonly #pace: SendingPace;
   /** Monotonic ms until which a store is left alone. */
   readonly #fullUntilMs = new Map<number, number>();
   #count = 0;
+  #lastNumber = 0;
   #isClosed = false;
 
   constructor(options: SnapshotSendOptions) {
@@ -73,7 +61,8 @@ export class SnapshotSender {
   send(job: SnapshotJob): void {
     const isFull = (this.#fullUntilMs.get(job.toStore) ?? 0) > this.#options.clock.monotonicMs();
     if (this.#count >= this.#options.maxSnapshots || this.#isClosed || isFull) {
-      this.#options.onDone(job, "failure");
+      if (!isFull) this.#makeRoomFor(job);
+      job.onDone("failure");
       return;
     }
     this.#count++;
@@ -91,12 +80,24 @@ export class SnapshotSender {
 
   close(): void {
     this.#isClosed = true;
-    for (const transfer of this.#transfers) transfer.abort(new RheaError("SHUTTING_DOWN", "the store is closing"));
+    for (const transfer of this.#transfers.keys())
+      transfer.abort(new RheaError("SHUTTING_DOWN", "the store is closing"));
   }
 
   #end(job: SnapshotJob, status: "finish" | "failure"): void {
     this.#count--;
-    if (!this.#isClosed) this.#options.onDone(job, status);
+    if (!this.#isClosed) job.onDone(status);
+  }
+
+  /** A store that is gone must not keep snapshots from all others for minutes. The transfer that loses least ends. */
+  #makeRoomFor({ toStore }: SnapshotJob): void {
+    const stuck = [...this.#transfers].filter(
+      ([{ stuckMs }, job]) => stuckMs >= GIVES_WAY_MS && job.toStore !== toStore,
+    );
+    const [transfer] = stuck.sort(([, a], [, b]) => a.delivery.writtenBytes - b.delivery.writtenBytes)[0] ?? [];
+    transfer?.abort(
+      new RheaError("UNAVAILABLE", `nothing has moved for ${GIVES_WAY_MS} ms, and store ${toStore} waits`),
+    );
   }
 
   async #run(job: SnapshotJob): Promise<void> {
@@ -114,12 +115,7 @@ export class SnapshotSender {
   }
 
   async #transfer(job: SnapshotJob, { saved, disk, directory }: SnapshotSource): Promise<void> {
-    const { identities } = this.#options;
-    const { groupId, toStore, message, description } = job;
-    const address = this.#options.resolve(toStore);
-    if (address === undefined || this.#isClosed) {
-      throw new RheaError("UNAVAILABLE", `store ${toStore} has no known address`);
-    }
+    const { groupId, message, description } = job;
     const meta = snapshotMetaToWire(saved.index, saved.term, saved.confState, saved.peers);
     const header: RaftMessageInit = { ...messageToWire(groupId, message, description), snapshot: meta };
     const opened: DiskFile[] = [];
@@ -130,108 +126,40 @@ export class SnapshotSender {
         opened.push(file);
         files.push({ name, file, size: await file.size() });
       }
-      await this.#sendFiles(address, { handshake: identities.handshake(toStore), header }, files);
+      await this.#sendFiles(job, header, files);
     } finally {
       await Promise.all(opened.map((file) => file.close()));
     }
   }
 
-  async #sendFiles(address: string, first: SnapshotChunkInit, files: readonly SentFile[]): Promise<void> {
-    const { net, scheduler } = this.#options;
-    const channel = net.connect(address);
-    const transfer = new Transfer(channel.stream(RaftMethods.Snapshot), scheduler);
-    this.#transfers.add(transfer);
+  async #sendFiles(job: SnapshotJob, header: RaftMessageInit, files: readonly SentFile[]): Promise<void> {
+    const { clock, net, scheduler, identities, logger } = this.#options;
+    const { groupId, toStore, delivery } = job;
+    const transfer = new Transfer({
+      clock,
+      net,
+      scheduler,
+      pace: this.#pace,
+      files,
+      first: { handshake: identities.handshake(toStore), header, transfer: ++this.#lastNumber },
+      delivery,
+      address: () => {
+        const address = this.#options.resolve(toStore);
+        if (address === undefined) throw new RheaError("UNAVAILABLE", `store ${toStore} has no known address`);
+        return address;
+      },
+      isWanted: () => !this.#isClosed && job.isWanted(),
+      onBreak: ({ code, message: why }) => {
+        const { writtenBytes, totalBytes } = delivery;
+        const fields = { groupId, toStore, writtenBytes, totalBytes, code, why };
+        logger.log("info", "sending a snapshot was interrupted, and will go on", fields);
+      },
+    });
+    this.#transfers.set(transfer, job);
     try {
-      transfer.send({
-        ...first,
-        files: files.map(({ name, size }) => ({ name, size })),
-        totalBytes: files.reduce((sum, { size }) => sum + size, 0),
-      });
-      const hash = createHash("sha256");
-      for (const [fileIndex, { file, size }] of files.entries()) {
-        for (let offset = 0; offset < size; offset += CHUNK_BYTES) {
-          const data = await file.read(offset, Math.min(CHUNK_BYTES, size - offset));
-          hash.update(data);
-          await transfer.waitForRoom(data.length);
-          await this.#pace.wait(data.length);
-          transfer.send({ fileIndex, offset, data, dataCrc: crc32(data) });
-        }
-      }
-      transfer.send({ end: true, totalHash: hash.digest() });
-      await transfer.done;
+      await transfer.run();
     } finally {
       this.#transfers.delete(transfer);
-      transfer.abort(undefined);
-      channel.close();
     }
-  }
-}
-
-/** The sending end of one stream: counts what the receiver has written, and fails when nothing moves. */
-class Transfer {
-  readonly done: Promise<void>;
-  readonly #stream: RpcStream<SnapshotReply, SnapshotChunkInit>;
-  readonly #cancelTimer: () => void;
-  #sentBytes = 0;
-  #writtenBytes = 0;
-  #hasEnded = false;
-  #wake: (() => void) | undefined;
-
-  constructor(stream: RpcStream<SnapshotReply, SnapshotChunkInit>, scheduler: Scheduler) {
-    this.#stream = stream;
-    let lastSeen = -1;
-    let timer = scheduler.setTimer(STALL_MS, check);
-    const abort = (error: RheaError): void => this.abort(error);
-    const progress = (): number => this.#writtenBytes;
-    function check(): void {
-      if (progress() === lastSeen) abort(new RheaError("DEADLINE_EXCEEDED", `no progress in ${STALL_MS} ms`));
-      else {
-        lastSeen = progress();
-        timer = scheduler.setTimer(STALL_MS, check);
-      }
-    }
-    this.#cancelTimer = () => timer.cancel();
-    this.done = new Promise((resolve, reject) => {
-      const end = (error: Error | undefined): void => {
-        this.#hasEnded = true;
-        if (error === undefined) resolve();
-        else reject(error);
-        this.#wake?.();
-      };
-      stream.listen({
-        onMessage: (reply) => {
-          this.#writtenBytes = reply.writtenBytes;
-          if (reply.error !== null) end(errorFromWire(reply.error));
-          else if (reply.done) end(undefined);
-          this.#wake?.();
-        },
-        onClose: (error) => {
-          end(error ?? new RheaError("UNAVAILABLE", "the receiver closed the stream before it answered"));
-        },
-      });
-    });
-    // Whoever sends chunks notices the end by itself; the rejection is picked up at the latest after the last chunk.
-    this.done.catch(() => undefined);
-  }
-
-  send(chunk: SnapshotChunkInit): void {
-    this.#sentBytes += chunk.data?.length ?? 0;
-    this.#stream.send(chunk);
-  }
-
-  /** Resolves when `bytes` more fit into the window, rejects when the stream has ended. */
-  async waitForRoom(bytes: number): Promise<void> {
-    while (!this.#hasEnded && this.#sentBytes + bytes - this.#writtenBytes > WINDOW_BYTES) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-    if (this.#hasEnded) await this.done;
-  }
-
-  /** Ends the stream; without an error after an orderly end. */
-  abort(error: RheaError | undefined): void {
-    this.#cancelTimer();
-    this.#stream.close(error);
   }
 }

@@ -51,6 +51,17 @@ describe("truncation target", () => {
     equal(truncationTarget({ ...base, durableIndex: 5_000, followers }), 5_000);
   });
 
+  it("keeps as much more log as the snapshot has bytes, also when it has landed and the peer catches up", () => {
+    const target = (liveBytes: number, bytes: number | undefined, peer = follower(10, "snapshot", 120)) =>
+      truncationTarget({ ...base, liveBytes, followers: [{ ...peer, delivery: { index: 120, bytes } }] });
+    equal(target(54_000, 50_000), 120);
+    equal(target(54_001, 50_000), 200);
+    equal(target(54_000, 50_000, follower(0, "probe")), 120);
+    equal(target(54_000, 50_000, follower(130)), 130);
+    equal(target(20_000, undefined), 120);
+    equal(target(20_001, undefined), 200);
+  });
+
   it("lets a follower cut what its leader has cut, or far over the limit what is durable", () => {
     equal(truncationTarget({ ...base, followers: undefined, leaderTruncatedIndex: 120 }), 120);
     equal(truncationTarget({ ...base, followers: undefined, durableIndex: 1_900 }), 0);

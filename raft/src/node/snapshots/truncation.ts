@@ -1,9 +1,16 @@
 /** How far a group's log may be cut. */
 import type { PeerId, ProgressStatus, RaftStatus } from "../../core/types.js";
 import type { Contacts } from "../messages/contacts.js";
+import type { Deliveries } from "./deliveries.js";
 
 /** A follower not heard of for this long does not hold the log back. */
 const PINS_LOG_FOR_MS = 30_000;
+
+/** A follower as its leader sees it. */
+export interface Follower extends ProgressStatus {
+  /** The snapshot that it is getting, or has got and not caught up after. `bytes`: how much more log that is worth; undefined: it is being saved. */
+  readonly delivery?: { readonly index: number; readonly bytes: number | undefined };
+}
 
 /** What the decision rests on. All indexes are of one group's log. */
 export interface TruncationInput {
@@ -14,15 +21,17 @@ export interface TruncationInput {
   readonly maxEntries: number;
   readonly maxBytes: number;
   /** On a leader: the progress of the other members that were heard of lately. */
-  readonly followers: readonly ProgressStatus[] | undefined;
+  readonly followers: readonly Follower[] | undefined;
   /** On a follower: where its leader's log begins, as the last heartbeat said. */
   readonly leaderTruncatedIndex: number;
 }
 
 /** A follower that has heard no cut from its leader may keep this many times the limits. */
 const FOLLOWER_SLACK = 2;
-/** A leader may keep this many times the limits for a follower that is getting a snapshot. */
+/** A leader may keep this many times the limits for a follower that is getting a snapshot, and the snapshot's size more. */
 const SNAPSHOT_SLACK = 4;
+/** A snapshot that is being saved counts as this many times the limit of bytes. */
+const UNSAVED_SLACK = 16;
 
 /**
  * Returns the index up to which the log may be cut; not above `truncatedIndex` when there is nothing to cut. A leader keeps what its
@@ -30,29 +39,42 @@ const SNAPSHOT_SLACK = 4;
  */
 export function truncationTarget(input: TruncationInput): number {
   const { durableIndex, truncatedIndex, liveBytes, followers, leaderTruncatedIndex, maxEntries, maxBytes } = input;
-  const slack = followers === undefined ? FOLLOWER_SLACK : 1;
-  const isOverLimit = durableIndex - truncatedIndex > maxEntries * slack || liveBytes > maxBytes * slack;
-  if (followers === undefined) return isOverLimit ? durableIndex : Math.min(durableIndex, leaderTruncatedIndex);
+  const isOver = (slack: number) => durableIndex - truncatedIndex > maxEntries * slack || liveBytes > maxBytes * slack;
+  if (followers === undefined)
+    return isOver(FOLLOWER_SLACK) ? durableIndex : Math.min(durableIndex, leaderTruncatedIndex);
   // Over the limit only those are given up that lack more than half of the log: the others are about to catch up. Whoever is getting a
-  // snapshot is given up much later, else it would need another one as soon as it has this one.
+  // snapshot is given up only when another one is cheaper than the log, else it would need the next as soon as it has this one.
   const middle = (durableIndex + truncatedIndex) / 2;
-  const isFarOver =
-    durableIndex - truncatedIndex > maxEntries * SNAPSHOT_SLACK || liveBytes > maxBytes * SNAPSHOT_SLACK;
   let target = durableIndex;
-  for (const { match, pendingSnapshot, state } of followers) {
-    const needed = Math.max(match, pendingSnapshot);
-    const isGivenUp = needed < middle && (state === "snapshot" ? isFarOver : isOverLimit);
-    if (!isGivenUp) target = Math.min(target, needed);
+  for (const { match, pendingSnapshot, state, delivery } of followers) {
+    const needed = Math.max(match, pendingSnapshot, delivery?.index ?? 0);
+    let slack = state === "snapshot" || delivery !== undefined ? SNAPSHOT_SLACK : 1;
+    if (delivery !== undefined) slack += delivery.bytes === undefined ? UNSAVED_SLACK : delivery.bytes / maxBytes;
+    if (needed >= middle || !isOver(slack)) target = Math.min(target, needed);
   }
   return target;
 }
 
-/** Of a leader's followers, those that were heard of lately, or may still come after a start of all. */
-export function liveFollowers(self: PeerId, status: RaftStatus, contacts: Contacts): ProgressStatus[] {
-  const live: ProgressStatus[] = [];
+/** What a leader knows of its followers, beside its core. */
+interface Leading {
+  readonly self: PeerId;
+  readonly contacts: Contacts;
+  readonly deliveries: Deliveries;
+  /** Whether its disk has room for more log than usual. */
+  readonly hasSpace: boolean;
+}
+
+/** Of a leader's followers, those that were heard of lately, may still come after a start of all, or are waited for by a transfer. */
+export function liveFollowers(status: RaftStatus, { self, contacts, deliveries, hasSpace }: Leading): Follower[] {
+  const live: Follower[] = [];
+  deliveries.forgetCaughtUp(status.commit, status);
   for (const [peerId, progress] of status.progress) {
     if (peerId === self) continue;
-    if (progress.recentActive || !contacts.isSilentFor(peerId, PINS_LOG_FOR_MS)) live.push(progress);
+    const delivery = deliveries.of(peerId, status.term);
+    const isHeard = progress.recentActive || !contacts.isSilentFor(peerId, PINS_LOG_FOR_MS);
+    if (!isHeard && delivery?.isSent !== false) continue;
+    if (delivery === undefined) live.push(progress);
+    else live.push({ ...progress, delivery: { index: delivery.index, bytes: hasSpace ? delivery.totalBytes : 0 } });
   }
   return live;
 }

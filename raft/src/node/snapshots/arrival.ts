@@ -1,0 +1,158 @@
+/** One snapshot that comes in, over as many connections as it takes. */
+import {
+  errorToWire,
+  RheaError,
+  writeError,
+  type Logger,
+  type RpcStream,
+  type Scheduler,
+  type TimerHandle,
+} from "@rhea/common";
+import type { SnapshotChunk, SnapshotReplyInit } from "@rhea/proto";
+import type { InstalledSnapshot } from "../apply.js";
+import { receiverPatienceMs } from "./patience.js";
+import type { Reception } from "./reception.js";
+import type { StagedDone } from "./staged-slot.js";
+
+export type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
+
+/** Twice the sender's window: of one that does not keep to it no more is read. */
+const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
+
+export interface ArrivalOptions {
+  readonly groupId: number;
+  readonly reception: Reception;
+  /** Whether its sender comes back after a broken connection: older ones do not. */
+  readonly mayResume: boolean;
+  /** Nothing is written before this has resolved. */
+  readonly ready: Promise<void> | undefined;
+  readonly scheduler: Scheduler;
+  readonly logger: Logger;
+  deliver(staged: InstalledSnapshot, done: StagedDone): void;
+  onEnd: StagedDone;
+}
+
+/** Gives a stream its last answer. */
+export function answerAndClose(stream: ChunkStream, error: RheaError | undefined): void {
+  stream.send(error === undefined ? { accepted: true, done: true } : { error: errorToWire(error) });
+  stream.close();
+}
+
+/** Writes the chunks of all its connections in one queue, and answers on the newest. */
+export class Arrival {
+  readonly groupId: number;
+  readonly #options: ArrivalOptions;
+  /** `handedOver`: the files are the group's, which finishes the install even if nobody hears of it. */
+  #state: "receiving" | "handedOver" | "ended" = "receiving";
+  #stream: ChunkStream | undefined;
+  #tail: Promise<void> = Promise.resolve();
+  #queuedBytes = 0;
+  #timer: TimerHandle | undefined;
+
+  constructor(options: ArrivalOptions) {
+    this.#options = options;
+    this.groupId = options.groupId;
+    this.#enqueue(async () => {
+      await options.ready;
+      await options.reception.open();
+    });
+  }
+
+  /** Whether it waits for its sender to come back. */
+  get isInterrupted(): boolean {
+    return this.#state === "receiving" && this.#stream === undefined;
+  }
+
+  get isHandedOver(): boolean {
+    return this.#state === "handedOver";
+  }
+
+  /** Goes on with this connection. This end may not have noticed yet that the one before is broken. */
+  attach(stream: ChunkStream): void {
+    const before = this.#stream;
+    this.#stream = stream;
+    before?.close(new RheaError("UNAVAILABLE", "the snapshot goes on over another connection"));
+    this.#expectMore();
+    if (this.#options.mayResume) this.#enqueue(async () => this.#acknowledge(stream));
+  }
+
+  detach(stream: ChunkStream, error: Error | undefined): void {
+    if (stream !== this.#stream) return;
+    this.#stream = undefined;
+    if (this.#options.mayResume) return;
+    this.#enqueue(async () => {
+      throw error ?? new RheaError("UNAVAILABLE", "the sender closed the stream before the end");
+    });
+  }
+
+  take(stream: ChunkStream, chunk: SnapshotChunk): void {
+    if (stream !== this.#stream || this.#state !== "receiving") return;
+    this.#expectMore();
+    this.#queue(chunk.data.length);
+    this.#enqueue(async () => {
+      if (chunk.end) return this.#handOver(chunk.totalHash);
+      await this.#options.reception.write(chunk);
+      this.#queue(-chunk.data.length);
+      this.#acknowledge(stream);
+    });
+  }
+
+  /** Removes what has come, unless the group has it. */
+  abort(error: RheaError): void {
+    if (this.#state !== "receiving") return;
+    const { reception, logger, groupId } = this.#options;
+    this.#end(error);
+    this.#tail = this.#tail
+      .then(() => reception.discard())
+      .catch((thrown: unknown) => {
+        logger.log("warn", "cannot remove a staged snapshot", { groupId, why: RheaError.from(thrown).message });
+      });
+  }
+
+  async #handOver(totalHash: Uint8Array): Promise<void> {
+    const staged = await this.#options.reception.seal(totalHash);
+    if (this.#state !== "receiving") return;
+    this.#state = "handedOver";
+    this.#timer?.cancel();
+    this.#options.deliver(staged, (error) => this.#end(error));
+  }
+
+  #acknowledge(stream: ChunkStream): void {
+    const { reception, mayResume } = this.#options;
+    if (stream === this.#stream) stream.send({ writtenBytes: reception.writtenBytes, resumes: mayResume });
+  }
+
+  #queue(bytes: number): void {
+    const wasFull = this.#queuedBytes > MAX_QUEUED_BYTES;
+    this.#queuedBytes += bytes;
+    const isFull = this.#queuedBytes > MAX_QUEUED_BYTES;
+    if (isFull || wasFull) this.#stream?.hold?.(isFull);
+  }
+
+  #enqueue(step: () => Promise<void>): void {
+    this.#tail = this.#tail
+      .then(() => (this.#state === "receiving" ? step() : undefined))
+      .catch((thrown: unknown) => this.abort(writeError("staging a snapshot", thrown)));
+  }
+
+  #expectMore(): void {
+    if (this.#state !== "receiving") return;
+    const { scheduler, reception } = this.#options;
+    const ms = receiverPatienceMs(reception.totalBytes);
+    this.#timer?.cancel();
+    this.#timer = scheduler.setTimer(ms, () => {
+      const has = `${reception.writtenBytes} of ${reception.totalBytes} bytes`;
+      this.abort(new RheaError("DEADLINE_EXCEEDED", `nothing came for ${ms} ms after ${has}`));
+    });
+  }
+
+  #end(error: RheaError | undefined): void {
+    if (this.#state === "ended") return;
+    this.#state = "ended";
+    this.#timer?.cancel();
+    const stream = this.#stream;
+    this.#stream = undefined;
+    if (stream !== undefined) answerAndClose(stream, error);
+    this.#options.onEnd(error);
+  }
+}

@@ -1,0 +1,314 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { RaftMethods, type SnapshotChunkInit, type SnapshotReplyInit } from "@rhea/proto";
+import { createRandom } from "@rhea/testkit";
+import type { HostLimits } from "../api.js";
+import { follow, TestWorld, voter, type TestStore } from "../testing/test-store.js";
+
+const [KIB, MIB] = [2 ** 10, 2 ** 20];
+const FILE_BYTES = 512 * KIB;
+const { Snapshot } = RaftMethods;
+const NOISE = createRandom(1).bytes(65_521);
+
+/** A leader whose snapshots are large, and a fourth store that is to get one. */
+class Scene {
+  readonly world = new TestWorld();
+  leader!: TestStore;
+  to!: TestStore;
+  limits: Partial<HostLimits> = {};
+  size = 0;
+  saves = 0;
+  /** The numbers of the saves that were loaded, each with all its bytes right. */
+  readonly loaded: number[] = [];
+  connections = 0;
+  sentBytes = 0;
+  arrivedBytes = 0;
+  /** May change or lose what arrives, as the network or an older build would. */
+  onChunk = (chunk: SnapshotChunkInit): SnapshotChunkInit | undefined => chunk;
+  onReply = (reply: SnapshotReplyInit): SnapshotReplyInit | undefined => reply;
+
+  async start(size: number, limits: Partial<HostLimits> = {}): Promise<void> {
+    const { world } = this;
+    [this.size, this.limits] = [size, limits];
+    await world.start(3, [7], limits);
+    await world.write("one");
+    this.leader = await world.elected();
+    this.to = await world.addStore(limits);
+    for (const store of world.stores.slice(0, 3)) this.#saveLarge(store);
+    world.net.sim.tap = (_from, _to, path, message, isAnswer) => {
+      if (path !== Snapshot.path || isAnswer) return;
+      const { header, data } = message as SnapshotChunkInit;
+      if (header !== undefined) this.connections++;
+      this.sentBytes += data?.length ?? 0;
+    };
+    world.net.sim.intercept = (path, _from, to, bytes) => {
+      if (path !== Snapshot.path) return bytes;
+      if (to !== this.to.name) {
+        const reply = this.onReply(Snapshot.decodeResponse(bytes));
+        return reply && Snapshot.encodeResponse(reply);
+      }
+      this.#checkLoads();
+      const chunk = this.onChunk(Snapshot.decodeRequest(bytes));
+      this.arrivedBytes += chunk?.data?.length ?? 0;
+      return chunk && Snapshot.encodeRequest(chunk);
+    };
+  }
+
+  async addLearner(): Promise<void> {
+    await this.world.succeed(this.leader.node().addLearners([{ ...voter(4), role: "learner" }]));
+  }
+
+  /** Breaks all connections of the new store, and loses the message at hand. */
+  reset(): undefined {
+    this.world.net.sim.reset(this.to.name);
+    return undefined;
+  }
+
+  breakEvery(bytes: number, times = Infinity): void {
+    let carried = 0;
+    this.onChunk = (chunk) => {
+      carried = (chunk.header === null ? carried : 0) + (chunk.data?.length ?? 0);
+      return carried > bytes && times-- > 0 ? this.reset() : chunk;
+    };
+  }
+
+  /** Lets half of the snapshot arrive, and then nothing. */
+  async cutOffHalfway(): Promise<void> {
+    this.onChunk = (chunk) => {
+      if (this.arrivedBytes < this.size / 2) return chunk;
+      this.world.net.isolate(this.to.name, this.world.names);
+      this.onChunk = (later) => later;
+      return this.reset();
+    };
+    await this.addLearner();
+    await this.world.time.until("half has come", () => this.arrivedBytes >= this.size / 2);
+    await this.world.time.advance(100);
+  }
+
+  async untilCaughtUp(): Promise<void> {
+    const { world, to } = this;
+    await world.time.until("it has caught up", () => world.leader()?.progressOf(to)?.isCaughtUp === true, 300_000);
+    await world.write("last");
+    deepEqual(to.texts(), this.leader.texts());
+    await world.time.advance(100);
+    for (const store of [this.leader, to]) deepEqual(await store.disk.list("snapshots"), [], store.name);
+  }
+
+  /** Many small files: the disk of tests copies a file with every write. */
+  #contents(save: number): [name: string, content: Buffer][] {
+    return Array.from({ length: Math.ceil(this.size / FILE_BYTES) }, (_, i) => {
+      const content = Buffer.alloc(Math.min(this.size, FILE_BYTES), NOISE.subarray(100 * save + i));
+      content.writeUInt32BE(save);
+      return [`part${i}`, content];
+    });
+  }
+
+  #saveLarge(store: TestStore): void {
+    const machine = store.machine();
+    const save = machine.onSnapshotSave.bind(machine);
+    machine.onSnapshotSave = async (directory, writer) => {
+      const number = ++this.saves;
+      const saved = await save(directory, writer);
+      const contents = this.#contents(number);
+      for (const [name, content] of contents) await writer.write(name, content);
+      await writer.write("empty", Buffer.alloc(0));
+      return { ...saved, names: contents.map(([name]) => name).toSpliced(1, 0, "empty", ...saved.names) };
+    };
+  }
+
+  readonly #checked = new WeakSet<object>();
+
+  #checkLoads(): void {
+    const machine = this.to.machines.get(7);
+    if (machine === undefined || this.#checked.has(machine)) return;
+    this.#checked.add(machine);
+    const load = machine.onSnapshotLoad.bind(machine);
+    machine.onSnapshotLoad = async (files, saved) => {
+      const number = (await files.read("part0")).readUInt32BE();
+      for (const [name, content] of this.#contents(number)) ok((await files.read(name)).equals(content), name);
+      this.loaded.push(number);
+      await load(files, saved);
+    };
+  }
+}
+
+describe("raft host: a snapshot over connections that break", () => {
+  let scene: Scene;
+
+  beforeEach(() => {
+    scene = new Scene();
+  });
+
+  afterEach(() => scene.world.assertNoFatal());
+
+  for (const lifeBytes of [3 * MIB, 600 * KIB, 130 * KIB]) {
+    it(`is saved once and sent at most 1.2 times if each connection carries ${lifeBytes / KIB} KiB`, async () => {
+      await scene.start(12 * MIB);
+      scene.breakEvery(lifeBytes);
+      await scene.addLearner();
+      await scene.untilCaughtUp();
+      deepEqual([scene.saves, scene.loaded], [1, [1]]);
+      ok(scene.connections >= scene.size / lifeBytes, `${scene.connections} connections`);
+      ok(scene.sentBytes <= 1.2 * scene.size, `${scene.sentBytes / scene.size} times`);
+    }).timeout(60_000);
+  }
+
+  it("goes on when a connection falls silent and the receiver takes it for open", async () => {
+    await scene.start(8 * MIB);
+    scene.onChunk = (chunk) => (scene.connections === 1 && scene.arrivedBytes >= 4 * MIB ? undefined : chunk);
+    const net = scene.world.net.of(scene.leader.name);
+    const connect = net.connect.bind(net);
+    net.connect = (address) => {
+      const channel = connect(address);
+      const stream = channel.stream.bind(channel);
+      channel.close = () => undefined;
+      channel.stream = (method) => Object.assign(stream(method), { close: () => undefined });
+      return channel;
+    };
+    await scene.addLearner();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.connections], [1, 2]);
+    ok(scene.sentBytes <= 1.2 * scene.size, `${scene.sentBytes / scene.size} times`);
+  });
+
+  it("takes bytes that come twice, as the sender has heard no answer before the break", async () => {
+    await scene.start(2 * MIB);
+    scene.onReply = (reply) => (scene.connections === 1 ? undefined : reply);
+    scene.breakEvery(300 * KIB, 1);
+    await scene.addLearner();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded, scene.connections], [1, [1], 2]);
+  });
+
+  it("sends nothing again if only the last answer is lost, with the peer's acknowledgement", async () => {
+    await scene.start(2 * MIB);
+    const { world, to } = scene;
+    scene.onChunk = (chunk) => {
+      if (chunk.end === true) world.net.sim.block(to.name, scene.leader.name);
+      return chunk;
+    };
+    await scene.addLearner();
+    await world.time.until("it is loaded", () => scene.loaded.length > 0);
+    const { sentBytes } = scene;
+    world.net.heal();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded, scene.sentBytes], [1, [1], sentBytes]);
+  });
+
+  it("keeps the log for a peer that gets a snapshot while far more is written than the log's limits", async () => {
+    await scene.start(4 * MIB, { maxLogEntries: 20, maxLogBytes: 64 * KIB, maxSnapshotBytesPerSecond: MIB / 2 });
+    const { world, leader, to } = scene;
+    scene.breakEvery(500 * KIB);
+    await scene.addLearner();
+    // The log after the snapshot takes its time too.
+    let release = (): void => undefined;
+    for (let i = 0; scene.loaded.length === 0 || i % 100 !== 0; i++) {
+      ok(i < 2_000, "it is not loaded");
+      if (scene.loaded.length > 0 && to.disk.intercept === undefined) release = to.holdSyncs("log");
+      leader.propose(`w${i}`.padEnd(1_000));
+      await world.time.advance(20);
+    }
+    await world.time.advance(2_000);
+    ok(leader.node().applied > 400);
+    release();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded], [1, [1]]);
+    await world.time.advance(2_000);
+    equal(leader.node().status().truncatedIndex, leader.node().applied, "then the log is cut");
+    equal(leader.progressOf(to)?.snapshotBytes, 0);
+  });
+
+  it("waits for a new voter as long as its snapshot moves", async () => {
+    await scene.start(2 * MIB, { maxSnapshotBytesPerSecond: 64 * KIB });
+    const { world, leader } = scene;
+    const adding = follow(leader.node().addPeer(voter(4), { catchUpTimeoutMs: 1_000 }));
+    await world.time.advance(20_000);
+    ok((leader.progressOf(scene.to)?.snapshotBytes ?? 0) >= MIB);
+    await world.time.until("it has ended", () => adding.done || adding.error !== undefined, 60_000);
+    equal(adding.error, undefined);
+  });
+
+  it("begins anew under another leader, whose snapshot takes the place of what has come", async () => {
+    await scene.start(2 * MIB);
+    const { world, leader, to } = scene;
+    await scene.cutOffHalfway();
+    equal((await to.disk.list("snapshots")).length, 1);
+    await world.moveLeaders([7], world.others(leader)[0] as TestStore);
+    world.net.heal();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded], [2, [2]]);
+  });
+
+  it("refuses the whole if bytes from before a break were changed so that their own checksum holds", async () => {
+    await scene.start(2 * MIB);
+    let first: SnapshotChunkInit | undefined;
+    scene.onChunk = (chunk) => {
+      if (scene.connections > 1 || chunk.header !== null) return chunk;
+      if (scene.arrivedBytes >= 512 * KIB) return scene.reset();
+      first ??= chunk;
+      return { ...first, offset: chunk.offset ?? 0 };
+    };
+    await scene.addLearner();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded], [2, [2]]);
+    ok(scene.to.lines.some((line) => line.includes("incomplete or damaged")));
+  });
+
+  it("removes what both ends hold when nothing has moved for long, and lets the log go", async () => {
+    await scene.start(2 * MIB, { maxLogEntries: 5 });
+    const { world, leader, to } = scene;
+    const { openFiles } = to.disk;
+    await scene.cutOffHalfway();
+    const held = async () => [(await leader.disk.list("snapshots")).length, (await to.disk.list("snapshots")).length];
+    await world.write("meanwhile", [leader]);
+    await world.time.advance(3_000);
+    deepEqual(await held(), [1, 1]);
+    await world.time.advance(60_000);
+    deepEqual(await held(), [0, 0]);
+    deepEqual([leader.host.stats().sendingSnapshots, to.disk.openFiles], [0, openFiles]);
+    equal(leader.node().status().truncatedIndex, leader.node().applied);
+  });
+
+  it("keeps a bounded number of snapshots whose senders do not come back", async () => {
+    await scene.start(8, { maxSnapshots: 2 });
+    const { world, leader, to } = scene;
+    let first: SnapshotChunkInit = {};
+    scene.onChunk = (chunk) => (first = chunk.header === null ? first : chunk);
+    await scene.addLearner();
+    await world.time.until("a transfer has begun", () => first.header !== undefined);
+    scene.onChunk = (chunk) => chunk;
+    await world.time.advance(1_000);
+    for (let groupId = 20; groupId < 30; groupId++) {
+      to.addGroup(groupId, 14, []);
+      const stream = world.net.of(leader.name).connect(to.name).stream(Snapshot);
+      stream.listen({ onMessage: () => stream.close(), onClose: () => undefined });
+      stream.send({ ...first, header: { ...first.header, groupId } });
+      await world.time.advance(50);
+    }
+    equal((await to.disk.list("snapshots")).length, 4);
+  });
+
+  it("sends the same snapshot from its start to a receiver that has restarted", async () => {
+    await scene.start(2 * MIB);
+    await scene.cutOffHalfway();
+    scene.to.kill();
+    await scene.to.open();
+    scene.world.net.heal();
+    await scene.untilCaughtUp();
+    deepEqual([scene.saves, scene.loaded], [1, [1]]);
+  });
+
+  it("works between a build that resumes and one that does not, which knows no number of a transfer", async () => {
+    await scene.start(2 * MIB);
+    scene.breakEvery(MIB, 1);
+    const breaking = scene.onChunk;
+    scene.onChunk = (chunk) => breaking({ ...chunk, transfer: 0 });
+    scene.onReply = (reply) => {
+      ok(reply.resumes !== true && (reply.done === true || (reply.writtenBytes ?? 0) > 0));
+      return reply;
+    };
+    await scene.addLearner();
+    await scene.untilCaughtUp();
+    deepEqual([scene.loaded, scene.connections], [[1], 2]);
+    ok(scene.arrivedBytes >= 2.5 * MIB);
+  });
+});

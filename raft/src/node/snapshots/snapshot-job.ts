@@ -1,0 +1,27 @@
+import type { Message } from "../../core/types.js";
+import type { GroupDescription } from "../api.js";
+import type { Group } from "../group.js";
+import type { SnapshotJob } from "./snapshot-sender.js";
+import type { SnapshotStaging } from "./snapshot-staging.js";
+
+/** Turns a leader's order to send a snapshot into a job, whose `onDone` has to be called. */
+export function snapshotJob(
+  group: Group,
+  message: Message,
+  description: GroupDescription | undefined,
+  staging: SnapshotStaging,
+): SnapshotJob {
+  const { groupId, deliveries } = group;
+  const { to, term, snapshot } = message;
+  const delivery = deliveries.begin(to, term, snapshot?.metadata.index ?? 0);
+  return {
+    groupId,
+    toStore: group.storeOf(to),
+    message,
+    description,
+    delivery,
+    open: () => group.openSnapshot(staging, to),
+    isWanted: () => deliveries.isAwaited(delivery, group.core?.status()),
+    onDone: (status) => group.onSnapshotSent(delivery, status),
+  };
+}

@@ -1,0 +1,200 @@
+/** One saved snapshot on its way to one store, over as many connections as it takes: each goes on from what the receiver has. */
+import { createHash } from "node:crypto";
+import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
+import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
+import type { Delivery } from "./deliveries.js";
+import { senderPatienceMs } from "./patience.js";
+import type { SendingPace } from "./sending-pace.js";
+
+const CHUNK_BYTES = 256 * 1024;
+/**
+ * What may be on its way, unacknowledged. A break loses it, so it is a share of what the connection has carried: however short connections are, little is
+ * sent twice.
+ */
+const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, mostBytes: 4 * 1024 * 1024 };
+/** A connection that owes an answer for so long counts as broken. */
+const SILENCE_MS = 15_000;
+/** Before the next connection; doubled while nothing moves. */
+const PAUSE_MS = { least: 20, most: 1_000 } as const;
+/** A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot so many times again. */
+const MAX_RESTARTS = 3;
+
+export interface SentFile {
+  readonly name: string;
+  readonly file: DiskFile;
+  readonly size: number;
+}
+
+export interface TransferOptions extends Pick<Environment, "clock" | "net" | "scheduler"> {
+  readonly pace: SendingPace;
+  readonly files: readonly SentFile[];
+  /** What every connection begins with, beside the list of files. */
+  readonly first: SnapshotChunkInit;
+  /** Is kept up to date. */
+  readonly delivery: Delivery;
+  /** Where the receiver is now. Throws if that is unknown. */
+  address(): string;
+  isWanted(): boolean;
+  onBreak(error: RheaError): void;
+}
+
+/** `broken`: another connection may help. */
+type Ending = { readonly kind: "done" } | { readonly kind: "broken" | "failed"; readonly error: RheaError };
+
+interface Connection {
+  readonly stream: RpcStream<SnapshotReply, SnapshotChunkInit>;
+  /** What the receiver has, by its last answer here. */
+  writtenBytes: number | undefined;
+  ending: Ending | undefined;
+}
+
+export class Transfer {
+  readonly #options: TransferOptions;
+  readonly #totalBytes: number;
+  readonly #hash = createHash("sha256");
+  #hashedBytes = 0;
+  /** Whether the receiver has said that it keeps what it has. An older one answers nothing before the first chunk. */
+  #resumes = false;
+  #restarts = 0;
+  #movedMs: number;
+  #aborted: RheaError | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(options: TransferOptions) {
+    this.#options = options;
+    this.#totalBytes = options.files.reduce((sum, { size }) => sum + size, 0);
+    this.#movedMs = options.clock.monotonicMs();
+    options.delivery.totalBytes = this.#totalBytes;
+  }
+
+  /** Ms since the receiver last got something new. */
+  get stuckMs(): number {
+    return this.#options.clock.monotonicMs() - this.#movedMs;
+  }
+
+  /** Resolves when the snapshot is durable at the receiver. */
+  async run(): Promise<void> {
+    let pauseMs: number = PAUSE_MS.least;
+    for (let windowBytes = WINDOW.firstBytes; ; windowBytes = WINDOW.afterBreakBytes) {
+      const movedBeforeMs = this.#movedMs;
+      const ending = await this.#connect(windowBytes);
+      if (ending.kind === "done") return;
+      const hasMoved = this.#movedMs > movedBeforeMs;
+      const isHopeless = !hasMoved && this.stuckMs >= senderPatienceMs(this.#totalBytes);
+      if (ending.kind === "failed" || isHopeless || this.#restarts >= MAX_RESTARTS) throw ending.error;
+      this.#options.onBreak(ending.error);
+      pauseMs = hasMoved ? PAUSE_MS.least : Math.min(2 * pauseMs, PAUSE_MS.most);
+      await this.#wait(pauseMs);
+    }
+  }
+
+  /** Makes {@link Transfer.run} reject. */
+  abort(error: RheaError): void {
+    this.#aborted ??= error;
+    this.#wake?.();
+  }
+
+  async #connect(leastWindowBytes: number): Promise<Ending> {
+    const { net, first, files } = this.#options;
+    this.#requireWanted();
+    const channel = net.connect(this.#options.address());
+    const stream = channel.stream(RaftMethods.Snapshot);
+    const connection: Connection = { stream, writtenBytes: undefined, ending: undefined };
+    stream.listen({
+      onMessage: (reply) => {
+        connection.ending ??= this.#hear(connection, reply);
+        this.#wake?.();
+      },
+      onClose: (thrown) => {
+        const error = thrown ?? new RheaError("UNAVAILABLE", "the receiver closed the stream before it answered");
+        if (connection.ending !== undefined) return;
+        connection.ending = { kind: "broken", error: RheaError.from(error) };
+        this.#wake?.();
+      },
+    });
+    try {
+      stream.send({ ...first, files: files.map(({ name, size }) => ({ name, size })), totalBytes: this.#totalBytes });
+      if (this.#resumes) await this.#until(connection, () => connection.writtenBytes !== undefined);
+      await this.#sendRest(connection, leastWindowBytes);
+      while (connection.ending === undefined) await this.#awaitAnswer(connection);
+      return connection.ending;
+    } finally {
+      connection.ending ??= { kind: "done" }; // its close is no news
+      stream.close();
+      channel.close();
+    }
+  }
+
+  /** Sends what the receiver lacks, and the end; less if the connection ends. */
+  async #sendRest(connection: Connection, leastWindowBytes: number): Promise<void> {
+    const written = (): number => connection.writtenBytes ?? 0;
+    const isOver = (): boolean => connection.ending !== undefined;
+    const from = written();
+    let start = 0;
+    for (const [fileIndex, { name, file, size }] of this.#options.files.entries()) {
+      for (let offset = Math.max(0, from - start); offset < size && !isOver();) {
+        this.#requireWanted();
+        const earned = Math.floor(WINDOW.share * (written() - from));
+        const windowBytes = Math.min(Math.max(earned, leastWindowBytes), WINDOW.mostBytes);
+        const length = Math.min(CHUNK_BYTES, windowBytes >> 1, size - offset);
+        const data = await file.read(offset, length);
+        if (data.length < length) throw new RheaError("CORRUPTION", `file ${name} of a snapshot has become shorter`);
+        const end = start + offset + length;
+        if (end > this.#hashedBytes) this.#hash.update(data.subarray(this.#hashedBytes - start - offset));
+        this.#hashedBytes = Math.max(this.#hashedBytes, end);
+        await this.#until(connection, () => end - written() <= windowBytes);
+        if (isOver()) return;
+        await this.#options.pace.wait(length);
+        connection.stream.send({ fileIndex, offset, data, dataCrc: crc32(data) });
+        offset += length;
+      }
+      start += size;
+    }
+    if (!isOver()) connection.stream.send({ end: true, totalHash: this.#hash.copy().digest() });
+  }
+
+  #hear(connection: Connection, { error: refusal, done, writtenBytes, resumes }: SnapshotReply): Ending | undefined {
+    const { delivery, clock } = this.#options;
+    if (refusal !== null) {
+      const error = errorFromWire(refusal);
+      // To wait for a busy receiver is cheaper than to save the snapshot again.
+      return { kind: error.code === "SERVER_BUSY" ? "broken" : "failed", error };
+    }
+    if (done) return { kind: "done" };
+    if (writtenBytes > this.#hashedBytes) {
+      const what = `the receiver says that it has ${writtenBytes} bytes of a snapshot, but ${this.#hashedBytes} were sent`;
+      return { kind: "failed", error: new RheaError("INVALID_ARGUMENT", what) };
+    }
+    if (writtenBytes < delivery.writtenBytes) this.#restarts++;
+    if (writtenBytes > delivery.writtenBytes) this.#movedMs = clock.monotonicMs();
+    this.#resumes = resumes;
+    connection.writtenBytes = delivery.writtenBytes = writtenBytes;
+    return undefined;
+  }
+
+  async #until(connection: Connection, holds: () => boolean): Promise<void> {
+    while (connection.ending === undefined && !holds()) await this.#awaitAnswer(connection);
+  }
+
+  async #awaitAnswer(connection: Connection): Promise<void> {
+    if ((await this.#wait(SILENCE_MS)) === "woken") return;
+    const error = new RheaError("DEADLINE_EXCEEDED", `the receiver has not answered for ${SILENCE_MS} ms`);
+    connection.ending ??= { kind: "broken", error };
+  }
+
+  async #wait(ms: number): Promise<"woken" | "over"> {
+    if (this.#aborted !== undefined) throw this.#aborted;
+    return new Promise((resolve) => {
+      const timer = this.#options.scheduler.setTimer(ms, () => resolve("over"));
+      this.#wake = () => {
+        timer.cancel();
+        resolve("woken");
+      };
+    });
+  }
+
+  #requireWanted(): void {
+    if (this.#aborted !== undefined) throw this.#aborted;
+    if (!this.#options.isWanted()) throw new RheaError("NOT_LEADER", "the snapshot is not waited for any more");
+  }
+}

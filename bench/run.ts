@@ -10,6 +10,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   commands: () => import("./commands.js"),
   scan: () => import("./scan.js"),
   soak: () => import("./soak.js"),
+  regions: () => import("./regions.js"),
+  snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),

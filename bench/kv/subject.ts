@@ -6,6 +6,7 @@ import { runLoad, type Load, type Operation } from "@rhea/cli/load";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
+import { HandCluster, freeAddresses } from "../../e2e/harness/hand-cluster.js";
 import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
 import { residentBytes, withCpu } from "../processes.js";
 import { say } from "../report.js";
@@ -83,6 +84,28 @@ export async function withTlsCluster(use: (subject: Subject) => Promise<void>): 
   };
   let closing: Promise<void> | undefined;
   await runThenStop(run, () => (closing ??= cluster.close()));
+}
+
+/**
+ * Gives a cluster without an operator, of which nothing runs yet, and an address for each member. Its data are removed in the end, unless they are in a
+ * `folder` that was given.
+ */
+export async function withHandCluster(
+  use: (cluster: HandCluster, addresses: Readonly<Record<string, string>>) => Promise<void>,
+  folder?: string,
+): Promise<void> {
+  const used = folder ?? mkdtempSync(join(tmpdir(), "rhea-bench-"));
+  const cluster = new HandCluster(used, "bench", 1);
+  const free = await freeAddresses(cluster.members.length);
+  const addresses = Object.fromEntries(cluster.members.map((member, i) => [member, free[i] ?? ""]));
+  await runThenStop(
+    () => use(cluster, addresses),
+    async () => {
+      await cluster.close();
+      await cluster.stop(cluster.members, "SIGTERM");
+      if (folder === undefined) rmSync(used, { recursive: true, force: true });
+    },
+  );
 }
 
 /** Runs a load and adds the CPU per operation, of the servers and this process. */

@@ -21,6 +21,9 @@ export type Addresses = Readonly<Record<string, string>>;
 export class HandCluster {
   /** More flags for the stores. */
   storeFlags: readonly string[] = [];
+  /** More flags for single members, and for Node itself. */
+  readonly flags: Record<string, readonly string[]> = {};
+  nodeFlags: readonly string[] = [];
   readonly #folder: string;
   readonly #name: string;
   readonly #pds: readonly string[];
@@ -61,6 +64,13 @@ export class HandCluster {
     const ending = members.flatMap((member) => this.#running.get(member)?.stop(signal) ?? []);
     for (const member of members) this.#running.delete(member);
     await Promise.all(ending);
+  }
+
+  /** The process of a member that runs. */
+  process(member: string): Running {
+    const running = this.#running.get(member);
+    assert(running !== undefined, `${member} does not run`);
+    return running;
   }
 
   /** The one client of this cluster, for as long as it keeps its addresses. */
@@ -140,9 +150,12 @@ export class HandCluster {
     const common = [
       ...["--name", `${this.#name}-${member}`, "--data-dir", join(this.#folder, this.#name, member)],
       ...["--address", this.#addresses[member] ?? "", "--status-address", "127.0.0.1:0", "--log-level", "warn"],
+      ...(this.flags[member] ?? []),
     ];
-    if (member.startsWith("store"))
-      return launch(PROGRAMS.store, [...common, "--pd", pds.join(","), ...this.storeFlags]);
-    return launch(PROGRAMS.pd, [...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])]);
+    const command = member.startsWith("store")
+      ? [PROGRAMS.store, ...common, "--pd", pds.join(","), ...this.storeFlags]
+      : [PROGRAMS.pd, ...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])];
+    const [first = "", ...rest] = [...this.nodeFlags, ...command];
+    return launch(first, rest);
   }
 }

@@ -34,7 +34,7 @@ export interface RaftWorldReport extends Outcome {
 }
 
 const HEAL_LIMIT_MS = 20_000;
-const SNAPSHOT_BREAK_RATIO = 0.15;
+const SNAPSHOT_BREAK_RATIO = 0.3;
 const STEP_MS = 50;
 /** A history whose general check needs more is left to the check against the final lists: many appends are open. */
 const MAX_CHECK_STEPS = 10_000;
@@ -56,8 +56,8 @@ class RaftWorld {
   readonly #nemesis: RaftNemesis;
   readonly #scene: FigureEight;
   readonly #ports = new Map<number, number>();
-  /** By link: the bytes of a snapshot that had come when it was broken. */
-  readonly #brokenAt = new Map<string, number>();
+  /** Links on which a connection for a snapshot has begun, and is not answered yet. */
+  readonly #greeted = new Set<string>();
   readonly #met = new Set<string>();
   #stores: RaftProcess[] = [];
   #lastStoreId = 0;
@@ -244,17 +244,18 @@ class RaftWorld {
   /** In worlds of snapshots, connections break when a part of one has come. */
   #onSnapshotReply(from: string, to: string, { writtenBytes = 0 }: SnapshotReplyInit): void {
     const { queue, random, net, count } = this.#stage;
-    if (this.#shape.flavour !== "snapshots" || this.#isHealing || writtenBytes === 0) return;
-    const link = `${from}>${to}`;
-    if (this.#brokenAt.get(link) === writtenBytes) count("snapshotResumed");
-    this.#brokenAt.delete(link);
-    if (!random.chance(SNAPSHOT_BREAK_RATIO)) return;
-    this.#brokenAt.set(link, writtenBytes);
-    queue.plan(0, () => net.reset(from, to));
+    const isFirstAnswer = this.#greeted.delete(`${to}>${from}`);
+    if (writtenBytes === 0) return;
+    if (isFirstAnswer) count("snapshotResumed");
+    if (this.#shape.flavour === "snapshots" && !this.#isHealing && random.chance(SNAPSHOT_BREAK_RATIO))
+      queue.plan(0, () => net.reset(from, to));
   }
 
   #tap(from: string, to: string, path: string, message: unknown, isAnswer: boolean): void {
-    if (path === RaftMethods.Snapshot.path && isAnswer) this.#onSnapshotReply(from, to, message as SnapshotReplyInit);
+    if (path === RaftMethods.Snapshot.path) {
+      if (isAnswer) this.#onSnapshotReply(from, to, message as SnapshotReplyInit);
+      else if ("header" in (message as object)) this.#greeted.add(`${from}>${to}`);
+    }
     if (path !== RaftMethods.Messages.path) return;
     const { onViolation } = this.#stage;
     const sender = this.#stores.find(({ node }) => node === from);

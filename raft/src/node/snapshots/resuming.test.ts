@@ -58,7 +58,7 @@ class Scene {
   }
 
   /** Breaks all connections of the new store, and loses the message at hand. */
-  reset(): undefined {
+  reset(): SnapshotChunkInit | undefined {
     this.world.net.sim.reset(this.to.name);
     return undefined;
   }

@@ -57,7 +57,7 @@ export class HandCluster {
       this.#running.set(member, process);
       return process;
     });
-    await Promise.all(starting.map((process) => process.says(/ready: /, 60_000)));
+    await Promise.all(starting.map((process) => process.says(/ready: /, 180_000)));
   }
 
   async stop(members: readonly string[], signal: "SIGTERM" | "SIGKILL"): Promise<void> {

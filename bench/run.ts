@@ -11,6 +11,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   scan: () => import("./scan.js"),
   soak: () => import("./soak.js"),
   timestamps: () => import("./timestamps.js"),
+  regions: () => import("./regions.js"),
+  snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),

@@ -1306,11 +1306,13 @@ export interface PeerProgress {
   peerId: number;
   match: number;
   caughtUp: boolean;
+  snapshotBytes: number;
 }
 export interface PeerProgressInit {
   readonly peerId?: number | undefined;
   readonly match?: number | undefined;
   readonly caughtUp?: boolean | undefined;
+  readonly snapshotBytes?: number | undefined;
 }
 export declare const PeerProgress: MessageCodec<PeerProgress, PeerProgressInit>;
 export interface StoreToPd {
@@ -2168,6 +2170,7 @@ export interface SnapshotChunk {
   dataCrc: number;
   end: boolean;
   totalHash: Uint8Array;
+  transfer: number;
 }
 export interface SnapshotChunkInit {
   readonly handshake?: HandshakeInit | null | undefined;
@@ -2180,6 +2183,7 @@ export interface SnapshotChunkInit {
   readonly dataCrc?: number | undefined;
   readonly end?: boolean | undefined;
   readonly totalHash?: Uint8Array | undefined;
+  readonly transfer?: number | undefined;
 }
 export declare const SnapshotChunk: MessageCodec<SnapshotChunk, SnapshotChunkInit>;
 export interface SnapshotFile {
@@ -2198,12 +2202,14 @@ export interface SnapshotReply {
   error: Error | null;
   writtenBytes: number;
   done: boolean;
+  resumes: boolean;
 }
 export interface SnapshotReplyInit {
   readonly accepted?: boolean | undefined;
   readonly error?: ErrorInit | null | undefined;
   readonly writtenBytes?: number | undefined;
   readonly done?: boolean | undefined;
+  readonly resumes?: boolean | undefined;
 }
 export declare const SnapshotReply: MessageCodec<SnapshotReply, SnapshotReplyInit>;
 export interface CliPeer {

@@ -1,6 +1,6 @@
 /** All regions of a store on one log, one raft host and one key-value engine: their lives from creation to destruction. */
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
-import { CommandKind, PeerRole } from "@rhea/proto";
+import { PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
 import { ChangeLogs } from "../changelog/change-logs.js";
 import { Sweeper } from "../expiry/sweeper.js";
@@ -19,7 +19,6 @@ import { createRegionMachine } from "../region/region-machine.js";
 import { Region, type ChildPlan, type RegionContext, type StoredRegion } from "../region/region.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import { createKvService } from "../service/kv-service.js";
-import { planExpiry } from "../sessions/expiry.js";
 import { LargeResults } from "../sessions/large-results.js";
 import { RangeDeletions } from "../region/range-deletions.js";
 import { RewriteBudget } from "../sessions/rewrite-budget.js";
@@ -27,6 +26,7 @@ import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
 import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
+import { Chores, expireSessions } from "./chores.js";
 import type { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
@@ -35,7 +35,7 @@ import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
 import { peerFault, type Recovery } from "./recovery.js";
-import { createRegionHandle, execute } from "./region-handle.js";
+import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { BUSY_REASONS, NO_LOAD, listHeldPeers, sumLoads, type BusyReason, type HeldPeer } from "./summaries.js";
 import type { TurnQueue } from "./turn-queue.js";
@@ -77,6 +77,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly meter: SizeMeter;
   readonly hotRanges: HotRanges;
   readonly #sweeper: Sweeper;
+  readonly #chores = new Chores();
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
@@ -471,7 +472,7 @@ export class StoreEngineCore implements StoreEngine {
     // Without its record the peer does not know since when it was a member, and claims nothing either.
     const isDoubtful = region.state === "awaiting" && region.descriptor.epoch.confVer > 0;
     if (isDoubtful || region.hasLeft) this.#ends.inBackground(this.#ends.endIdle(region));
-    this.#parts.options.onRegionChanged?.(region.regionId);
+    this.#context.onChanged(region);
   }
 
   #mayCreateChild({ descriptor, peerId }: ChildPlan): boolean {
@@ -497,7 +498,6 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       changeLogs: this.changeLogs,
-      meter: this.meter,
       hotRanges: this.hotRanges,
       merges: this.merges,
       largeResults: new LargeResults(options.env.clock),
@@ -527,13 +527,17 @@ export class StoreEngineCore implements StoreEngine {
       onSnapshotApplied: () => this.counters.snapshotsApplied++,
       onLeadership: (region, isLeader, term) => {
         if (isLeader) this.counters.electionsWon++;
-        void this.merges.look(region);
         options.onRegionLeadership?.(region.regionId, isLeader, term);
-        options.onRegionChanged?.(region.regionId);
+        this.#context.onChanged(region);
       },
       onChanged: (region) => {
+        this.#chores.add(region);
         void this.merges.look(region);
         options.onRegionChanged?.(region.regionId);
+      },
+      onStored: (region) => {
+        this.#chores.add(region);
+        this.meter.note(region);
       },
       onFault: (region, error) => {
         options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
@@ -574,25 +578,16 @@ export class StoreEngineCore implements StoreEngine {
     this.#parts.options.env.logger.log("warn", "could not collect store statistics", { error: String(error) });
   };
 
-  #expireSessions(): void {
-    this.#context.largeResults.trim();
-    const { limits, options } = this.#parts;
-    const due = planExpiry([...this.#regions.values()], limits.sessionMs, options.env.clock.wallMs());
-    // If it fails, or the feature level does not allow it yet, the region is due again in a second.
-    for (const { region, idleMs, issuedBefore } of due)
-      execute(region, { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore }).catch(
-        () => undefined,
-      );
-  }
-
   #meterLater(): void {
     const { env } = this.#parts.options;
     env.scheduler.setTimer(METER_INTERVAL_MS, () => {
       if (this.#isClosing) return;
+      const regions = this.#chores.take();
       Promise.all([this.meter.tick(), this.#space.check()]).catch(this.#warnUnmeasured);
-      this.#expireSessions();
-      this.merges.tick();
-      this.#sweeper.tick(this.#regions.values());
+      this.#context.largeResults.trim();
+      expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
+      this.merges.tick(regions);
+      this.#sweeper.tick(regions);
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();
     });

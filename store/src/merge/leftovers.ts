@@ -17,6 +17,7 @@ const PATIENCE_MS = { likely: 1_000, leaderless: 10_000, learner: 600_000 } as c
 const LONGEST_PAUSE_MS = 600_000;
 /** Stores that are asked at a time beside a region's own, in turn: its last members may all be others. */
 const OTHER_STORES = 16;
+const LOOKS_PER_TICK = 200;
 
 interface Doubt {
   readonly patienceMs: number;
@@ -33,7 +34,8 @@ export class Leftovers {
   /** Replicas that were ended here, since the start. */
   collected = 0;
   readonly #store: MergeStore;
-  #doubts = new Map<number, Doubt>();
+  readonly #doubts = new Map<number, Doubt>();
+  #cursor: Iterator<Region, undefined> | undefined;
   /** Regions that have kept a younger one out of their range since the last tick. */
   readonly #inTheWay = new Set<number>();
   #nextStore = 0;
@@ -47,25 +49,18 @@ export class Leftovers {
     this.#inTheWay.add(regionId);
   }
 
-  /** Called once a second. */
-  tick(): void {
-    const { options, regions, orphans, level, ends } = this.#store;
-    if (this.#isAsking || level.level < REGIONS_MERGE || options.storeBook === undefined) return;
+  /** Called once a second. Beside those that have `changed` it looks at a few regions in turn: a leader goes without a sign. */
+  tick(changed: readonly Region[]): void {
+    const { options, orphans, level, ends } = this.#store;
+    if (level.level < REGIONS_MERGE || options.storeBook === undefined) return;
     const nowMs = options.env.clock.monotonicMs();
-    const doubts = new Map<number, Doubt>();
-    const note = (regionId: number, patienceMs: number | undefined): void => {
-      if (patienceMs === undefined) return;
-      const known = this.#doubts.get(regionId);
-      const isKnown = known?.patienceMs === patienceMs;
-      doubts.set(regionId, isKnown ? known : { patienceMs, pauseMs: patienceMs, dueMs: nowMs + patienceMs });
-    };
-    for (const region of regions.values()) note(region.regionId, patienceWith(region));
-    for (const regionId of orphans.keys()) note(regionId, PATIENCE_MS.leaderless);
-    this.#doubts = doubts;
+    for (const { regionId } of [...changed, ...this.#nextInTurn()]) this.#look(regionId, nowMs);
+    for (const regionId of orphans.keys()) this.#look(regionId, nowMs);
+    if (this.#isAsking) return;
     const due = new Set([...this.#inTheWay].slice(0, MAX_FATES));
     this.#inTheWay.clear();
-    for (const [regionId, doubt] of doubts) {
-      if (doubt.dueMs > nowMs || due.size >= MAX_FATES) continue;
+    for (const [regionId, doubt] of this.#doubts) {
+      if (doubt.dueMs > nowMs || due.size >= MAX_FATES || this.#look(regionId, nowMs) !== doubt) continue;
       doubt.dueMs = nowMs + doubt.pauseMs;
       doubt.pauseMs = Math.min(2 * doubt.pauseMs, LONGEST_PAUSE_MS);
       due.add(regionId);
@@ -73,6 +68,25 @@ export class Leftovers {
     if (due.size === 0) return;
     this.#isAsking = true;
     ends.inBackground(this.#inquire([...due]).finally(() => (this.#isAsking = false)));
+  }
+
+  *#nextInTurn(): Generator<Region> {
+    const { regions } = this.#store;
+    for (let left = Math.min(LOOKS_PER_TICK, regions.size); left > 0; left--) {
+      const region = this.#cursor?.next().value ?? (this.#cursor = regions.values()).next().value;
+      if (region !== undefined) yield region;
+    }
+  }
+
+  /** Brings the doubt about a replica up to date. */
+  #look(regionId: number, nowMs: number): Doubt | undefined {
+    const { regions, orphans } = this.#store;
+    const region = regions.get(regionId);
+    const patienceMs = orphans.has(regionId) ? PATIENCE_MS.leaderless : region && patienceWith(region);
+    if (patienceMs === undefined) this.#doubts.delete(regionId);
+    else if (this.#doubts.get(regionId)?.patienceMs !== patienceMs)
+      this.#doubts.set(regionId, { patienceMs, pauseMs: patienceMs, dueMs: nowMs + patienceMs });
+    return this.#doubts.get(regionId);
   }
 
   /** Ends this store's replica of a region that is known to be merged away. Its data are kept like those of any peer that ends. */

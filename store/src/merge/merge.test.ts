@@ -12,6 +12,7 @@ import {
   OperationStep,
   type StepResultInit,
 } from "@rhea/proto";
+import { Durations } from "../engine/durations.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import { sessionRange, turnMarkerKey, TURN_MARKER_RANGE, sequenceOfKey } from "../format/keys.js";
 import type { MergeAttempt } from "../format/merge-bond.js";
@@ -22,6 +23,7 @@ import { StepExecutor } from "../pd-client/step-executor.js";
 import { admitCommand } from "../service/admit.js";
 import { createStoreMetrics } from "../status/metrics.js";
 import { bytes, execute, openAtLevel, refused } from "../testing/test-engine.js";
+import { createVirtualEnv } from "../testing/virtual-env.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 import { propose } from "./merge-store.js";
 import type { StoreEngineOptions } from "../engine/api.js";
@@ -468,11 +470,11 @@ describe("a merge", function () {
     await stores.time.until("the answer", () => heard.length > 0);
     const { code, details } = errorFromWire(heard[0]!.error!);
     assert.deepEqual([code, details.currentRegions?.map(({ regionId }) => regionId)], ["EPOCH_NOT_MATCH", [1, 3]]);
-    const metrics = createStoreMetrics(stores.engine(2), stores.time.clock, 0, new Map(), async () => ({
-      freeBytes: 0,
-    }));
-    assert.match(await metrics.getSingleMetricAsString("rhea_store_merges_total"), /"merged"} 1\n.*"taken_back"} 0/);
-    assert.match(await metrics.getSingleMetricAsString("rhea_store_merging_regions"), /regions 0/);
+    const store = { engine: stores.engine(2), dataDirectory: "/kv", usedSize: () => 0 };
+    const figures = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
+    const metrics = await createStoreMetrics(store, createVirtualEnv(), 0, figures)();
+    assert.match(metrics, /merges_total{outcome="merged"} 1\n.*"taken_back"} 0/);
+    assert.match(metrics, /merging_regions 0/);
   });
 
   it("lets a removed replica go whose region has since moved to other keys", async () => {

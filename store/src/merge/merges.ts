@@ -88,10 +88,10 @@ export class Merges implements RegionMerges {
     return driven;
   }
 
-  /** Called once a second. */
-  tick(): void {
-    for (const region of this.#store.regions.values()) if (region.bond !== undefined) void this.look(region);
-    this.leftovers.tick();
+  /** Called once a second, with the regions that have changed or have a bond. */
+  tick(regions: readonly Region[]): void {
+    for (const region of regions) if (region.bond !== undefined) void this.look(region);
+    this.leftovers.tick(regions);
   }
 
   onAbsorbed(source: Region): void {

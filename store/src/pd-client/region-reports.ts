@@ -23,8 +23,8 @@ interface Reported {
   sinceMs: number;
   /** They were not zero: PD takes them for the present until it hears others. */
   hadTraffic: boolean;
-  /** A peer is down or behind: look again each round. */
-  isUnsettled: boolean;
+  /** All peers had caught up: while the group rests, that is still so. */
+  isWhole: boolean;
 }
 
 /** Remembers what was reported and makes the next reports. */
@@ -33,7 +33,9 @@ export class RegionReports {
   readonly #clock: Clock;
   readonly #reported = new Map<number, Reported>();
   readonly #changed = new Set<number>();
-  #cursor = 0;
+  /** Regions of which a peer is down or behind: they are looked at in each round. */
+  readonly #unsettled = new Set<number>();
+  #cursor = this.#reported.entries();
 
   constructor(engine: StoreEngineCore, clock: Clock) {
     this.#engine = engine;
@@ -53,23 +55,29 @@ export class RegionReports {
 
   /** News since the last call. */
   round(): RegionStatsInit[] {
-    const due = new Set(this.#changed);
+    const due = new Set([...this.#changed, ...this.#unsettled, ...this.#nextToLookAt()]);
     const forced = new Set(this.#changed);
     this.#changed.clear();
-    const ids = [...this.#reported.keys()];
-    for (const [regionId, { isUnsettled }] of this.#reported) if (isUnsettled) due.add(regionId);
-    for (let i = 0; i < Math.min(LOOKS_PER_ROUND, ids.length); i++) {
-      const regionId = ids[this.#cursor++ % ids.length];
-      if (regionId !== undefined) due.add(regionId);
-    }
     return [...due].flatMap((regionId) => {
       const region = this.#engine.region(regionId);
       if (region?.isLeader !== true) {
         this.#reported.delete(regionId);
+        this.#unsettled.delete(regionId);
         return [];
       }
       return this.#report(region, forced.has(regionId)) ?? [];
     });
+  }
+
+  /** Of the regions whose turn it is, those in which something may have changed. */
+  *#nextToLookAt(): Generator<number> {
+    for (let left = Math.min(LOOKS_PER_ROUND, this.#reported.size); left > 0; left--) {
+      const next = this.#cursor.next().value ?? (this.#cursor = this.#reported.entries()).next().value;
+      if (next === undefined) return;
+      const [regionId, { isWhole, hadTraffic }] = next;
+      const region = this.#engine.internal(regionId);
+      if (!isWhole || hadTraffic || region?.node?.isAllQuiet !== true || region.load.hasTraffic) yield regionId;
+    }
   }
 
   #report(region: RegionHandle, isForced: boolean): RegionStatsInit | undefined {
@@ -102,8 +110,11 @@ export class RegionReports {
       fingerprint,
       sinceMs: nowMs,
       hadTraffic: counts.keysRead + counts.keysWritten > 0,
-      isUnsettled: state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay),
+      isWhole: state.caughtUp.length === peers.length - 1,
     });
+    if (state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay))
+      this.#unsettled.add(region.regionId);
+    else this.#unsettled.delete(region.regionId);
     return {
       region: descriptorToProto(region.descriptor),
       leader: peer(region.peerId),
@@ -120,7 +131,12 @@ export class RegionReports {
       ...sizeOf(internal.load, this.#engine.meter.limit),
       intervalStart: Math.max(0, nowWallMs - Math.round(nowMs - (before?.sinceMs ?? nowMs))),
       intervalEnd: nowWallMs,
-      progress: progress.map(({ peerId, match, isCaughtUp }) => ({ peerId, match, caughtUp: isCaughtUp })),
+      progress: progress.map(({ peerId, match, isCaughtUp: caughtUp, snapshotBytes }) => ({
+        peerId,
+        match,
+        caughtUp,
+        snapshotBytes,
+      })),
     };
   }
 }

@@ -64,8 +64,6 @@ export interface RegionContext extends StoreView {
   readonly merges: RegionMerges;
   /** What was fixed for comparisons of replicas. */
   readonly fixedStates: FixedStates;
-  /** Hears of every region whose rows may have changed. */
-  readonly meter: { note(region: Region): void };
   /** An applied entry was made for this level: its proposer knew it to be in force. */
   onFeatureLevel(level: number): void;
   /** Whether this store may get the child of a split: no tombstone, condemnation or peer of that region is in the way. */
@@ -80,6 +78,8 @@ export interface RegionContext extends StoreView {
   destroyRemoved(region: Region): void;
   onLeadership(region: Region, isLeader: boolean, term: number): void;
   onChanged(region: Region): void;
+  /** What the region has applied goes into a batch. */
+  onStored(region: Region): void;
   onFault(region: Region, error: RheaError): void;
   /** Ends a peer for good, also over restarts. Called while it applies an entry, which has to throw what is returned. */
   condemn(region: Region, reason: string): RheaError;
@@ -298,7 +298,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.unfinished = unfinishedIn(stored);
     if (this.state !== "destroyed") this.state = "live";
     this.context.ranges.touch();
-    this.context.meter.note(this);
+    this.context.onStored(this);
   }
 
   applyState(): ApplyState {
@@ -334,7 +334,7 @@ export class Region implements RegionView, OverlayParticipant {
 
   collect(put: (key: string, value: LocalRecord) => void): () => void {
     const index = this.#appliedIndex;
-    this.context.meter.note(this);
+    this.context.onStored(this);
     if (this.#isRecordDirty) put(regionKey(this.regionId), encodeRegionRecord(this.record()));
     this.#isRecordDirty = false;
     put(applyStateKey(this.regionId), encodeApplyState(this.applyState()));

@@ -1,0 +1,34 @@
+/** Which regions the store's work of every second has to look at, so that idle ones cost nothing. */
+import { CommandKind } from "@rhea/proto";
+import type { Region } from "../region/region.js";
+import { planExpiry } from "../sessions/expiry.js";
+import { execute } from "./region-handle.js";
+
+/** A region stays on the list while it has sessions, rows that expire or a merge to finish, and comes back when anything of it changes. */
+export class Chores {
+  readonly #regions = new Set<Region>();
+
+  add(region: Region): void {
+    this.#regions.add(region);
+  }
+
+  /** The regions to look at now. */
+  take(): Region[] {
+    const taken = [...this.#regions].filter(({ state }) => state !== "destroyed");
+    this.#regions.clear();
+    for (const region of taken) {
+      const { sessions, expiries, bond } = region;
+      if (sessions.bytes > 0 || bond !== undefined || (expiries.earliest !== undefined && region.isLeader))
+        this.#regions.add(region);
+    }
+    return taken;
+  }
+}
+
+/** If a proposal fails, or the feature level does not allow it yet, its region is due again in a second. */
+export function expireSessions(regions: readonly Region[], sessionMs: number, wallMs: number): void {
+  for (const { region, idleMs, issuedBefore } of planExpiry(regions, sessionMs, wallMs)) {
+    const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore };
+    execute(region, command).catch(() => undefined);
+  }
+}

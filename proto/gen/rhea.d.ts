@@ -831,6 +831,12 @@ export interface ClusterConfig {
   logLevel: string | null;
   users: Users | null;
   learners: number | null;
+  locationLabels: string | null;
+  isolationLevel: string | null;
+  hotReadLimit: number | null;
+  hotWriteLimit: number | null;
+  hotRegionLoad: number | null;
+  scatterLimit: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -846,6 +852,12 @@ export interface ClusterConfigInit {
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
   readonly learners?: number | null | undefined;
+  readonly locationLabels?: string | null | undefined;
+  readonly isolationLevel?: string | null | undefined;
+  readonly hotReadLimit?: number | null | undefined;
+  readonly hotWriteLimit?: number | null | undefined;
+  readonly hotRegionLoad?: number | null | undefined;
+  readonly scatterLimit?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -1373,6 +1385,7 @@ export interface RegionHealth {
   traffic: RegionTraffic | null;
   wantedLearners: number;
   pinnedPeerIds: number[];
+  isolationProblem: string;
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1386,6 +1399,7 @@ export interface RegionHealthInit {
   readonly traffic?: RegionTrafficInit | null | undefined;
   readonly wantedLearners?: number | undefined;
   readonly pinnedPeerIds?: readonly number[] | undefined;
+  readonly isolationProblem?: string | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
 export interface RegionTraffic {

@@ -1499,6 +1499,12 @@ function readClusterConfig(r) {
   let $logLevel = null;
   let $users = null;
   let $learners = null;
+  let $locationLabels = null;
+  let $isolationLevel = null;
+  let $hotReadLimit = null;
+  let $hotWriteLimit = null;
+  let $hotRegionLoad = null;
+  let $scatterLimit = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1515,12 +1521,18 @@ function readClusterConfig(r) {
       case 90: $logLevel = r.stringVerify(); break;
       case 98: { const end = r.enter(); $users = readUsers(r); r.leave(end); break; }
       case 104: $learners = r.uint32(); break;
+      case 170: $locationLabels = r.stringVerify(); break;
+      case 178: $isolationLevel = r.stringVerify(); break;
+      case 184: $hotReadLimit = r.uint32(); break;
+      case 192: $hotWriteLimit = r.uint32(); break;
+      case 200: $hotRegionLoad = r.uint32(); break;
+      case 208: $scatterLimit = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -1534,6 +1546,12 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($logLevel != null) w.uint32(90).string($logLevel);
   if ($users != null) writeUsers($users, w.uint32(98).fork()).ldelim();
   if ($learners != null) w.uint32(104).uint32($learners);
+  if ($locationLabels != null) w.uint32(170).string($locationLabels);
+  if ($isolationLevel != null) w.uint32(178).string($isolationLevel);
+  if ($hotReadLimit != null) w.uint32(184).uint32($hotReadLimit);
+  if ($hotWriteLimit != null) w.uint32(192).uint32($hotWriteLimit);
+  if ($hotRegionLoad != null) w.uint32(200).uint32($hotRegionLoad);
+  if ($scatterLimit != null) w.uint32(208).uint32($scatterLimit);
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -2550,6 +2568,7 @@ function readRegionHealth(r) {
   let $traffic = null;
   let $wantedLearners = 0;
   let $pinnedPeerIds = [];
+  let $isolationProblem = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2567,12 +2586,13 @@ function readRegionHealth(r) {
       case 80: $wantedLearners = r.uint32(); break;
       case 88: $pinnedPeerIds.push(r.uint64()); break;
       case 90: { const end = r.enter(); while (r.pos < r.len) $pinnedPeerIds.push(r.uint64()); r.leave(end); break; }
+      case 162: $isolationProblem = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, isolationProblem: $isolationProblem };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, isolationProblem: $isolationProblem }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -2584,6 +2604,7 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($traffic != null) writeRegionTraffic($traffic, w.uint32(74).fork()).ldelim();
   if ($wantedLearners != null && $wantedLearners !== 0) w.uint32(80).uint32($wantedLearners);
   if ($pinnedPeerIds != null && $pinnedPeerIds.length > 0) { w.uint32(90).fork(); for (const v of $pinnedPeerIds) w.uint64(v); w.ldelim(); }
+  if ($isolationProblem != null && $isolationProblem !== "") w.uint32(162).string($isolationProblem);
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };

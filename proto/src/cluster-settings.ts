@@ -79,9 +79,55 @@ export const CLUSTER_SETTINGS = {
     max: MAX_UINT32,
     doc: "concurrent balance-region operations; 0 = off",
   },
+  hotReadLimit: {
+    key: "schedule.hotReadLimit",
+    type: "integer",
+    default: 4,
+    max: MAX_UINT32,
+    doc: "concurrent hot-read operations; 0 = off",
+  },
+  hotWriteLimit: {
+    key: "schedule.hotWriteLimit",
+    type: "integer",
+    default: 4,
+    max: MAX_UINT32,
+    doc: "concurrent hot-write operations; 0 = off",
+  },
+  hotRegionLoad: {
+    key: "schedule.hotRegionLoad",
+    type: "integer",
+    default: 200,
+    min: 1,
+    max: MAX_UINT32,
+    doc: "keys read or written per second that make a region hot; 4 KiB count as one more key",
+  },
+  scatterLimit: {
+    key: "schedule.scatterLimit",
+    type: "integer",
+    default: 4,
+    max: MAX_UINT32,
+    doc: "concurrent scatter-region operations, which spread the pieces of a split; 0 = off",
+  },
+  locationLabels: {
+    key: "schedule.locationLabels",
+    type: "string",
+    default: "zone,rack,host",
+    doc: "store labels that tell failure domains, widest first, separated by commas",
+  },
+  isolationLevel: {
+    key: "schedule.isolationLevel",
+    type: "string",
+    default: "",
+    doc: "one of the location labels: no two voters of a region are placed in one such domain; empty = best effort",
+  },
 } as const satisfies Record<Exclude<keyof ClusterConfig, "logLevel" | "users">, object>;
 
 export type ClusterSettingName = keyof typeof CLUSTER_SETTINGS;
+
+/** The names in the setting `locationLabels`. */
+export function labelNames(locationLabels: string): readonly string[] {
+  return locationLabels === "" ? [] : locationLabels.split(",");
+}
 
 interface Range {
   readonly type: string;

@@ -4,7 +4,7 @@
  */
 export { CliMethods, KvMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
 export type { Method } from "./methods.js";
-export { CLUSTER_SETTINGS, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
+export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export { FEATURE_LEVEL } from "./feature-level.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";

@@ -148,7 +148,7 @@ export async function regions(context: CommandContext, options: RegionsOptions):
       peersText(region, state),
       bytesText(state?.approximateSize ?? 0),
       state?.approximateKeys ?? 0,
-      healthText(state, region),
+      healthText(state, region) + (state?.isolationProblem ? `: ${state.isolationProblem}` : ""),
     ];
   });
   const json = found.map(({ region, leader }) => regionJson({ region, leader }, health.get(region.regionId)));

@@ -4,7 +4,9 @@
  */
 export { createCluster } from "./cluster.js";
 export type { Cluster, ClusterView } from "./cluster.js";
+export type { Family } from "./families.js";
 export { IdWindow } from "./ids.js";
+export { domainShortage, isolationProblem, isolationRefusal, locationLabelsOf, voterBeside } from "./isolation.js";
 export { LEARNERS_LEVEL, learnersOf, pinnedLearners, spareLearners, wantedLearners } from "./learners.js";
 export { pinsFromProto, pinsToProto, withPin } from "./pins.js";
 export type { KeyRange } from "./pins.js";
@@ -15,6 +17,7 @@ export {
   isVoter,
   peerById,
   peerOnStore,
+  rangesOverlap,
   regionFromProto,
   regionToProto,
   votersOf,

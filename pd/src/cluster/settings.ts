@@ -3,6 +3,7 @@ import { RheaError, type ConfigKey, type ConfigOf } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
   STORE_REPORT_MS,
+  labelNames,
   numbersOutOfRange,
   type ClusterConfig,
   type ClusterConfigInit,
@@ -17,8 +18,6 @@ type Table = typeof CLUSTER_SETTINGS;
 
 /** Everything that decides about scheduling: a value for each row of {@link CLUSTER_SETTINGS}, and these. */
 export interface ClusterSettings extends ConfigOf<Table> {
-  /** Labels that tell failure domains, widest first. Default zone, rack, host. Not changeable at run time. */
-  readonly locationLabels: readonly string[];
   /** Least level that all processes log; empty (default): each its own. */
   readonly logLevel: string;
   /** What certificates of role `client` may reach. Default none: they reach no key. */
@@ -42,7 +41,6 @@ export function settingsFrom(valueOf: (row: (typeof ROWS)[number][1]) => unknown
 
 export const DEFAULT_SETTINGS: ClusterSettings = {
   ...settingsFrom((row) => row.default),
-  locationLabels: ["zone", "rack", "host"],
   logLevel: "",
   users: [],
 };
@@ -69,11 +67,26 @@ export function mergeSettings(base: ClusterSettings, update: Partial<ClusterConf
   if (merged.maxDownTimeMs < merged.disconnectedAfterMs) {
     refuse("maxDownTimeMs", merged.maxDownTimeMs, `at least disconnectedAfterMs (${merged.disconnectedAfterMs})`);
   }
+  checkLocation(merged);
   const [wrong] = numbersOutOfRange(settingsToProto(merged));
   if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
   for (const [name, { values }] of ROWS)
     if (values?.includes(String(merged[name])) === false) refuse(name, merged[name], `"${values.join('" or "')}"`);
   return merged;
+}
+
+/** Each label is worth ten of the next, and the sums must stay exact. */
+const MAX_LABELS = 6;
+
+function checkLocation({ locationLabels, isolationLevel }: ClusterSettings): void {
+  const names = labelNames(locationLabels);
+  const areNames = names.every((name) => /^\S{1,317}$/.test(name) && !(name in {}));
+  if (!areNames || names.length > MAX_LABELS || new Set(names).size < names.length) {
+    const allowed = `up to ${MAX_LABELS} different names, separated by commas without spaces`;
+    refuse("locationLabels", JSON.stringify(locationLabels.slice(0, 200)), allowed);
+  }
+  if (isolationLevel !== "" && !names.includes(isolationLevel))
+    refuse("isolationLevel", isolationLevel.slice(0, 200), `"" or one of locationLabels (${locationLabels})`);
 }
 
 function refuse(field: string, value: string | number | boolean, allowed: string): never {
@@ -89,11 +102,14 @@ export function raiseTimes<T extends Pick<ClusterConfig, "disconnectedAfterMs" |
 
 /**
  * Makes what PD wrote down earlier fit over `base`, which may have changed since. It must never be refused: without a leader nobody
- * could correct it. A number out of range is forgotten, and stores count as down no sooner than as disconnected.
+ * could correct it. A number out of range is forgotten, and stores count as down no sooner than as disconnected. An isolation level
+ * outside the labels stays in force, as the only label.
  */
 export function fitWritten(base: ClusterSettings, written: ClusterConfig): ClusterConfig {
   const forgotten = Object.fromEntries(numbersOutOfRange(written).map(({ name }) => [name, null]));
-  const kept = { ...raiseTimes(written), ...forgotten };
+  const { locationLabels, isolationLevel } = { ...base, ...presentIn(written) };
+  const isListed = isolationLevel === "" || labelNames(locationLabels).includes(isolationLevel);
+  const kept = { ...raiseTimes(written), ...forgotten, ...(isListed ? {} : { locationLabels: isolationLevel }) };
   const { disconnectedAfterMs, maxDownTimeMs } = { ...base, ...presentIn(kept) };
   return maxDownTimeMs < disconnectedAfterMs ? { ...kept, maxDownTimeMs: disconnectedAfterMs } : kept;
 }
@@ -104,6 +120,6 @@ export function mergeUpdates(earlier: ClusterConfig, update: ClusterConfig): Clu
 }
 
 /** Writes the settings in force for the wire: every field is present. */
-export function settingsToProto({ locationLabels: _, users, ...settings }: ClusterSettings): ClusterConfigInit {
+export function settingsToProto({ users, ...settings }: ClusterSettings): ClusterConfigInit {
   return { ...settings, users: { list: users } };
 }

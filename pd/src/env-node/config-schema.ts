@@ -1,5 +1,6 @@
 /** The settings of `rhea-pd`. */
 import { MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
+import { labelNames } from "@rhea/proto";
 import { DEFAULT_SETTINGS, SETTING_KEYS } from "../cluster/index.js";
 
 /** Every key of `rhea-pd`, for `loadConfig`. */
@@ -49,9 +50,10 @@ export const PD_CONFIG = {
   },
   ...MEMBER_CONFIG,
   ...SETTING_KEYS,
+  // In a file it is a list.
   "schedule.locationLabels": {
     type: "strings",
-    default: DEFAULT_SETTINGS.locationLabels,
+    default: labelNames(DEFAULT_SETTINGS.locationLabels),
     doc: "labels of failure domains, widest first",
   },
 } as const satisfies ConfigSchema;

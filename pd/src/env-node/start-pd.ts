@@ -55,8 +55,7 @@ export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
 
 /** Turns configuration into settings; what cannot be is INVALID_CONFIG. Times that an earlier version took are raised: PD must start after an upgrade. */
 function settingsOf(config: PdConfig, logger: Logger): ClusterSettings {
-  const base = { ...DEFAULT_SETTINGS, locationLabels: config["schedule.locationLabels"] };
-  const given = settingsFrom(({ key }) => config[key]);
+  const given = { ...settingsFrom(({ key }) => config[key]), locationLabels: config["schedule.locationLabels"].join() };
   const { maxDownTimeMs, disconnectedAfterMs } = given;
   if (Math.min(maxDownTimeMs, disconnectedAfterMs) < MIN_DISCONNECTED_MS) {
     const fields = { leastMs: MIN_DISCONNECTED_MS, maxDownTimeMs, disconnectedAfterMs };
@@ -67,7 +66,7 @@ function settingsOf(config: PdConfig, logger: Logger): ClusterSettings {
     );
   }
   try {
-    return mergeSettings(base, raiseTimes(given));
+    return mergeSettings(DEFAULT_SETTINGS, raiseTimes(given));
   } catch (cause) {
     throw new RheaError("INVALID_CONFIG", RheaError.from(cause).message, { cause });
   }

@@ -103,7 +103,8 @@ export class WriteBehind {
 
   async #writeAll(): Promise<void> {
     while (this.#regions.size > 0 && !this.#isClosed) {
-      const batch = [...this.#regions].slice(0, BATCH);
+      const batch: [number, RegionDescriptor | undefined][] = [];
+      for (const entry of this.#regions) if (batch.push(entry) === BATCH) break;
       const changed = batch.flatMap(([, region]) => region ?? []);
       const removed = batch.flatMap(([regionId, region]) => (region === undefined ? [regionId] : []));
       await this.#records.saveRegions(changed, removed);

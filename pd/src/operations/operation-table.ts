@@ -381,7 +381,7 @@ export class OperationTable {
     const child = first + 1 + newStores.length;
     const filled = steps.map((step): Step => {
       if (step.kind === "split" && step.childRegionId === 0) return { ...step, childRegionId: child };
-      const isNew = (step.kind === "addLearner" || step.kind === "promote") && step.peerId === 0;
+      const isNew = "peerId" in step && step.peerId === 0 && newStores.includes(step.storeId);
       return isNew ? { ...step, peerId: peerIdOf(step.storeId) } : step;
     });
     return { operationId: first, steps: filled };

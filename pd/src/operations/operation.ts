@@ -23,12 +23,13 @@ export type OperationKind =
   | "drain-leader"
   | "drain-region"
   | "remove-extra-peer"
+  | "isolate"
   | "better-place"
   | "make-up-learner"
   | SchedulerKind;
 
 /** Each scheduler names its own kind, such as `balance-leader`. */
-export type SchedulerKind = `${"balance" | "evict"}-${string}`;
+export type SchedulerKind = `${"balance" | "evict" | "hot" | "scatter"}-${string}`;
 
 /**
  * Where an operation is. `running`: steps are sent. `succeeded`: all steps show in the region. `cancelled`: someone asked, or the region changed

@@ -1,5 +1,5 @@
 /** How far an operation is, judged by its region's last report alone. Pure. */
-import { describeRegion, peerById, type ClusterView, type RegionView } from "../cluster/index.js";
+import { describeRegion, isolationRefusal, peerById, type ClusterView, type RegionView } from "../cluster/index.js";
 import type { OperationView } from "./operation.js";
 import { hasCaughtUp, changedMembership, isStepDone, type Step } from "./step.js";
 import { leaderCandidates, leaderRefusal, provePromotion, proveRemoval } from "./safety.js";
@@ -53,6 +53,10 @@ export function nextCommand(
         : { kind: "wait", reason: `peer ${step.peerId} on store ${step.storeId} is catching up` };
     case "promote": {
       if (!hasCaughtUp(region, step.peerId)) return { kind: "wait", reason: `peer ${step.peerId} has not caught up` };
+      // Labels and settings may have changed while it caught up.
+      const leaving = operation.steps.flatMap((other) => (other.kind === "removePeer" ? [other.peerId] : []));
+      const barred = isolationRefusal(region, step.storeId, leaving, view);
+      if (barred !== undefined) return { kind: "wait", reason: `store ${step.storeId} is ${barred}` };
       const proof = provePromotion(region, step.peerId, view, nowMs);
       return proof.holds ? { kind: "send", step } : { kind: "wait", reason: proof.reason };
     }

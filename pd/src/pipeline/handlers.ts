@@ -84,7 +84,10 @@ function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
       const regionId = report.stats.region?.regionId ?? 0;
       const { newer } = report;
       if (newer !== undefined) {
-        const before = cluster.regions.get(regionId)?.peers ?? [];
+        const known = cluster.regions.get(regionId);
+        const before = known?.peers ?? [];
+        for (const older of known === undefined ? report.evicts : [known])
+          cluster.families.note(older, newer, report.nowMs);
         cluster.regions.put(newer);
         for (const peer of before) {
           if (peerById(newer, peer.peerId) === undefined) sendDestroy(peer.storeId, newer, peer.peerId);
@@ -107,6 +110,7 @@ function statistics({ cluster }: HandlerPorts): HeartbeatHandler {
       // An old leader's last word may bring a newer epoch than its successor's first: the epoch is taken, the leadership is not.
       if (stats.term < region.term) return `term ${stats.term} is older than ${region.term}`;
       cluster.regions.report(region.regionId, reportFields(stats, report));
+      cluster.heat.note(region, cluster.settings.hotRegionLoad);
       return undefined;
     },
   };

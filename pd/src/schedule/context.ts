@@ -1,6 +1,10 @@
 /** What checkers and schedulers see: a cluster that stands still while they look, the time, and what is already under way. */
 import type { ClusterSettings, ClusterView, RegionView } from "../cluster/index.js";
-import type { Influence, OperationKind, OperationTable, Proposal, SchedulerKind } from "../operations/index.js";
+import type { Influence, OperationKind, OperationTable, Proposal, SchedulerKind, Step } from "../operations/index.js";
+import { Rounds } from "./rounds.js";
+
+/** Regions of one store that a scheduler looks at in one go. */
+const LOOK_AT = 64;
 
 /** The input of every decision. Nothing here may be changed by who reads it. */
 export interface ScheduleContext {
@@ -11,18 +15,38 @@ export interface ScheduleContext {
   influence(storeId: number): Influence;
   /** Whether the region has a running operation. */
   isBusy(regionId: number): boolean;
+  /** The kind of the region's running operation. */
+  kindOn(regionId: number): OperationKind | undefined;
+  /** What the region's running operation has yet to do. */
+  stepsLeft(regionId: number): readonly Step[];
+  /** Up to 64 of a set of regions; the next call with this name gives the next ones. */
+  someOf(name: string, regionIds: ReadonlySet<number>): Iterable<number>;
+  /** Whether `operationLimit` allows one more of this kind: if not, the search for a store can be spared. */
+  hasRoom(kind: OperationKind): boolean;
   /** Whether this kind failed on the region so recently that it should wait. */
   isHeldBack(regionId: number, kind: OperationKind): boolean;
   /** How often in a row a new peer of the region did not come to vote on the store, of late. */
   misfits(regionId: number, storeId: number): number;
 }
 
-export function contextOf(view: ClusterView, operations: OperationTable, nowMs: number): ScheduleContext {
+export function contextOf(
+  view: ClusterView,
+  operations: OperationTable,
+  nowMs: number,
+  rounds?: Rounds,
+): ScheduleContext {
   return {
     view,
     nowMs,
     influence: (storeId) => operations.influence(storeId),
     isBusy: (regionId) => operations.of(regionId) !== undefined,
+    kindOn: (regionId) => operations.of(regionId)?.kind,
+    stepsLeft(regionId) {
+      const operation = operations.of(regionId);
+      return operation?.steps.slice(operation.currentStep) ?? [];
+    },
+    someOf: (name, regionIds) => (rounds ?? new Rounds()).next(name, regionIds, LOOK_AT),
+    hasRoom: (kind) => operations.countOf(kind) < view.settings.operationLimit,
     isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
     misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),
   };

@@ -1,6 +1,7 @@
 /** How far a drain is and what it waits for. Pure. */
 import {
   describeRegion,
+  domainShortage,
   isLiveStore,
   storeHealth,
   type ClusterView,
@@ -93,6 +94,8 @@ function obstacleOf(store: StoreView, view: ClusterView, nowMs: number): string 
   if (stores < replicas) {
     return `${stores} other live stores < ${replicas} replicas: add ${replicas - stores} or cancel the drain`;
   }
+  const shortage = domainShortage(view, nowMs);
+  if (shortage !== "") return shortage;
   const hasLiveLeader = ({ leaderStoreId }: RegionView) =>
     isLiveStore(view.stores.get(leaderStoreId), nowMs, view.settings);
   for (const regionId of view.regions.usage(store.storeId).regionIds) {

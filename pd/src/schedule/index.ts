@@ -8,5 +8,6 @@ export { drainStatus, emptinessDoubt, voteDoubt } from "./drain-status.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";
 export { isSameRequest, planRequest } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
+export { Rounds } from "./rounds.js";
 export { checkRegion, proposeBalance } from "./schedule.js";
 export { SCHEDULERS } from "./schedulers/index.js";

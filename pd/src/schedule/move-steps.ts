@@ -1,6 +1,7 @@
 /** The steps by which peers come and go: a new one is a learner first, and only a caught-up voter replaces another. */
 import {
   isLiveStore,
+  isolationRefusal,
   isVoter,
   learnersOf,
   spareLearners,
@@ -47,18 +48,21 @@ export function usableLearner(
   leaving?: RegionPeer,
 ): RegionPeer | undefined {
   const { view, nowMs } = context;
+  const leavingIds = leaving === undefined ? [] : [leaving.peerId];
+  const isAllowed = (storeId: number) => isolationRefusal(region, storeId, leavingIds, view) === undefined;
   const usable = learnersOf(region).filter((peer) => {
+    if (!isAllowed(peer.storeId)) return false;
     const store = view.stores.get(peer.storeId);
     if (store?.lifecycle !== "up" || store.diskLost || isHopeless(region, peer, context)) return false;
     return isLiveStore(store, nowMs, view.settings) && store.faults.get(region.regionId)?.peerId !== peer.peerId;
   });
   if (usable.length === 0) return undefined;
-  const voters = neighboursOf(region, "voter", leaving === undefined ? [] : [leaving.peerId]);
+  const voters = neighboursOf(region, "voter", leavingIds);
   const lags = ({ peerId }: RegionPeer) => Number(!hasCaughtUp(region, peerId));
   const shared = (peer: RegionPeer) => sharedByPeer(region, peer, context, voters);
   usable.sort((a, b) => lags(a) - lags(b) || shared(a) - shared(b));
   const unpinned = usable.find(({ storeId }) => !view.pins.has(storeId, region));
-  return unpinned ?? (hasFreeStore(region, context) ? undefined : usable[0]);
+  return unpinned ?? (hasFreeStore(region, context, isAllowed) ? undefined : usable[0]);
 }
 
 /** Whether a region may be moved for the sake of order: as many voters as wanted, no learner too many, all peers live. */

@@ -2,7 +2,9 @@
 import {
   isEvictingLeaders,
   isLiveStore,
+  isolationRefusal,
   isVoter,
+  locationLabelsOf,
   peerOnStore,
   type RegionPeer,
   type RegionView,
@@ -17,6 +19,10 @@ const INCOMING_LIMIT = 4;
 /** A store is full below 5 % free, or 1 GiB if that is less. */
 const FULL_RATIO = 0.05;
 const FULL_BYTES = 1024 ** 3;
+/** Up to this share of its disk a store counts by its bytes alone. */
+export const ROOMY_RATIO = 0.7;
+/** Stores named in a reason. */
+const SHOWN_REFUSALS = 8;
 
 /** A store for a new peer and the numbers that chose it, or why there is none. */
 export type Placement =
@@ -46,14 +52,18 @@ export function acceptsLeaders(store: StoreView, context: ScheduleContext): bool
 }
 
 /** Whether a store on which the region is not pinned can take a new peer of it, now or once it has less to do. */
-export function hasFreeStore(region: RegionView, context: ScheduleContext): boolean {
+export function hasFreeStore(
+  region: RegionView,
+  context: ScheduleContext,
+  isAllowed: (storeId: number) => boolean = () => true,
+): boolean {
   const { view, nowMs } = context;
   return view.stores.all().some((store) => {
     const { storeId, lifecycle, stats } = store;
     if (lifecycle !== "up" || peerOnStore(region, storeId) !== undefined || view.pins.has(storeId, region))
       return false;
     if (!isLiveStore(store, nowMs, view.settings) || context.misfits(region.regionId, storeId) > 0) return false;
-    return stats === undefined || !isFull(stats.capacity, stats.available);
+    return isAllowed(storeId) && (stats === undefined || !isFull(stats.capacity, stats.available));
   });
 }
 
@@ -70,8 +80,8 @@ export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: rea
 
 /**
  * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail of late,
- * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then the smallest. One on
- * which the region is pinned is the last resort.
+ * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then one whose disk is not filling,
+ * then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
  */
 export function chooseStore(
   region: RegionView,
@@ -80,13 +90,16 @@ export function chooseStore(
   role: Role = "voter",
 ): Placement {
   const staying = neighboursOf(region, role, leavingPeerIds);
+  const barred = (storeId: number) =>
+    role === "voter" ? isolationRefusal(region, storeId, leavingPeerIds, context.view) : undefined;
+  const isAllowed = (storeId: number) => barred(storeId) === undefined;
   const refusals: string[] = [];
-  let best: { store: StoreView; misfits: number; shared: number; score: number } | undefined;
+  let best: { store: StoreView; misfits: number; shared: number; filling: number; score: number } | undefined;
   let candidates = 0;
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
-    const isKept = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context);
-    const refusal = isKept ? "kept for a pinned learner" : placementRefusal(store, context);
+    const isKept = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context, isAllowed);
+    const refusal = isKept ? "kept for a pinned learner" : (placementRefusal(store, context) ?? barred(store.storeId));
     if (refusal !== undefined) {
       refusals.push(`store ${store.storeId} is ${refusal}`);
       continue;
@@ -95,11 +108,15 @@ export function chooseStore(
     const shared = sharedDomains(store, staying, context);
     const score = storeScore(store.storeId, context);
     const misfits = context.misfits(region.regionId, store.storeId);
-    const isBetter = best === undefined || (misfits - best.misfits || shared - best.shared || score - best.score) < 0;
-    if (isBetter) best = { store, misfits, shared, score };
+    const filling = Math.max(0, Math.ceil((usedRatio(store, context) - ROOMY_RATIO) * 10));
+    const order =
+      best && (misfits - best.misfits || shared - best.shared || filling - best.filling || score - best.score);
+    if (order === undefined || order < 0) best = { store, misfits, shared, filling, score };
   }
   if (best === undefined) {
-    const reason = refusals.length === 0 ? "every store has a peer of it" : refusals.join(", ");
+    const more = refusals.length > SHOWN_REFUSALS ? `, and ${refusals.length - SHOWN_REFUSALS} more` : "";
+    const reason =
+      refusals.length === 0 ? "every store has a peer of it" : refusals.slice(0, SHOWN_REFUSALS).join(", ") + more;
     return { kind: "none", reason: `no store for a new peer: ${reason}` };
   }
   const { regionIds } = context.view.regions.usage(best.store.storeId);
@@ -117,18 +134,38 @@ export function storeScore(storeId: number, context: ScheduleContext): number {
   return context.view.regions.usage(storeId).sizeScore + context.influence(storeId).sizeScore;
 }
 
+/** The share of its disk that a store uses once running operations are done, with `moreBytes` added; 0 if it is not known. */
+export function usedRatio({ storeId, stats }: StoreView, context: ScheduleContext, moreBytes = 0): number {
+  if (stats === undefined || stats.capacity === 0) return 0;
+  return (stats.capacity - stats.available + context.influence(storeId).sizeScore + moreBytes) / stats.capacity;
+}
+
 /**
  * How much of its failure domains the store shares with others, summed over them: per other store the labels from the widest (zone) down to
  * the first that differs, each worth ten of the next narrower one. 0: it shares nothing. A label that either store lacks tells nothing.
  */
 export function sharedDomains(store: StoreView, otherStoreIds: readonly number[], context: ScheduleContext): number {
   const { stores, settings } = context.view;
+  const labels = locationLabelsOf(settings);
   let shared = 0;
   for (const otherId of otherStoreIds) {
     const other = stores.get(otherId);
-    if (other !== undefined && otherId !== store.storeId) shared += sharedBy(store, other, settings.locationLabels);
+    if (other !== undefined && otherId !== store.storeId) shared += sharedBy(store, other, labels);
   }
   return shared;
+}
+
+/** Whether any two peers share a failure domain. Asked of every region at every look, so it allocates nothing. */
+export function sharesAnyDomain({ peers }: RegionView, { view }: ScheduleContext): boolean {
+  const labels = locationLabelsOf(view.settings);
+  for (let at = 1; at < peers.length; at++) {
+    const store = view.stores.get(peers[at]?.storeId ?? 0);
+    for (let before = 0; store !== undefined && before < at; before++) {
+      const other = view.stores.get(peers[before]?.storeId ?? 0);
+      if (other !== undefined && sharedBy(store, other, labels) > 0) return true;
+    }
+  }
+  return false;
 }
 
 /** What a peer shares with the neighbours that it has, or would have in another role. */
@@ -144,11 +181,14 @@ export function sharedByPeer(
 
 function sharedBy(one: StoreView, other: StoreView, labels: readonly string[]): number {
   let shared = 0;
-  for (const [level, label] of labels.entries()) {
-    const [value, otherValue] = [one.labels[label], other.labels[label]];
+  let worth = 10 ** labels.length;
+  for (const label of labels) {
+    worth /= 10;
+    const value = one.labels[label];
+    const otherValue = other.labels[label];
     if (value === undefined || otherValue === undefined) continue;
     if (value !== otherValue) break;
-    shared += 10 ** (labels.length - 1 - level);
+    shared += worth;
   }
   return shared;
 }

@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import {
   describeRegion,
+  isolationRefusal,
   isVoter,
   LEARNERS_LEVEL,
   peerById,
@@ -173,6 +174,9 @@ function proposeOn(
       );
     return propose(request, after, fact);
   }
+  const leavingIds = after.flatMap((step) => (step.kind === "removePeer" ? [step.peerId] : []));
+  const barred = isolationRefusal(region, request.storeId, leavingIds, context.view);
+  if (barred !== undefined) refuse(region, `store ${request.storeId} is ${barred}`);
   if (present !== undefined)
     return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], fact);
   requireRoom(region, request.storeId, context);

@@ -492,8 +492,7 @@ export class Coordinator {
     this.#options.scheduler.nextTurn(() => {
       this.#isKicked = false;
       if (this.#isClosed) return;
-      this.planner.checkUrgent(this.nowMs());
-      this.planner.patrol(this.nowMs());
+      this.planner.useRoom(this.nowMs());
     });
   }
 

@@ -8,6 +8,7 @@ import {
   contextOf,
   limitOf,
   proposeBalance,
+  Rounds,
   SCHEDULERS,
   type ClusterScheduler,
   type ScheduleContext,
@@ -15,8 +16,8 @@ import {
 
 /** Regions asked about per tick, beside those that report. */
 const PATROL = 1000;
-/** Regions of draining and down stores asked about at once when there is room again. */
-const URGENT = 256;
+/** And between ticks, each time that there may be room again. */
+const PATROL_BETWEEN = 64;
 /** Balancing waits until this share of regions has reported to a new PD leader, or this long (ms). */
 const WARM_RATIO = 0.9;
 const WARM_AFTER_MS = 60_000;
@@ -40,10 +41,12 @@ export interface PlannerOptions {
 export class Planner {
   readonly #options: PlannerOptions;
   readonly #admission = new Admission();
+  readonly #rounds = new Rounds();
   /** Schedulers that found nothing to do, and when they are asked again. */
   readonly #resting = new Map<ClusterScheduler, { readonly untilMs: number; readonly restMs: number }>();
   /** Where the patrol goes on. */
   #patrolKey = "";
+  #context: ScheduleContext | undefined;
 
   constructor(options: PlannerOptions) {
     this.#options = options;
@@ -51,7 +54,9 @@ export class Planner {
 
   /** The view that decisions see. */
   context(nowMs: number): ScheduleContext {
-    return contextOf(this.#options.cluster, this.#options.operations, nowMs);
+    if (this.#context?.nowMs !== nowMs)
+      this.#context = contextOf(this.#options.cluster, this.#options.operations, nowMs, this.#rounds);
+    return this.#context;
   }
 
   /** Asks the checkers about one region and starts what they propose. Its first step is the caller's to send. */
@@ -61,17 +66,31 @@ export class Planner {
     return proposal === undefined ? undefined : this.#start(proposal, nowMs);
   }
 
-  /** Asks about regions of stores that should be emptied: called when an operation ended and there may be room. */
-  checkUrgent(nowMs: number): void {
-    const { cluster } = this.#options;
-    let room = URGENT;
+  /** An operation has ended or a store has come, so there may be room. It happens with every operation, so it looks at little. */
+  useRoom(nowMs: number): void {
+    this.#checkUrgent(nowMs);
+    this.#patrol(PATROL_BETWEEN, nowMs);
+  }
+
+  /** Asks about regions of stores that should be emptied, some of each. */
+  #checkUrgent(nowMs: number): void {
+    if (this.#isPaused()) return;
+    const { cluster, dispatch } = this.#options;
+    const context = this.context(nowMs);
     for (const store of cluster.stores.all()) {
       if (store.lifecycle === "tombstone") continue;
       const isLost = storeHealth(store, nowMs, cluster.settings) === "down";
       if (store.lifecycle !== "draining" && !isLost) continue;
-      for (const regionId of cluster.regions.usage(store.storeId).regionIds) {
-        if (room-- <= 0) return;
-        this.#checkAndDispatch(cluster.regions.get(regionId), nowMs);
+      for (const regionId of context.someOf(
+        `urgent/${store.storeId}`,
+        cluster.regions.usage(store.storeId).regionIds,
+      )) {
+        if (isLost && !context.hasRoom("replace-down-peer")) break;
+        const region = cluster.regions.get(regionId);
+        const proposal = region && checkRegion(region, context);
+        if (proposal === undefined) continue;
+        if (this.#start(proposal, nowMs) !== undefined) dispatch(regionId);
+        else if (proposal.kind === "replace-down-peer") break;
       }
     }
   }
@@ -83,17 +102,19 @@ export class Planner {
 
   /** Goes on with the round over all regions, then asks the schedulers. */
   tick(nowMs: number): void {
+    const { heat, settings } = this.#options.cluster;
+    heat.prune(settings.hotRegionLoad, nowMs);
     if (this.#isPaused()) return;
-    this.checkUrgent(nowMs);
-    this.patrol(nowMs);
+    this.#checkUrgent(nowMs);
+    this.#patrol(PATROL, nowMs);
     if (this.#isWarm(nowMs)) this.#balance(nowMs);
   }
 
-  /** Asks the checkers about the next {@link PATROL} regions in key order, beginning anew at the end. */
-  patrol(nowMs: number): void {
-    const regions = this.#options.cluster.regions.scan(this.#patrolKey, "", PATROL);
+  /** Asks the checkers about the next regions in key order, beginning anew at the end. */
+  #patrol(count: number, nowMs: number): void {
+    const regions = this.#options.cluster.regions.scan(this.#patrolKey, "", count);
     for (const region of regions) this.#checkAndDispatch(region, nowMs);
-    this.#patrolKey = regions.length < PATROL ? "" : (regions.at(-1)?.endKey ?? "");
+    this.#patrolKey = regions.length < count ? "" : (regions.at(-1)?.endKey ?? "");
   }
 
   #isPaused(): boolean {

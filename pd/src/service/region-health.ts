@@ -1,6 +1,7 @@
 /** How a region is doing, for those who must not make it worse. Pure. */
 import type { RegionHealthInit } from "@rhea/proto";
 import {
+  isolationProblem,
   pinnedLearners,
   spareLearners,
   storeHealth,
@@ -39,6 +40,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     fullyReplicated: isComplete && reportedAtMs >= 0 && downPeerIds.length === 0 && pendingPeerIds.length === 0,
     wantedLearners: wantedLearners(region, view),
     pinnedPeerIds: pinnedLearners(region, view).map(({ peerId }) => peerId),
+    isolationProblem: isolationProblem(region, live < view.settings.replicas, view, nowMs),
     traffic: keysWritten + keysRead === 0 ? null : { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead },
   };
 }

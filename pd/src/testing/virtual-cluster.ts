@@ -10,6 +10,7 @@ import {
   StepKind,
   type OperationStep,
   type PdToStoreInit,
+  type RegionStatsInit,
   type Store,
   type StoreStatsInit,
   type StoreToPdInit,
@@ -70,6 +71,8 @@ export interface VirtualStore {
   keepsVotes: boolean;
   /** Whether it says how many peers it holds: an earlier version does not. */
   countsPeers: boolean;
+  /** Bytes. Default: half of a terabyte is free. */
+  disk?: () => { readonly capacity: number; readonly available: number };
   /** Where its messages go while PD's records are lost. */
   listener?: Listener | undefined;
 }
@@ -101,6 +104,8 @@ export class VirtualCluster {
   /** Steps executed, by kind of operation step. */
   readonly executed = new Map<number, number>();
   pd: Pd;
+  /** Hears of each step that was executed. */
+  onStep: ((region: VirtualRegion, step: OperationStep) => void) | undefined;
   readonly #settings: ClusterSettings;
   /** A step that was on its way at that moment may find fewer live voters than PD counted. */
   #lastKillMs = 0;
@@ -295,10 +300,17 @@ export class VirtualCluster {
   }
 
   /** Sends the region's report from its leader. */
-  report(region: VirtualRegion): void {
+  report(region: VirtualRegion, traffic: RegionStatsInit = {}): void {
     const leader = this.stores.get(this.#leaderStore(region));
     if (leader?.isAlive !== true) return;
-    this.#send(leader, { regions: [reportOf(region, (storeId) => this.#isLive(storeId))] });
+    this.#send(leader, {
+      regions: [
+        Object.assign(
+          reportOf(region, (storeId) => this.#isLive(storeId)),
+          traffic,
+        ),
+      ],
+    });
   }
 
   #startPd(): Pd {
@@ -357,18 +369,22 @@ export class VirtualCluster {
       storeId: store.storeId,
       capacity: 1e12,
       available: 5e11,
+      ...store.disk?.(),
       regionCount: store.held.size,
       faults: store.faults,
-      leaderRegionCount: this.leadersOn(store.storeId),
       isEmpty: store.held.size === 0 && store.faults.length === 0 && !store.keepsData,
       peers: store.countsPeers ? { count: [...store.held.values()].reduce((sum, { size }) => sum + size, 0) } : null,
     };
+    if (!isFullRound) {
+      this.#send(store, { stats });
+      return;
+    }
     const led = [...this.regions.values()].filter((region) => this.#leaderStore(region) === store.storeId);
-    const regions = isFullRound ? led.map((region) => reportOf(region, (id) => this.#isLive(id))) : [];
+    const regions = led.map((region) => reportOf(region, (id) => this.#isLive(id)));
     const heldPeers = [...store.held].flatMap(([regionId, peers]) =>
       [...peers].map((peerId) => ({ regionId, peerId, confVer: 1 })),
     );
-    this.#send(store, { stats, fullRound: isFullRound, regions, heldPeers: isFullRound ? heldPeers : [] });
+    this.#send(store, { stats, fullRound: true, regions, heldPeers });
   }
 
   #send(store: VirtualStore, message: StoreToPdInit): void {
@@ -424,6 +440,7 @@ export class VirtualCluster {
     }
     this.executed.set(step.kind, (this.executed.get(step.kind) ?? 0) + 1);
     this.#requireLiveQuorum(region, step);
+    this.onStep?.(region, step);
     for (const peer of region.peers) this.#hold(peer.storeId, region.regionId, peer.peerId);
     if (outcome.child !== undefined) this.#addChild(outcome.child);
     for (const { peerId } of region.peers) {

@@ -1,13 +1,20 @@
 /**
  * Moves a peer to where the region's peers share fewer failure domains (zone, rack, host), and a voter off a store that is kept for a pinned learner.
- * It ends: each move lessens the voters on such stores, else what voters share, else what all peers share, and leaves the earlier of these alone.
+ * It ends: each move lessens the voters that break the isolation level, else those on such stores, else what voters share, else what all peers share, and leaves the earlier of these alone.
  * No scheduler raises any of them.
  */
-import { describeRegion, isEvictingLeaders, isVoter, type RegionPeer, type RegionView } from "../../cluster/index.js";
+import {
+  describeRegion,
+  isEvictingLeaders,
+  isVoter,
+  voterBeside,
+  type RegionPeer,
+  type RegionView,
+} from "../../cluster/index.js";
 import { PRIORITY, type Step } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
 import { addPeerSteps, addVoterSteps, isWell, removePeerStep, usableLearner } from "../move-steps.js";
-import { chooseStore, neighboursOf, roleOf, sharedByPeer } from "../placement.js";
+import { chooseStore, neighboursOf, roleOf, sharedByPeer, sharesAnyDomain } from "../placement.js";
 
 interface Place {
   readonly storeId: number;
@@ -18,7 +25,9 @@ interface Place {
 
 export const betterPlaceChecker: Checker = (region, context) => {
   const { settings, stores, pins } = context.view;
-  if (settings.regionBalanceLimit === 0 || !isWell(region, context)) return undefined;
+  if (settings.regionBalanceLimit === 0 || !context.hasRoom("better-place")) return undefined;
+  if ((!sharesAnyDomain(region, context) && pins.storesOf(region).length === 0) || !isWell(region, context))
+    return undefined;
   if (region.peers.some(({ storeId }) => stores.get(storeId)?.lifecycle !== "up")) return undefined;
   for (const { peer, shared } of byShared(region, context)) {
     const isPinned = pins.has(peer.storeId, region);
@@ -31,6 +40,27 @@ export const betterPlaceChecker: Checker = (region, context) => {
       steps: [...place.steps, removePeerStep(peer)],
       priority: PRIORITY.balance,
       reason: `${describeRegion(region)}: peer ${peer.peerId} on store ${peer.storeId} ${now}, it would share ${place.shared} on ${place.fact}`,
+    };
+  }
+  return undefined;
+};
+
+/** Parts voters that break the isolation level: it was set later, or labels changed. A hard rule, so it works also while balancing is off. */
+export const isolateChecker: Checker = (region, context) => {
+  const { view } = context;
+  const level = view.settings.isolationLevel;
+  if (level === "" || !context.hasRoom("isolate")) return undefined;
+  if (!sharesAnyDomain(region, context) || !isWell(region, context)) return undefined;
+  for (const { peer } of byShared(region, context)) {
+    const store = isVoter(peer) ? view.stores.get(peer.storeId) : undefined;
+    const other = store && voterBeside(region, store, [], view);
+    const place = other && bestPlace(region, peer, context);
+    if (other === undefined || place === undefined) continue;
+    return {
+      kind: "isolate",
+      steps: [...place.steps, removePeerStep(peer)],
+      priority: PRIORITY.normal,
+      reason: `${describeRegion(region)}: the voters on stores ${peer.storeId} and ${other.storeId} share ${level} ${other.labels[level] ?? ""}, the first goes to ${place.fact}`,
     };
   }
   return undefined;

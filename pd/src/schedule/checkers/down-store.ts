@@ -7,7 +7,7 @@ import { planReplacement } from "../move-steps.js";
 export const downStoreChecker: Checker = (region, context) => {
   for (const peer of region.peers) {
     const why = lossOf(peer, context);
-    if (why === undefined) continue;
+    if (why === undefined || !context.hasRoom("replace-down-peer")) continue;
     const plan = planReplacement(region, peer, context);
     if (plan.kind === "none") continue;
     return {

@@ -15,10 +15,11 @@ import { isHopeless, removePeerStep } from "../move-steps.js";
 import { sharedDomains, storeScore } from "../placement.js";
 
 /** Up to this usefulness a voter is lost, broken or about to leave. */
-const LEAVING = -1e7;
+const LEAVING = -1e13;
 
 export const extraPeerChecker: Checker = (region, context) => {
   const wanted = context.view.settings.replicas;
+  if (region.peers.length <= wanted) return undefined;
   const voters = votersOf(region);
   if (voters.length < wanted) return undefined;
   const isOneShort = voters.some((peer) => usefulness(region, peer, voters, context) <= LEAVING);
@@ -84,9 +85,9 @@ function usefulness(
 ): number {
   const { view, nowMs } = context;
   const store = view.stores.get(peer.storeId);
-  if (store === undefined || storeHealth(store, nowMs, view.settings) === "down") return -1e9;
-  if (!isLivePeer(region, peer, view, nowMs)) return -1e8;
+  if (store === undefined || storeHealth(store, nowMs, view.settings) === "down") return -1e15;
+  if (!isLivePeer(region, peer, view, nowMs)) return -1e14;
   if (store.lifecycle === "draining") return LEAVING;
   const others = among.filter((other) => other !== peer).map((other) => other.storeId);
-  return -sharedDomains(store, others, context) * 1e4 - storeScore(peer.storeId, context) / 1024 ** 3;
+  return -sharedDomains(store, others, context) * 1e6 - storeScore(peer.storeId, context) / 1024 ** 3;
 }

@@ -1,6 +1,6 @@
 /** The checkers, in the order in which they look at a region: the first that proposes wins. */
 import type { Checker } from "../context.js";
-import { betterPlaceChecker } from "./better-place.js";
+import { betterPlaceChecker, isolateChecker } from "./better-place.js";
 import { brokenPeerChecker } from "./broken-peer.js";
 import { downStoreChecker } from "./down-store.js";
 import { drainingStoreChecker } from "./draining-store.js";
@@ -17,6 +17,7 @@ export const CHECKERS: readonly Checker[] = [
   brokenPeerChecker,
   drainingStoreChecker,
   extraPeerChecker,
+  isolateChecker,
   splitSizeChecker,
   betterPlaceChecker,
   makeUpLearnerChecker,

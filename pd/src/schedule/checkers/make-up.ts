@@ -1,5 +1,5 @@
 /** Adds missing peers. It counts configured ones, down ones included: replacing those is the down-store checker's or the operator's part. */
-import { describeRegion, spareLearners, votersOf } from "../../cluster/index.js";
+import { describeRegion, isolationRefusal, learnersOf, spareLearners, votersOf } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { Checker } from "../context.js";
 import { addVoterSteps, isHopeless, removePeerStep, usableLearner } from "../move-steps.js";
@@ -22,7 +22,11 @@ export const makeUpChecker: Checker = (region, context) => {
     return { ...head, steps: [removePeerStep(hopeless)], reason };
   }
   // A learner that was on its way to a vote may be back in a moment; a read replica is not waited for.
-  if (voters + Math.max(0, spareLearners(region, context.view)) >= wanted) return undefined;
+  const mayVote = learnersOf(region).filter(
+    ({ storeId }) => isolationRefusal(region, storeId, [], context.view) === undefined,
+  );
+  const coming = Math.min(mayVote.length, Math.max(0, spareLearners(region, context.view)));
+  if (voters + coming >= wanted) return undefined;
   const placement = chooseStore(region, [], context);
   if (placement.kind === "none") return undefined;
   return {

@@ -1,11 +1,29 @@
-/** Evens out the number of leaders: from the store with the most to the one with the fewest that has a voter of the region. */
-import { describeRegion, type StoreView } from "../../cluster/index.js";
-import { leaderCandidates, PRIORITY } from "../../operations/index.js";
+/**
+ * Evens out the number of leaders until no store can hand one, directly or through others, to a store with two fewer. Every transfer lessens the
+ * sum of the squared counts, or shortens the shortest chain that does: it ends.
+ */
+import { describeRegion, type RegionPeer, type RegionView } from "../../cluster/index.js";
+import { leaderRefusal, PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
+import { addTo, isFree, leaderCount, scattering, transferStep } from "../free-moves.js";
 import { acceptsLeaders } from "../placement.js";
+import { StoreLoads } from "../store-loads.js";
 
 /** A transfer must leave the source with at least as many leaders as the target has then: no swing back. */
 const MIN_DIFFERENCE = 2;
+
+interface Look {
+  readonly context: ScheduleContext;
+  /** Leaders by store, of the stores that may lead. */
+  readonly counts: Map<number, number>;
+  readonly loads: StoreLoads;
+  readonly isScattering: (region: RegionView) => boolean;
+}
+
+interface Transfer {
+  readonly region: RegionView;
+  readonly heir: RegionPeer;
+}
 
 export const balanceLeadersScheduler: ClusterScheduler = {
   kind: "balance-leader",
@@ -14,40 +32,98 @@ export const balanceLeadersScheduler: ClusterScheduler = {
   *propose(context) {
     const counts = new Map<number, number>();
     for (const store of context.view.stores.all()) {
-      if (acceptsLeaders(store, context)) counts.set(store.storeId, leaderCount(store, context));
+      if (acceptsLeaders(store, context)) counts.set(store.storeId, leaderCount(store.storeId, context));
     }
-    for (let move; (move = proposeOne(counts, context)) !== undefined;) yield move;
+    const look = { context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
+    for (;;) {
+      const byCount = [...counts].sort((a, b) => b[1] - a[1]);
+      const chain = findDirect(byCount, look) ?? findChain(byCount, look);
+      if (chain === undefined) return;
+      yield* book(chain, look);
+    }
   },
 };
 
-function leaderCount(store: StoreView, context: ScheduleContext): number {
-  return context.view.regions.usage(store.storeId).leaderRegionIds.size + context.influence(store.storeId).leaders;
+function mayTransfer(region: RegionView, heir: RegionPeer, { context, loads, isScattering }: Look): boolean {
+  return (
+    isFree(region, "balance-leader", context) &&
+    leaderRefusal(region, heir, context.view, context.nowMs) === undefined &&
+    loads.allows("lead", region, region.leaderStoreId, heir.storeId) &&
+    !isScattering(region)
+  );
 }
 
-function proposeOne(counts: Map<number, number>, context: ScheduleContext): Move | undefined {
-  const { view, nowMs } = context;
-  const bySize = [...counts].sort((a, b) => b[1] - a[1]);
-  const least = bySize.at(-1)?.[1] ?? 0;
-  for (const [sourceId, sourceCount] of bySize) {
-    if (sourceCount - least < MIN_DIFFERENCE) return undefined;
-    for (const regionId of view.regions.usage(sourceId).leaderRegionIds) {
-      const region = view.regions.get(regionId);
-      if (region === undefined || context.isBusy(regionId)) continue;
-      if (context.isHeldBack(regionId, "balance-leader")) continue;
-      const heir = leaderCandidates(region, view, nowMs)
-        .filter((peer) => counts.has(peer.storeId))
-        .sort((a, b) => (counts.get(a.storeId) ?? 0) - (counts.get(b.storeId) ?? 0))[0];
-      const targetCount = heir === undefined ? undefined : counts.get(heir.storeId);
-      if (heir === undefined || targetCount === undefined || sourceCount - targetCount < MIN_DIFFERENCE) continue;
-      counts.set(sourceId, sourceCount - 1);
-      counts.set(heir.storeId, targetCount + 1);
-      return {
-        regionId,
-        steps: [{ kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId }],
-        priority: PRIORITY.balance,
-        reason: `store ${sourceId} leads ${sourceCount} regions, store ${heir.storeId} ${targetCount}: ${describeRegion(region)} moves its leader`,
-      };
+/** A transfer from above the mean to below it: one that any way to an even cluster needs. */
+function findDirect(byCount: readonly (readonly [number, number])[], look: Look): readonly Transfer[] | undefined {
+  const { context, counts } = look;
+  const { regions } = context.view;
+  const mean = byCount.reduce((sum, [, count]) => sum + count, 0) / byCount.length;
+  const least = byCount.at(-1)?.[1] ?? 0;
+  for (const [sourceId, count] of byCount) {
+    if (count <= mean || count - least < MIN_DIFFERENCE) return undefined;
+    const { leaderRegionIds } = regions.usage(sourceId);
+    let best: Transfer | undefined;
+    let below = Math.min(mean, count - MIN_DIFFERENCE + 1);
+    for (const regionId of context.someOf(`leaders/${sourceId}`, leaderRegionIds)) {
+      const region = regions.get(regionId);
+      for (const heir of region?.peers ?? []) {
+        const heirCount = counts.get(heir.storeId) ?? Infinity;
+        if (region === undefined || heirCount >= below || !mayTransfer(region, heir, look)) continue;
+        [best, below] = [{ region, heir }, heirCount];
+      }
+      if (below === least) break;
+    }
+    if (best !== undefined) return [best];
+  }
+  return undefined;
+}
+
+/** The shortest chain from the fullest stores that have one, by a breadth-first search that looks at each region once at most. */
+function findChain(byCount: readonly (readonly [number, number])[], look: Look): readonly Transfer[] | undefined {
+  const { context, counts } = look;
+  const least = byCount.at(-1)?.[1] ?? 0;
+  /** How each store was reached. What a fuller store reached in vain is no use to the next. */
+  const reached = new Map<number, Transfer | undefined>();
+  for (const level of new Set(byCount.map(([, count]) => count))) {
+    if (level - least < MIN_DIFFERENCE) return undefined;
+    const queue = byCount.filter(([id, count]) => count === level && !reached.has(id)).map(([id]) => id);
+    for (const storeId of queue) reached.set(storeId, undefined);
+    for (const storeId of queue) {
+      for (const regionId of context.view.regions.usage(storeId).leaderRegionIds) {
+        const region = context.view.regions.get(regionId);
+        for (const heir of region?.peers ?? []) {
+          const count = counts.get(heir.storeId);
+          if (region === undefined || count === undefined || reached.has(heir.storeId)) continue;
+          if (!mayTransfer(region, heir, look)) continue;
+          reached.set(heir.storeId, { region, heir });
+          if (level - count >= MIN_DIFFERENCE) return chainTo(heir.storeId, reached);
+          queue.push(heir.storeId);
+        }
+      }
     }
   }
   return undefined;
+}
+
+function chainTo(storeId: number, reached: ReadonlyMap<number, Transfer | undefined>): readonly Transfer[] {
+  const last = reached.get(storeId);
+  return last === undefined ? [] : [...chainTo(last.region.leaderStoreId, reached), last];
+}
+
+function book(chain: readonly Transfer[], { counts, loads }: Look): readonly Move[] {
+  const [fromId, toId] = [chain[0]?.region.leaderStoreId ?? 0, chain.at(-1)?.heir.storeId ?? 0];
+  const uneven = `store ${fromId} leads ${counts.get(fromId) ?? 0} regions, store ${toId} ${counts.get(toId) ?? 0}`;
+  addTo(counts, fromId, -1);
+  addTo(counts, toId, 1);
+  return chain.map(({ region, heir }, at) => {
+    loads.book("lead", region, region.leaderStoreId, heir.storeId);
+    const link =
+      chain.length === 1 ? "" : ` to store ${heir.storeId}, transfer ${at + 1} of a chain of ${chain.length}`;
+    return {
+      regionId: region.regionId,
+      steps: [transferStep(heir)],
+      priority: PRIORITY.balance,
+      reason: `${uneven}: ${describeRegion(region)} moves its leader${link}`,
+    };
+  });
 }

@@ -1,7 +1,7 @@
-/** Evens out the size of stores: a voter or learner moves from the largest to the smallest while that does not turn them around. */
+/** Takes peers off disks that fill, then evens out the size of stores: a peer moves from the largest to the smallest while that does not turn them around. */
 import {
   describeRegion,
-  isEvictingLeaders,
+  isLiveStore,
   regionScore,
   type RegionPeer,
   type RegionView,
@@ -9,89 +9,138 @@ import {
 } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { addPeerSteps, isWell, removePeerStep } from "../move-steps.js";
-import { mebibytes, neighboursOf, placementRefusal, roleOf, sharedDomains, storeScore } from "../placement.js";
+import {
+  addTo,
+  CLEARLY_RATIO,
+  isFree,
+  mayGoTo,
+  movablePeer,
+  movePeerSteps,
+  openStores,
+  roomyStores,
+  scattering,
+} from "../free-moves.js";
+import { mebibytes, storeScore, usedRatio } from "../placement.js";
+import { StoreLoads } from "../store-loads.js";
 
 /** Differences below this share of the larger store are left alone. */
-const TOLERANCE_RATIO = 0.05;
-/** Regions looked at per pair of stores before the next pair is tried. */
-const LOOK_AT = 64;
+export const TOLERANCE_RATIO = 0.05;
+/** A disk that is fuller gives peers away. From 70 % up to this it neither takes nor gives. */
+const TIGHT_RATIO = 0.8;
+
+interface Candidate {
+  readonly region: RegionView;
+  readonly peer: RegionPeer;
+}
+
+interface Found extends Candidate {
+  readonly target: StoreView;
+  readonly why: string;
+}
+
+interface Look {
+  readonly context: ScheduleContext;
+  readonly loads: StoreLoads;
+  readonly sources: readonly StoreView[];
+  /** Smallest first. */
+  readonly targets: readonly StoreView[];
+  readonly scoreOf: (store: StoreView) => number;
+}
 
 export const balanceRegionsScheduler: ClusterScheduler = {
   kind: "balance-region",
   canWait: true,
   limit: (settings) => settings.regionBalanceLimit,
-  *propose(context) {
-    const scores = new Map<number, number>();
-    for (const store of context.view.stores.all()) {
-      if (store.lifecycle === "up") scores.set(store.storeId, storeScore(store.storeId, context));
+  *propose(given) {
+    const { view, nowMs } = given;
+    const booked = new Map<number, number>();
+    const context: ScheduleContext = {
+      ...given,
+      influence(storeId) {
+        const [influence, bytes] = [given.influence(storeId), booked.get(storeId)];
+        return bytes === undefined ? influence : { ...influence, sizeScore: influence.sizeScore + bytes };
+      },
+    };
+    const loads = new StoreLoads(context);
+    const live = view.stores.all().filter((one) => one.lifecycle === "up" && isLiveStore(one, nowMs, view.settings));
+    const open = openStores(context);
+    for (;;) {
+      const scores = new Map(live.map((store) => [store, storeScore(store.storeId, context)]));
+      const scoreOf = (store: StoreView) => scores.get(store) ?? 0;
+      const sources = live.sort((a, b) => scoreOf(b) - scoreOf(a));
+      const look = { context, loads, sources, targets: open.sort((a, b) => scoreOf(a) - scoreOf(b)), scoreOf };
+      const found = relieve(look) ?? level(look);
+      if (found === undefined) return;
+      addTo(booked, found.peer.storeId, -regionScore(found.region));
+      addTo(booked, found.target.storeId, regionScore(found.region));
+      loads.book("write", found.region, found.peer.storeId, found.target.storeId);
+      yield moveOf(found);
     }
-    for (let move; (move = proposeOne(scores, context)) !== undefined;) yield move;
   },
 };
 
-function proposeOne(scores: Map<number, number>, context: ScheduleContext): Move | undefined {
-  const byScore = [...scores].sort((a, b) => b[1] - a[1]);
-  const targets = byScore
-    .toReversed()
-    .flatMap(([storeId]) => context.view.stores.get(storeId) ?? [])
-    .filter((store) => placementRefusal(store, context) === undefined && !isEvictingLeaders(store, context.nowMs));
-  for (const [sourceId, sourceScore] of byScore) {
+function moveOf({ region, peer, target, why }: Found): Move {
+  return {
+    regionId: region.regionId,
+    steps: movePeerSteps(peer, target),
+    priority: PRIORITY.balance,
+    reason: `${why}: ${describeRegion(region)} of ${mebibytes(regionScore(region))} moves`,
+  };
+}
+
+/** From the fullest disk to one that is clearly emptier even afterwards, whatever their sizes. */
+function relieve(look: Look): Found | undefined {
+  const { context } = look;
+  const used = (store: StoreView, bytes = 0) => usedRatio(store, context, bytes);
+  const percent = (store: StoreView) => `${Math.round(used(store) * 100)} %`;
+  for (const source of look.sources.filter((one) => used(one) > TIGHT_RATIO).sort((a, b) => used(b) - used(a))) {
+    const limit = used(source) - CLEARLY_RATIO;
+    const targets = look.targets.filter((target) => used(target) < limit);
+    const candidates = targets.length === 0 ? [] : candidatesOn(source, context);
     for (const target of targets) {
-      const difference = sourceScore - (scores.get(target.storeId) ?? 0);
-      if (difference <= sourceScore * TOLERANCE_RATIO) break;
-      const found = findMove(sourceId, target, difference, context);
+      const fits = (bytes: number) => used(target, bytes) <= Math.min(limit, used(source, -bytes));
+      const found = candidates.find((one) => fits(regionScore(one.region)) && mayMove(one, target, look));
       if (found === undefined) continue;
-      const { region, peer } = found;
-      const targetScore = scores.get(target.storeId) ?? 0;
-      scores.set(sourceId, sourceScore - regionScore(region));
-      scores.set(target.storeId, targetScore + regionScore(region));
-      return {
-        regionId: region.regionId,
-        steps: [...addPeerSteps(roleOf(peer), target.storeId), removePeerStep(peer)],
-        priority: PRIORITY.balance,
-        reason: `store ${sourceId} has ${mebibytes(sourceScore)}, store ${target.storeId} ${mebibytes(targetScore)}: ${describeRegion(region)} of ${mebibytes(regionScore(region))} moves`,
-      };
+      const why = `the disk of store ${source.storeId} is ${percent(source)} full, that of store ${target.storeId} ${percent(target)}`;
+      return { ...found, target, why };
     }
   }
   return undefined;
 }
 
-/** The largest movable region of the first {@link LOOK_AT} that are at most half the difference; a follower's peer before a leader's. */
-function findMove(
-  sourceId: number,
-  target: StoreView,
-  difference: number,
-  context: ScheduleContext,
-): { region: RegionView; peer: RegionPeer } | undefined {
-  let best: { region: RegionView; peer: RegionPeer; rank: number } | undefined;
-  let looked = 0;
-  for (const regionId of context.view.regions.usage(sourceId).regionIds) {
-    if (looked >= LOOK_AT && best !== undefined) break;
-    const region = context.view.regions.get(regionId);
-    if (region === undefined || context.isBusy(regionId)) continue;
-    looked++;
-    const peer = region.peers.find((candidate) => candidate.storeId === sourceId);
-    if (peer === undefined || regionScore(region) * 2 > difference) continue;
-    if (!canMove(region, peer, target, context)) continue;
-    const rank = regionScore(region) - (region.leaderStoreId === sourceId ? 1e15 : 0);
-    if (best === undefined || rank > best.rank) best = { region, peer, rank };
+function level(look: Look): Found | undefined {
+  const { context, scoreOf } = look;
+  const targets = roomyStores(context, [...look.targets]);
+  for (const source of look.sources) {
+    let candidates: readonly Candidate[] | undefined;
+    for (const target of targets) {
+      const difference = scoreOf(source) - scoreOf(target);
+      if (difference <= scoreOf(source) * TOLERANCE_RATIO) break;
+      candidates ??= candidatesOn(source, context);
+      const found = candidates.find((one) => regionScore(one.region) * 2 <= difference && mayMove(one, target, look));
+      if (found === undefined) continue;
+      const why = `store ${source.storeId} has ${mebibytes(scoreOf(source))}, store ${target.storeId} ${mebibytes(scoreOf(target))}`;
+      return { ...found, target, why };
+    }
   }
-  return best;
+  return undefined;
 }
 
-/** Only a region in full health moves, and never into a worse spread over failure domains, of its voters or of all its peers. Pins stay as they are. */
-function canMove(region: RegionView, peer: RegionPeer, target: StoreView, context: ScheduleContext): boolean {
-  const { view } = context;
-  if (region.leaderPeerId === 0) return false;
-  if (region.peers.some((other) => other.storeId === target.storeId)) return false;
-  if (view.pins.has(peer.storeId, region) || view.pins.has(target.storeId, region)) return false;
-  if (!isWell(region, context)) return false;
-  if (context.isHeldBack(region.regionId, "balance-region")) return false;
-  if (context.misfits(region.regionId, target.storeId) > 0) return false;
-  const source = view.stores.get(peer.storeId);
-  return [roleOf(peer), "learner" as const].every((role) => {
-    const others = neighboursOf(region, role, [peer.peerId]);
-    return source !== undefined && sharedDomains(target, others, context) <= sharedDomains(source, others, context);
-  });
+function mayMove({ region, peer }: Candidate, target: StoreView, { context, loads }: Look): boolean {
+  return mayGoTo(region, peer, target, context) && loads.allowsPeer(region, peer.storeId, target.storeId);
+}
+
+/** Some of the store's peers that may move, the largest first; followers before leaders. */
+function candidatesOn({ storeId }: StoreView, context: ScheduleContext): readonly Candidate[] {
+  const { regions } = context.view;
+  const isScattering = scattering(context);
+  const candidates: Candidate[] = [];
+  for (const regionId of context.someOf(`peers/${storeId}`, regions.usage(storeId).regionIds)) {
+    const region = regions.get(regionId);
+    if (region === undefined || !isFree(region, "balance-region", context) || isScattering(region)) continue;
+    const peer = movablePeer(region, storeId, context);
+    if (peer !== undefined) candidates.push({ region, peer });
+  }
+  const leads = ({ region }: Candidate) => Number(region.leaderStoreId === storeId);
+  return candidates.sort((a, b) => leads(a) - leads(b) || regionScore(b.region) - regionScore(a.region));
 }

@@ -3,9 +3,14 @@ import type { ClusterScheduler } from "../context.js";
 import { balanceLeadersScheduler } from "./balance-leaders.js";
 import { balanceRegionsScheduler } from "./balance-regions.js";
 import { evictLeadersScheduler } from "./evict-leaders.js";
+import { hotReadScheduler, hotWriteScheduler } from "./hot-regions.js";
+import { scatterScheduler } from "./scatter.js";
 
 export const SCHEDULERS: readonly ClusterScheduler[] = [
   evictLeadersScheduler,
+  hotWriteScheduler,
+  hotReadScheduler,
+  scatterScheduler,
   balanceLeadersScheduler,
   balanceRegionsScheduler,
 ];

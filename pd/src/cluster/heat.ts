@@ -1,0 +1,87 @@
+/** The smoothed load of the regions that have any to speak of. Load is keys per second, where every 4 KiB count as one more key. */
+import type { RegionView } from "./region.js";
+
+const BYTES_PER_KEY = 4096;
+/** Time constant of the moving average, ms. */
+const SMOOTH_MS = 15_000;
+/** A region with traffic reports every 5 s, and one without says nothing: silence longer than this counts as no load, ms. */
+const SILENT_MS = 12_000;
+/** A region is moved for its load once that has lasted this long, ms: by then the average is within 5 %, and what was hot before has faded. */
+const STEADY_MS = 45_000;
+/** Below this share of `hotRegionLoad` a region is not followed. */
+const FLOOR_RATIO = 0.1;
+
+export interface RegionHeat {
+  readonly read: number;
+  readonly write: number;
+  /** The load has lasted, and goes on. */
+  readonly isSteady: boolean;
+}
+
+interface Entry {
+  read: number;
+  write: number;
+  atMs: number;
+  /** Since when each report has shown a load worth following, with this range. */
+  sinceMs: number;
+  version: number;
+}
+
+/** Read access to {@link HeatTable}. */
+export interface HeatView {
+  of(regionId: number, nowMs: number): RegionHeat | undefined;
+  regionIds(): Iterable<number>;
+}
+
+function fading({ atMs }: Entry, nowMs: number): number {
+  return Math.exp(-Math.max(0, nowMs - atMs - SILENT_MS) / SMOOTH_MS);
+}
+
+/** Lives in the memory of PD's leader: the next one learns it anew. */
+export class HeatTable implements HeatView {
+  readonly #entries = new Map<number, Entry>();
+
+  of(regionId: number, nowMs: number): RegionHeat | undefined {
+    const entry = this.#entries.get(regionId);
+    if (entry === undefined) return undefined;
+    const left = fading(entry, nowMs);
+    const isSteady = left === 1 && entry.atMs - entry.sinceMs >= STEADY_MS;
+    return { read: entry.read * left, write: entry.write * left, isSteady };
+  }
+
+  regionIds(): Iterable<number> {
+    return this.#entries.keys();
+  }
+
+  /** Takes in the region's last report. `hotLoad`: the setting `hotRegionLoad`. */
+  note(region: RegionView, hotLoad: number): void {
+    const { regionId, version, intervalMs, reportedAtMs: nowMs } = region;
+    // A new leader's first report has no interval, and counts all that it applied as a follower.
+    if (intervalMs <= 0) return;
+    const read = ((region.keysRead + region.bytesRead / BYTES_PER_KEY) * 1000) / intervalMs;
+    const write = ((region.keysWritten + region.bytesWritten / BYTES_PER_KEY) * 1000) / intervalMs;
+    const isLow = read + write < hotLoad * FLOOR_RATIO;
+    let entry = this.#entries.get(regionId);
+    if (entry === undefined) {
+      if (isLow) return;
+      this.#entries.set(regionId, (entry = { read: 0, write: 0, atMs: nowMs, sinceMs: nowMs, version }));
+    }
+    const weight = 1 - Math.exp(-intervalMs / SMOOTH_MS);
+    const kept = fading(entry, nowMs - intervalMs) * (1 - weight);
+    entry.read = entry.read * kept + read * weight;
+    entry.write = entry.write * kept + write * weight;
+    // A report of a step covers a few ms, which may well be without a request.
+    const hasPaused = (isLow && intervalMs >= 1000) || nowMs - entry.atMs > 2 * SILENT_MS;
+    if (hasPaused || entry.version !== version || entry.read + entry.write < hotLoad / 2) entry.sinceMs = nowMs;
+    entry.atMs = nowMs;
+    entry.version = version;
+  }
+
+  /** Forgets the regions that have cooled down, or are gone. */
+  prune(hotLoad: number, nowMs: number): void {
+    for (const [regionId, entry] of this.#entries) {
+      const load = (entry.read + entry.write) * fading(entry, nowMs);
+      if (load < hotLoad * FLOOR_RATIO) this.#entries.delete(regionId);
+    }
+  }
+}

@@ -1,0 +1,92 @@
+/** Failure domains, and the hard rule that no two voters of a region share one at the isolation level (docs/design/0022-schedulers.md). Pure. */
+import { labelNames } from "@rhea/proto";
+import type { ClusterView } from "./cluster.js";
+import { isVoter, votersOf, type RegionDescriptor } from "./region.js";
+import type { ClusterSettings } from "./settings.js";
+import { storeHealth, type StoreView } from "./store.js";
+
+const parsed = new WeakMap<ClusterSettings, readonly string[]>();
+
+/** The labels that tell failure domains, widest first. */
+export function locationLabelsOf(settings: ClusterSettings): readonly string[] {
+  let labels = parsed.get(settings);
+  if (labels === undefined) parsed.set(settings, (labels = labelNames(settings.locationLabels)));
+  return labels;
+}
+
+/** Whether two stores have the same value at the isolation level, and no wider label tells them apart. */
+function shareDomain(one: StoreView, other: StoreView, settings: ClusterSettings): boolean {
+  for (const label of locationLabelsOf(settings)) {
+    const [value, otherValue] = [one.labels[label], other.labels[label]];
+    if (label === settings.isolationLevel) return value !== undefined && value === otherValue;
+    if (value !== undefined && otherValue !== undefined && value !== otherValue) return false;
+  }
+  return false;
+}
+
+/** The store of a voter that stays, and is in the same domain as `store`. */
+export function voterBeside(
+  region: RegionDescriptor,
+  store: StoreView,
+  leavingPeerIds: readonly number[],
+  { stores, settings }: ClusterView,
+): StoreView | undefined {
+  if (settings.isolationLevel === "") return undefined;
+  for (const peer of region.peers) {
+    if (!isVoter(peer) || peer.storeId === store.storeId || leavingPeerIds.includes(peer.peerId)) continue;
+    const other = stores.get(peer.storeId);
+    if (other !== undefined && shareDomain(store, other, settings)) return other;
+  }
+  return undefined;
+}
+
+/** Why the isolation level allows no new voter of the region on the store ("store 4 is ..."), or undefined if it does. */
+export function isolationRefusal(
+  region: RegionDescriptor,
+  storeId: number,
+  leavingPeerIds: readonly number[],
+  view: ClusterView,
+): string | undefined {
+  const level = view.settings.isolationLevel;
+  const store = level === "" ? undefined : view.stores.get(storeId);
+  if (store === undefined) return undefined;
+  const value = store.labels[level];
+  if (value === undefined) return `without the label ${level}, which the isolation level needs`;
+  const other = voterBeside(region, store, leavingPeerIds, view);
+  return other && `in ${level} ${value} with the voter on store ${other.storeId}, which the isolation level forbids`;
+}
+
+/** Why the stores that stay cannot hold a region's voters apart; empty if they can, or no isolation level is set. */
+export function domainShortage({ stores, settings }: ClusterView, nowMs: number): string {
+  const { isolationLevel: level, replicas } = settings;
+  if (level === "") return "";
+  const apart: StoreView[] = [];
+  let unlabelled = 0;
+  for (const store of stores.all()) {
+    if (store.lifecycle !== "up" || storeHealth(store, nowMs, settings) !== "up") continue;
+    if (store.labels[level] === undefined) unlabelled++;
+    else if (!apart.some((other) => shareDomain(store, other, settings))) apart.push(store);
+    if (apart.length >= replicas) return "";
+  }
+  const names = apart.length === 0 ? "" : ` (${apart.map(({ labels }) => labels[level]).join(", ")})`;
+  const lacking = unlabelled === 0 ? "" : `, and ${unlabelled} lack the label`;
+  return (
+    `isolation level ${level}: ${replicas} voters need a ${level} each, live stores are in ${apart.length}${names}${lacking}: ` +
+    `add a store in another ${level}, or lower the isolation level`
+  );
+}
+
+/** How a region breaks the isolation level, or is kept from its repair by it; empty if neither. `isShort`: it lacks a live voter. */
+export function isolationProblem(region: RegionDescriptor, isShort: boolean, view: ClusterView, nowMs: number): string {
+  const level = view.settings.isolationLevel;
+  if (level === "") return "";
+  for (const { storeId } of votersOf(region)) {
+    const store = view.stores.get(storeId);
+    const other = store && voterBeside(region, store, [], view);
+    // For a moment, a voter and the one that replaces it stand side by side.
+    if (other === undefined || votersOf(region).length > view.settings.replicas) continue;
+    const shared = `the voters on stores ${storeId} and ${other.storeId} share ${level} ${other.labels[level] ?? ""}`;
+    return [shared, domainShortage(view, nowMs)].filter((text) => text !== "").join("; ");
+  }
+  return isShort ? domainShortage(view, nowMs) : "";
+}

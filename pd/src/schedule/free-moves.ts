@@ -1,0 +1,85 @@
+/** What all moves have in common that nothing forces: they touch only regions in full health, and leave every region as safe as it was. */
+import {
+  isEvictingLeaders,
+  isolationRefusal,
+  isVoter,
+  peerOnStore,
+  rangesOverlap,
+  regionScore,
+  type RegionPeer,
+  type RegionView,
+  type StoreView,
+} from "../cluster/index.js";
+import type { OperationKind, Step } from "../operations/index.js";
+import type { ScheduleContext } from "./context.js";
+import { addPeerSteps, isWell, removePeerStep } from "./move-steps.js";
+import { neighboursOf, placementRefusal, roleOf, ROOMY_RATIO, sharedDomains, usedRatio } from "./placement.js";
+
+/** Stores on one file system measure it at different moments. */
+const SAME_RATIO = 0.01;
+/** By this share of its size a disk is clearly fuller than another. */
+export const CLEARLY_RATIO = 0.1;
+
+/** The stores that may be given a peer. */
+export function openStores(context: ScheduleContext): StoreView[] {
+  return context.view.stores
+    .all()
+    .filter((store) => placementRefusal(store, context) === undefined && !isEvictingLeaders(store, context.nowMs));
+}
+
+/** Of these, the ones whose disks are not filling; or, where all are, the ones that are about as empty as the emptiest. */
+export function roomyStores(context: ScheduleContext, open = openStores(context)): StoreView[] {
+  const least = open.reduce((ratio, store) => Math.min(ratio, usedRatio(store, context)), 1);
+  return open.filter((store) => usedRatio(store, context) <= Math.max(ROOMY_RATIO, least + CLEARLY_RATIO));
+}
+
+/** Whether an operation of this kind may begin on the region. */
+export function isFree({ regionId, leaderPeerId }: RegionView, kind: OperationKind, context: ScheduleContext): boolean {
+  return leaderPeerId !== 0 && !context.isBusy(regionId) && !context.isHeldBack(regionId, kind);
+}
+
+/** Tells the regions that the scatter scheduler is not done with: balancing leaves them to it. */
+export function scattering({ view, nowMs }: ScheduleContext): (region: RegionView) => boolean {
+  const families = view.settings.scatterLimit === 0 ? [] : view.families.open(nowMs);
+  return (region) => families.some((family) => rangesOverlap(family, region));
+}
+
+/** The region's peer on a store, if it may leave for the sake of order. Pins stay as they are. */
+export function movablePeer(region: RegionView, storeId: number, context: ScheduleContext): RegionPeer | undefined {
+  const isMovable = !context.view.pins.has(storeId, region) && isWell(region, context);
+  return isMovable ? peerOnStore(region, storeId) : undefined;
+}
+
+/** Whether the peer may go to `target`: never to a filling disk that is fuller, nor into a worse spread over failure domains, of the voters or of all peers. */
+export function mayGoTo(region: RegionView, peer: RegionPeer, target: StoreView, context: ScheduleContext): boolean {
+  const { view } = context;
+  const source = view.stores.get(peer.storeId);
+  if (source === undefined || peerOnStore(region, target.storeId) !== undefined) return false;
+  if (usedRatio(target, context, regionScore(region)) > Math.max(ROOMY_RATIO, usedRatio(source, context) + SAME_RATIO))
+    return false;
+  const spreadsAsWell = [roleOf(peer), "learner" as const].every((role) => {
+    const others = neighboursOf(region, role, [peer.peerId]);
+    return sharedDomains(target, others, context) <= sharedDomains(source, others, context);
+  });
+  if (!spreadsAsWell || view.pins.has(target.storeId, region)) return false;
+  if (isVoter(peer) && isolationRefusal(region, target.storeId, [peer.peerId], view) !== undefined) return false;
+  return context.misfits(region.regionId, target.storeId) === 0;
+}
+
+export function movePeerSteps(peer: RegionPeer, target: StoreView): readonly Step[] {
+  return [...addPeerSteps(roleOf(peer), target.storeId), removePeerStep(peer)];
+}
+
+export function transferStep({ storeId, peerId }: RegionPeer): Step {
+  return { kind: "transferLeader", storeId, peerId };
+}
+
+/** Leaders of a store, with what running operations will change. */
+export function leaderCount(storeId: number, context: ScheduleContext): number {
+  return context.view.regions.usage(storeId).leaderRegionIds.size + context.influence(storeId).leaders;
+}
+
+/** Adds to a store's entry. */
+export function addTo(counts: Map<number, number>, storeId: number, change: number): void {
+  counts.set(storeId, (counts.get(storeId) ?? 0) + change);
+}

@@ -1,0 +1,127 @@
+/** Spreads the pieces of a range that was split over the stores, once: first their peers, then their leaders. Balancing leaves them alone until it is done. */
+import { describeRegion, regionScore, type Family, type RegionView } from "../../cluster/index.js";
+import { leaderCandidates, PRIORITY } from "../../operations/index.js";
+import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
+import {
+  addTo,
+  isFree,
+  leaderCount,
+  mayGoTo,
+  movablePeer,
+  movePeerSteps,
+  roomyStores,
+  transferStep,
+} from "../free-moves.js";
+import { storeScore } from "../placement.js";
+import { StoreLoads } from "../store-loads.js";
+import { TOLERANCE_RATIO } from "./balance-regions.js";
+
+/** A larger family is left to balancing. */
+const MAX_PIECES = 1024;
+/** So many pieces may stay on one store in any case: an ordinary split in two copies no data. */
+const PIECES_TOGETHER = 2;
+/** Pieces that have not reported, or are busy, are waited for this long after the split, ms. */
+const WAIT_MS = 10_000;
+
+interface Look {
+  readonly context: ScheduleContext;
+  readonly loads: StoreLoads;
+  readonly pieces: readonly RegionView[];
+  /** What this look has moved so far, by store. */
+  readonly bookedBytes: Map<number, number>;
+  readonly bookedLeaders: Map<number, number>;
+}
+
+export const scatterScheduler: ClusterScheduler = {
+  kind: "scatter-region",
+  canWait: false,
+  limit: (settings) => settings.scatterLimit,
+  *propose(context) {
+    const { families, regions, settings } = context.view;
+    const open = families.open(context.nowMs);
+    if (open.length === 0) return;
+    const shared = { context, loads: new StoreLoads(context), bookedBytes: new Map(), bookedLeaders: new Map() };
+    for (const family of open) {
+      const pieces = regions.scan(family.startKey, family.endKey, MAX_PIECES + 1);
+      if (pieces.length <= MAX_PIECES) {
+        // The counts are taken from the regions as they are, so one round of moves ends before the next begins.
+        if (pieces.some(({ regionId }) => context.kindOn(regionId) === "scatter-region")) continue;
+        if (!isReady(family, pieces, context)) continue;
+        const look = { ...shared, pieces };
+        if (settings.regionBalanceLimit > 0 && (yield* spreadPeers(look))) continue;
+        if (settings.leaderBalanceLimit > 0 && (yield* spreadLeaders(look))) continue;
+      }
+      family.isScattered = true;
+    }
+  },
+};
+
+function isReady(family: Family, pieces: readonly RegionView[], context: ScheduleContext): boolean {
+  if (context.nowMs - family.lastSplitMs >= WAIT_MS) return true;
+  const isWhole = pieces.every(({ startKey }, at) => startKey === (pieces[at - 1]?.endKey ?? family.startKey));
+  const isIdle = pieces.every((piece) => isFree(piece, "scatter-region", context));
+  return isWhole && isIdle && pieces.at(-1)?.endKey === family.endKey;
+}
+
+/** Returns whether it moved any. */
+function* spreadPeers({ context, loads, pieces, bookedBytes }: Look): Generator<Move, boolean> {
+  const held = new Map<number, number>();
+  for (const { peers } of pieces) for (const { storeId } of peers) addTo(held, storeId, 1);
+  const heldBy = (storeId: number) => held.get(storeId) ?? 0;
+  const sizeOf = (storeId: number) => storeScore(storeId, context) + (bookedBytes.get(storeId) ?? 0);
+  const open = roomyStores(context);
+  const share = Math.max(PIECES_TOGETHER, Math.ceil(pieces.flatMap(({ peers }) => peers).length / open.length));
+  let hasMoved = false;
+  for (const region of pieces) {
+    if (!isFree(region, "scatter-region", context)) continue;
+    for (const { storeId: fromId } of region.peers.toSorted((a, b) => heldBy(b.storeId) - heldBy(a.storeId))) {
+      const peer = heldBy(fromId) > share ? movablePeer(region, fromId, context) : undefined;
+      if (peer === undefined) continue;
+      const target = open
+        .filter(({ storeId }) => heldBy(storeId) < share && sizeOf(storeId) < sizeOf(fromId) * (1 + TOLERANCE_RATIO))
+        .sort((a, b) => heldBy(a.storeId) - heldBy(b.storeId) || sizeOf(a.storeId) - sizeOf(b.storeId))
+        .find((store) => mayGoTo(region, peer, store, context) && loads.allowsPeer(region, fromId, store.storeId));
+      if (target === undefined) continue;
+      const toId = target.storeId;
+      const reason = `store ${fromId} has ${heldBy(fromId)} of the ${pieces.length} pieces of a split, store ${toId} ${heldBy(toId)}: ${describeRegion(region)} moves`;
+      addTo(held, fromId, -1);
+      addTo(held, toId, 1);
+      addTo(bookedBytes, fromId, -regionScore(region));
+      addTo(bookedBytes, toId, regionScore(region));
+      loads.book("write", region, fromId, toId);
+      hasMoved = true;
+      yield { regionId: region.regionId, steps: movePeerSteps(peer, target), priority: PRIORITY.balance, reason };
+      break;
+    }
+  }
+  return hasMoved;
+}
+
+/** Returns whether it moved any. */
+function* spreadLeaders({ context, loads, pieces, bookedLeaders }: Look): Generator<Move, boolean> {
+  const led = new Map<number, number>();
+  for (const { leaderStoreId } of pieces) addTo(led, leaderStoreId, 1);
+  const ledBy = (storeId: number) => led.get(storeId) ?? 0;
+  const total = (storeId: number) => leaderCount(storeId, context) + (bookedLeaders.get(storeId) ?? 0);
+  let hasMoved = false;
+  for (const region of pieces) {
+    const fromId = region.leaderStoreId;
+    if (ledBy(fromId) < 2 || !isFree(region, "scatter-region", context)) continue;
+    // The last step of evenness is not worth a transfer that balancing would have to make up for.
+    const isWorth = (toId: number) => ledBy(fromId) - ledBy(toId) >= (total(fromId) > total(toId) ? 2 : 3);
+    const [heir] = leaderCandidates(region, context.view, context.nowMs)
+      .filter(({ storeId }) => isWorth(storeId) && loads.allows("lead", region, fromId, storeId))
+      .sort((a, b) => ledBy(a.storeId) - ledBy(b.storeId));
+    if (heir === undefined) continue;
+    const toId = heir.storeId;
+    const reason = `store ${fromId} leads ${ledBy(fromId)} of the ${pieces.length} pieces of a split, store ${toId} ${ledBy(toId)}: ${describeRegion(region)} moves its leader`;
+    for (const counts of [led, bookedLeaders]) {
+      addTo(counts, fromId, -1);
+      addTo(counts, toId, 1);
+    }
+    loads.book("lead", region, fromId, toId);
+    hasMoved = true;
+    yield { regionId: region.regionId, steps: [transferStep(heir)], priority: PRIORITY.balance, reason };
+  }
+  return hasMoved;
+}

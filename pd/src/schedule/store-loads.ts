@@ -1,0 +1,82 @@
+/** The load of each store as it will be when the running operations are done, and the one rule that keeps schedulers from undoing what hot-region moves did. */
+import type { RegionView } from "../cluster/index.js";
+import type { Step } from "../operations/index.js";
+import type { ScheduleContext } from "./context.js";
+import { acceptsLeaders } from "./placement.js";
+
+/** `lead`: the reads and writes of the regions that a store leads. `write`: the writes of all its peers. */
+export type LoadKind = "lead" | "write";
+
+/** Made for one look of one scheduler, which books its own moves in it. */
+export class StoreLoads {
+  readonly #context: ScheduleContext;
+  readonly #loads = { lead: new Map<number, number>(), write: new Map<number, number>() };
+  readonly #means = { lead: 0, write: 0 };
+
+  constructor(context: ScheduleContext) {
+    this.#context = context;
+    const { regions, heat, stores, settings } = context.view;
+    if (settings.hotReadLimit + settings.hotWriteLimit === 0) return;
+    for (const regionId of heat.regionIds()) {
+      const region = regions.get(regionId);
+      if (region !== undefined) this.#count(region, context.stepsLeft(regionId));
+    }
+    if (this.#loads.lead.size === 0) return;
+    const serving = stores.all().filter((store) => acceptsLeaders(store, context));
+    for (const kind of ["lead", "write"] as const)
+      for (const { storeId } of serving) this.#means[kind] += this.of(kind, storeId) / serving.length;
+  }
+
+  of(kind: LoadKind, storeId: number): number {
+    return this.#loads[kind].get(storeId) ?? 0;
+  }
+
+  mean(kind: LoadKind): number {
+    return this.#means[kind];
+  }
+
+  ofRegion(kind: LoadKind, { regionId }: RegionView): number {
+    const heat = this.#context.view.heat.of(regionId, this.#context.nowMs);
+    return heat === undefined ? 0 : heat.write + (kind === "lead" ? heat.read : 0);
+  }
+
+  /** Whether the region has half the load of a hot one: what hovers around the limit is not handed back and forth. */
+  isWarm(kind: LoadKind, region: RegionView): boolean {
+    return this.#means[kind] > 0 && this.ofRegion(kind, region) >= this.#context.view.settings.hotRegionLoad / 2;
+  }
+
+  /** Whether a move for another reason than load leaves the target no busier than the source was, or than the mean. */
+  allows(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
+    if (!this.isWarm(kind, region)) return true;
+    return this.of(kind, toId) + this.ofRegion(kind, region) <= Math.max(this.of(kind, fromId), this.#means[kind]);
+  }
+
+  /** As {@link StoreLoads.allows}, of a peer. A warm leader's stays: nobody would choose where its load goes. */
+  allowsPeer(region: RegionView, fromId: number, toId: number): boolean {
+    if (region.leaderStoreId === fromId && this.isWarm("lead", region)) return false;
+    return this.allows("write", region, fromId, toId);
+  }
+
+  book(kind: LoadKind, region: RegionView, fromId: number, toId: number): void {
+    const load = this.ofRegion(kind, region);
+    this.#add(kind, fromId, -load);
+    this.#add(kind, toId, load);
+  }
+
+  #count(region: RegionView, steps: readonly Step[]): void {
+    let leaderId = region.leaderStoreId;
+    const storeIds = new Set(region.peers.map(({ storeId }) => storeId));
+    for (const step of steps) {
+      if (step.kind === "transferLeader") leaderId = step.storeId;
+      else if (step.kind === "addLearner") storeIds.add(step.storeId);
+      else if (step.kind === "removePeer") storeIds.delete(step.storeId);
+    }
+    this.#add("lead", leaderId, this.ofRegion("lead", region));
+    const write = this.ofRegion("write", region);
+    for (const storeId of storeIds) this.#add("write", storeId, write);
+  }
+
+  #add(kind: LoadKind, storeId: number, load: number): void {
+    this.#loads[kind].set(storeId, this.of(kind, storeId) + load);
+  }
+}

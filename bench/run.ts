@@ -8,6 +8,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   failover: () => import("./failover.js"),
   locks: () => import("./locks.js"),
   commands: () => import("./commands.js"),
+  scale: () => import("./scale.js"),
   scan: () => import("./scan.js"),
   soak: () => import("./soak.js"),
   watch: () => import("./watch.js"),

@@ -505,6 +505,13 @@ spec:
                 description: RegionsSpec configures how the key space is split and
                   replicated.
                 properties:
+                  isolationLevel:
+                    description: One of locationLabels. No two voters of a region
+                      are placed in one such domain, even if a lost voter then cannot
+                      be replaced. Unset means best effort.
+                    maxLength: 317
+                    minLength: 1
+                    type: string
                   learners:
                     description: Number of read replicas per region, in addition to
                       the voters. They serve reads, and never vote or lead. Defaults
@@ -513,6 +520,19 @@ spec:
                     maximum: 7
                     minimum: 0
                     type: integer
+                  locationLabels:
+                    description: Labels that tell failure domains, widest first. A
+                      region's replicas are spread over them. zone and host are the
+                      node's zone and name; any other is the node label of that name.
+                      Defaults to [zone, rack, host].
+                    items:
+                      maxLength: 317
+                      pattern: ^[A-Za-z0-9][A-Za-z0-9._/-]*$
+                      type: string
+                    maxItems: 6
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   maxBytes:
                     description: Size in bytes above which a region is split roughly
                       in half. Defaults to 100663296 (96 MiB).
@@ -538,6 +558,13 @@ spec:
                     format: int32
                     type: integer
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .isolationLevel
+                  message: regions.isolationLevel must be one of regions.locationLabels
+                    (default zone, rack, host)
+                  rule: '!has(self.isolationLevel) || (has(self.locationLabels) ?
+                    self.isolationLevel in self.locationLabels : self.isolationLevel
+                    in [''zone'', ''rack'', ''host''])'
               stores:
                 description: StoresSpec configures the stores.
                 properties:
@@ -1779,4 +1806,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: e89e591226fafaf9c4b518c586d998f2f0a3b3cd37ff406d12537f139037d428
+# checksum: a2a03cf7188fb9e80b5b7842159b3cb1ebed6548f309be382c72ef6c807ae4c3

@@ -62,6 +62,8 @@ spec:
     learners: 0
     maxBytes: 100663296
     maxKeys: 960000
+    locationLabels: [zone, rack, host]
+    isolationLevel: host
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3

@@ -17,6 +17,8 @@ export function clusterSettings(desired: DesiredCluster) {
     regionMaxBytes: desired.regionMaxBytes,
     regionMaxKeys: desired.regionMaxKeys,
     operationLimit: desired.operationLimit,
+    locationLabels: desired.locationLabels.join(),
+    isolationLevel: desired.isolationLevel,
   } satisfies Partial<Record<ClusterSettingName, unknown>>;
 }
 
@@ -26,7 +28,9 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
   const keyed = Object.entries(known).map(
     ([name, value]) => [CLUSTER_SETTINGS[name as ClusterSettingName].key, value] as const,
   );
-  return { logLevel: desired.logLevel, ...Object.fromEntries(keyed) };
+  const { key, default: usual } = CLUSTER_SETTINGS.locationLabels;
+  const labels = known.locationLabels === usual ? undefined : desired.locationLabels;
+  return { logLevel: desired.logLevel, ...Object.fromEntries(keyed), [key]: labels };
 }
 
 export function storeSettings(desired: DesiredCluster): ProcessSettings {

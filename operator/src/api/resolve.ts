@@ -75,6 +75,10 @@ export interface DesiredCluster {
   readonly regionLearners: number;
   readonly regionMaxBytes: number;
   readonly regionMaxKeys: number;
+  /** Store labels that tell failure domains, widest first. */
+  readonly locationLabels: readonly string[];
+  /** One of them, or empty. */
+  readonly isolationLevel: string;
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
@@ -141,6 +145,8 @@ export function resolveCluster(
     regionLearners,
     regionMaxBytes: regions.maxBytes ?? 96 * 2 ** 20,
     regionMaxKeys: regions.maxKeys ?? 960_000,
+    locationLabels: [...new Set(regions.locationLabels ?? ["zone", "rack", "host"])],
+    isolationLevel: regions.isolationLevel ?? "",
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",

@@ -23,6 +23,9 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
   const blocked = [
     ...(known.users === undefined && desired.users.length > 0 ? [unsupported("users", "spec.users")] : []),
     ...(known.learners === undefined && wanted.learners > 0 ? [unsupported("learners", "spec.regions.learners")] : []),
+    ...(known.isolationLevel === undefined && wanted.isolationLevel !== ""
+      ? [unsupported("an isolation level", "spec.regions.isolationLevel")]
+      : []),
   ];
   if (changes.length === 0) return blocked.length === 0 ? NOTHING : { actions: [], blocked };
   return {

@@ -13,6 +13,7 @@ export type {
   Host,
   MemberRecord,
   Observed,
+  OpenHost,
   PdOperation,
   PdRecord,
   PdRegion,

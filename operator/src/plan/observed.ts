@@ -53,6 +53,12 @@ export interface Host {
   readonly labels: Readonly<Record<string, string>>;
 }
 
+/** A host that may be given a new store. */
+export interface OpenHost {
+  readonly host: Host;
+  readonly readySinceMs: number;
+}
+
 /** A store or a PD member as the platform keeps it: a name that is never used again, a process, a directory. */
 export interface MemberRecord {
   readonly name: string;
@@ -80,6 +86,8 @@ export interface StoreRecord extends MemberRecord {
   readonly removeFirst: boolean;
   /** Its disk was made by this very operator, empty. Absent: it may hold data that PD does not know of. */
   readonly isMadeEmpty?: boolean;
+  /** When its record was made; absent where that is not known. */
+  readonly createdMs?: number;
 }
 
 /** A PD member as the platform keeps it. */
@@ -139,6 +147,8 @@ export interface PdRegion {
   readonly pinnedPeerIds: readonly number[];
   /** The wanted number of voters, no peer down or pending, no learner left over. Learners may be missing: nothing has to wait for them. */
   readonly isFullyReplicated: boolean;
+  /** How it breaks the isolation level, or is kept from its repair by it; empty or absent if neither. */
+  readonly isolationProblem?: string;
 }
 
 /** An operation that PD runs or has run. */
@@ -211,6 +221,8 @@ export interface AutoscaleMemory {
 export interface Observed {
   readonly pds: readonly PdRecord[];
   readonly stores: readonly StoreRecord[];
+  /** Absent where there is only one machine. */
+  readonly openHosts?: readonly OpenHost[];
   /** Lower bound of the ordinal of the next store. Ordinals are never used again. */
   readonly nextOrdinal: number;
   /** The same for PD members. */

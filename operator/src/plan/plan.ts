@@ -4,6 +4,7 @@ import { decideScaling, type Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { planCordons } from "./cordon.js";
 import { computeDisruptions, type Disruptions } from "./disruptions.js";
+import { watchIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./judge.js";
 import type { AutoscaleMemory, Observed } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
@@ -67,6 +68,7 @@ function decide(context: Context, { wanted }: Scaling): PlanPart {
       context.view?.isPartial === true ? PARTIAL : changeStores(context, wanted),
       watchSpace(context),
       watchDisputes(context),
+      watchIsolation(context),
       stalePd(context),
     ),
   );

@@ -1,4 +1,5 @@
 import { NOTHING, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
+import { isIsolated } from "./isolation.js";
 import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
 import { hadEnded, hostLossOf, seconds } from "./member-facts.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
@@ -102,12 +103,14 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
       continue;
     }
     // A learner waits for no store: PD removes it, and adds another where and when it can.
-    const target = lost.isVoter ? targetFor(context, region, planned) : undefined;
+    const target = lost.isVoter ? targetFor(context, view, region, lost.peerId, planned) : undefined;
     if (target === undefined && lost.isVoter) {
       const live = context.stores.filter(({ verdict }) => verdict.kind === "live").length;
+      const level = view.config.isolationLevel ?? "";
+      const barred = level === "" ? "" : `, or is ruled out by regions.isolationLevel: add a store in another ${level}`;
       held.push({
         object,
-        reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it`,
+        reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it${barred}`,
       });
       continue;
     }
@@ -151,20 +154,25 @@ function refuse(context: Context, view: PdView, region: PdRegion): { readonly re
 }
 
 /**
- * The live store without a voter of the region: one with a learner of it, which has the data already, but last of all one with a pinned learner; not on a cordoned host if there is another,
+ * The live store without a voter of the region, of those that the isolation level allows: one with a learner of it, which has the data already, but last of all one with a pinned learner; not on a cordoned host if there is another,
  * in the domains with the fewest voters of it, with the fewest regions, those planned just now included.
  */
 function targetFor(
   { stores, desired }: Context,
+  view: PdView,
   region: PdRegion,
+  lostPeerId: number,
   planned: ReadonlyMap<number, number>,
 ): RegisteredStore | undefined {
   const taken = new Set(region.peers.filter(({ isVoter }) => isVoter).map(({ storeId }) => storeId));
   const staying = stores.filter((store) => isServing(store) && store.pd !== undefined && taken.has(store.pd.storeId));
   const load = ({ pd }: RegisteredStore) => pd.regionCount + (planned.get(pd.storeId) ?? 0);
+  const voters = region.peers.filter(({ isVoter, peerId }) => isVoter && peerId !== lostPeerId);
+  const others = view.stores.filter(({ storeId }) => voters.some((voter) => voter.storeId === storeId));
   const candidates = stores
     .filter(isRegistered)
-    .filter((store) => isServing(store) && isMember(store) && !taken.has(store.pd.storeId));
+    .filter((store) => isServing(store) && isMember(store) && !taken.has(store.pd.storeId))
+    .filter(({ pd }) => isIsolated(pd, others, view.config));
   const rankOf = (learner: PdRegion["peers"][number] | undefined) =>
     learner === undefined ? 1 : region.pinnedPeerIds.includes(learner.peerId) ? 2 : 0;
   const orderOf = (store: RegisteredStore) => [

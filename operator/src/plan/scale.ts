@@ -1,5 +1,6 @@
 import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
 import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
+import { crowding } from "./crowding.js";
 import { planDrains } from "./drains.js";
 import { deadStores, deletion, keepUnknown } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
@@ -13,9 +14,10 @@ import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
  */
 export function planScale(context: Context, wanted: number): PlanPart {
   const { view, observed } = context;
+  const crowded = crowding(context, wanted);
   const members = context.stores.filter(isMember);
-  const missing = wanted - members.length;
-  const goal = `${wanted} stores desired, ${members.length} present`;
+  const missing = wanted + (crowded === undefined ? 0 : 1) - members.length;
+  const goal = crowded ?? `${wanted} stores desired, ${members.length} present`;
   if (view === undefined) {
     // Without PD's view stores are only made where there cannot be a view: before the cluster's first start.
     const isNew = [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);

@@ -126,6 +126,7 @@ function toRegion({ region }: RegionRoute, healthOf: ReadonlyMap<number, RegionH
     wantedLearners: health?.wantedLearners ?? 0,
     pinnedPeerIds: health?.pinnedPeerIds ?? [],
     isFullyReplicated: health?.fullyReplicated ?? false,
+    isolationProblem: health?.isolationProblem ?? "",
   };
 }
 

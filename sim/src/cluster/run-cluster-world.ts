@@ -7,6 +7,7 @@ import { Clients } from "../world/clients.js";
 import { createUntil, type Until } from "../world/progress.js";
 import type { WorldReport } from "../world/sim-world.js";
 import { compareReplicas, isConverged } from "../world/world-checks.js";
+import { darkenNode, isCrowded, NODE_BACK_MS, onePerNode } from "./crowding.js";
 import { FAULTS } from "./faults.js";
 import { Fleet } from "./fleet.js";
 import { Invariants } from "./invariants.js";
@@ -25,8 +26,18 @@ const PERSON_COMES_MS = 5 * 60_000;
 /**
  * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
  * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too. `learners`: each region has one.
+ * `nodeReturns`: a node comes back after its store was replaced beside another.
  */
-export const PLOTS = ["chaos", "rollouts", "losses", "idleHour", "claimsMarked", "claimsRemoved", "learners"] as const;
+export const PLOTS = [
+  "chaos",
+  "rollouts",
+  "losses",
+  "idleHour",
+  "claimsMarked",
+  "claimsRemoved",
+  "learners",
+  "nodeReturns",
+] as const;
 export type Plot = (typeof PLOTS)[number];
 
 /** What is drawn more often than the rest. */
@@ -99,7 +110,8 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   const { world, clients, until } = stage;
   const { machines, random, census } = world;
   for (let i = random.between(3, 5); i > 0; i--) machines.add(`node-${i}`, `zone-${i % 3}`);
-  const first = drawSpec(world, plot === "losses" ? 0.5 : 0.15, plot === "learners" ? 1 : 0);
+  const drawn = drawSpec(world, plot === "losses" ? 0.5 : 0.15, plot === "learners" ? 1 : 0);
+  const first = plot === "nodeReturns" ? onePerNode(world, drawn) : drawn;
   world.spec = plot === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
   // Some clusters are disturbed from their first second on.
   const isBornInChaos = plot === "chaos" && random.chance(0.2);
@@ -112,8 +124,18 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   const before = isBornInChaos ? undefined : picture(world);
   clients.start();
   if (plot === "claimsMarked" || plot === "claimsRemoved") await loseClaims(stage, plot === "claimsRemoved");
+  else if (plot === "nodeReturns") await loseNodeForLong(stage);
   else await disturb(stage, COMMON[plot] ?? []);
   await settle(stage, "after healing", SETTLE_MS, 12_000);
+  if (isCrowded(world)) {
+    const made = census.allStores.length;
+    await wait(stage, NODE_BACK_MS);
+    await settle(stage, "after stores were spread", SETTLE_MS, 12_000);
+    // Now and then the scheduler puts the new store beside another, too: that must be the end of it.
+    const tries = census.allStores.length - made;
+    if (plot === "nodeReturns" && tries !== 1) throw new Error(`${tries} stores were made for the node that came back`);
+    world.count(isCrowded(world) ? "stillCrowded" : "storesParted");
+  }
   if (before !== undefined && isSame(world.spec, first))
     await until(SETTLE_MS, "back at the first spec, objects differ", () => comparePictures(before, picture(world)));
   clients.stop();
@@ -162,6 +184,16 @@ async function disturb(stage: Stage, common: readonly string[]): Promise<void> {
   };
   world.spec = random.chance(0.5) ? first : other;
   world.tell(`-- healed; wanted: ${JSON.stringify(world.spec)}`);
+}
+
+async function loseNodeForLong(stage: Stage): Promise<void> {
+  const { world, until } = stage;
+  const turnOn = darkenNode(world);
+  const isReplaced = () =>
+    world.census.allStores.some(({ lifecycle }) => lifecycle === "tombstone") && isCrowded(world);
+  await until(SETTLE_MS, "its store was not replaced", () => (isReplaced() ? "" : "waits"));
+  await wait(stage, 5_000); // Kubernetes keeps times in whole seconds
+  turnOn();
 }
 
 /** What is on a deleted claim goes with its pod: no pod may go before its data have moved, also while the operator has not heard of it. */

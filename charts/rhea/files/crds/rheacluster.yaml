@@ -488,6 +488,10 @@ spec:
                 regions:
                   description: RegionsSpec configures how the key space is split and replicated.
                   type: object
+                  x-kubernetes-validations:
+                    - rule: "!has(self.isolationLevel) || (has(self.locationLabels) ? self.isolationLevel in self.locationLabels : self.isolationLevel in ['zone', 'rack', 'host'])"
+                      message: "regions.isolationLevel must be one of regions.locationLabels (default zone, rack, host)"
+                      fieldPath: .isolationLevel
                   properties:
                     replicas:
                       description: Number of voters per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.
@@ -512,6 +516,21 @@ spec:
                       format: int64
                       minimum: 100
                       maximum: 1000000000
+                    locationLabels:
+                      description: Labels that tell failure domains, widest first. A region's replicas are spread over them. zone and host are the node's zone and name; any other is the node label of that name. Defaults to [zone, rack, host].
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      minItems: 1
+                      maxItems: 6
+                      items:
+                        type: string
+                        maxLength: 317
+                        pattern: "^[A-Za-z0-9][A-Za-z0-9._/-]*$"
+                    isolationLevel:
+                      description: One of locationLabels. No two voters of a region are placed in one such domain, even if a lost voter then cannot be replaced. Unset means best effort.
+                      type: string
+                      minLength: 1
+                      maxLength: 317
                 failover:
                   description: FailoverSpec controls when a store is declared dead and replaced.
                   type: object

@@ -161,6 +161,10 @@ export interface RegionsSpec {
   readonly maxBytes?: number;
   /** Number of keys above which a region is split roughly in half. Defaults to 960000. */
   readonly maxKeys?: number;
+  /** Labels that tell failure domains, widest first. A region's replicas are spread over them. zone and host are the node's zone and name; any other is the node label of that name. Defaults to [zone, rack, host]. */
+  readonly locationLabels?: readonly string[];
+  /** One of locationLabels. No two voters of a region are placed in one such domain, even if a lost voter then cannot be replaced. Unset means best effort. */
+  readonly isolationLevel?: string;
 }
 
 /** FailoverSpec controls when a store is declared dead and replaced. */
@@ -622,6 +626,12 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0",
     "message": "resources.requests.memory must not exceed resources.limits.memory",
     "fieldPath": ".requests.memory"
+  },
+  {
+    "path": "spec.regions",
+    "rule": "!has(self.isolationLevel) || (has(self.locationLabels) ? self.isolationLevel in self.locationLabels : self.isolationLevel in ['zone', 'rack', 'host'])",
+    "message": "regions.isolationLevel must be one of regions.locationLabels (default zone, rack, host)",
+    "fieldPath": ".isolationLevel"
   },
   {
     "path": "spec.config.raft",
@@ -1327,6 +1337,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
         "regions": {
           "description": "RegionsSpec configures how the key space is split and replicated.",
           "type": "object",
+          "x-kubernetes-validations": [
+            {
+              "rule": "!has(self.isolationLevel) || (has(self.locationLabels) ? self.isolationLevel in self.locationLabels : self.isolationLevel in ['zone', 'rack', 'host'])",
+              "message": "regions.isolationLevel must be one of regions.locationLabels (default zone, rack, host)",
+              "fieldPath": ".isolationLevel"
+            }
+          ],
           "properties": {
             "replicas": {
               "description": "Number of voters per region. A region survives the loss of (replicas - 1) / 2 stores. Defaults to 3.",
@@ -1359,6 +1376,24 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int64",
               "minimum": 100,
               "maximum": 1000000000
+            },
+            "locationLabels": {
+              "description": "Labels that tell failure domains, widest first. A region's replicas are spread over them. zone and host are the node's zone and name; any other is the node label of that name. Defaults to [zone, rack, host].",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "minItems": 1,
+              "maxItems": 6,
+              "items": {
+                "type": "string",
+                "maxLength": 317,
+                "pattern": "^[A-Za-z0-9][A-Za-z0-9._/-]*$"
+              }
+            },
+            "isolationLevel": {
+              "description": "One of locationLabels. No two voters of a region are placed in one such domain, even if a lost voter then cannot be replaced. Unset means best effort.",
+              "type": "string",
+              "minLength": 1,
+              "maxLength": 317
             }
           }
         },

@@ -3,6 +3,7 @@ import type { AutoscaleMemory, Observed, PdView } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import type { ClusterMemory } from "./memory.js";
+import { openHosts } from "./open-hosts.js";
 import { nextOrdinal, pdRecords, storeRecords } from "./records.js";
 import type { Times } from "./times.js";
 
@@ -19,6 +20,7 @@ export function observe(
   return {
     pds: pdRecords(sources),
     stores: storeRecords(sources),
+    openHosts: openHosts(caches.nodes.store.values(), objects.desired.storePod, times),
     nextOrdinal: nextOrdinal(sources, "store"),
     nextPdOrdinal: nextOrdinal(sources, "pd"),
     view,

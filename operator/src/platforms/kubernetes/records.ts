@@ -1,4 +1,5 @@
 /** The stores and PD members of a cluster, put together from everything that bears their names. */
+import { defined } from "../../defined.js";
 import type { PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import {
   EXIT_DISK_LOST,
@@ -43,15 +44,16 @@ export function storeRecords(sources: RecordSources): readonly StoreRecord[] {
   const { objects, view } = sources;
   const known = (view?.stores ?? []).filter(({ state }) => state !== "tombstone").map(({ name }) => name);
   return members(sources, "store", [...objects.records.keys(), ...known]).map((member): StoreRecord => {
-    const { spec } = objects.records.get(member.name) ?? {};
+    const { spec, metadata } = objects.records.get(member.name) ?? {};
     const pd = view?.stores.find(({ name, state }) => name === member.name && state !== "tombstone");
     return {
       ...member,
+      ...defined({ createdMs: sources.times.since(metadata?.creationTimestamp) }),
       drainedByOperator: pd?.state === "draining" && pd.drainOrigin === "operator",
       wantsDrain: spec?.drain === true,
       removeFirst: spec?.removeFirst === true,
       isMadeEmpty: claimsOf(objects, "store", member.name).every(
-        ({ metadata }) => metadata?.annotations?.[MADE_EMPTY_ANNOTATION] === objects.identity.uid,
+        (claim) => claim.metadata?.annotations?.[MADE_EMPTY_ANNOTATION] === objects.identity.uid,
       ),
     };
   });

@@ -28,6 +28,13 @@ async function tell(
 }
 
 describe("zones of stores", () => {
+  it("come with the node labels that are location labels, and no others", async () => {
+    const { host } = inZone("a");
+    const labels = { ...host.labels, rack: "r1", pool: "kv", host: "other" };
+    const { told } = await tell([record(0, { host: { ...host, labels } })], [pdStore(0, { labels: { zone: "a" } })]);
+    assert.deepEqual(told, ['10 {"rack":"r1"}']);
+  });
+
   it("are told to PD where it has another one or none", async () => {
     const records = [record(0, inZone("a")), record(1, inZone("b")), record(2, inZone("c"))];
     const known = [pdStore(0), pdStore(1, { labels: { zone: "b", host: "n" } }), pdStore(2, { labels: { zone: "x" } })];

@@ -1,6 +1,7 @@
-/** Tells PD in which zone stores stand: on Kubernetes a store's process knows no more than its node's name. Says only what differs. */
+/** Tells PD where stores stand: on Kubernetes a store's process knows no more than its node's name. Says only what differs. */
 import type { Admin } from "@rhea/client";
 import { RheaError, type Logger } from "@rhea/common";
+import { labelNames } from "@rhea/proto";
 import type { Blocked, Observed } from "../../plan/index.js";
 
 const ZONE = "topology.kubernetes.io/zone";
@@ -15,21 +16,27 @@ export async function syncLabels(
   logger: Logger,
 ): Promise<readonly Blocked[]> {
   if (view === undefined || view.ageMs > MAX_VIEW_AGE_MS) return [];
+  // A store knows its host by itself. Any label but these two is the node's label of that name.
+  const names = [...new Set(["zone", ...labelNames(view.config.locationLabels ?? "")])].filter((one) => one !== "host");
   for (const { name, process, host } of stores) {
-    const zone = host?.labels[ZONE]; // none: it has been told by hand, or there are none
-    if (process.kind !== "running" || zone === undefined || zone === "") continue;
     const known = view.stores.find((store) => store.name === name && store.state !== "tombstone");
-    if (known === undefined || known.labels["zone"] === zone) continue;
+    if (process.kind !== "running" || known === undefined) continue;
+    const changes = names.flatMap((label) => {
+      const value = host?.labels[label === "zone" ? ZONE : label] ?? ""; // none: it has been told by hand, or there are none
+      return value === "" || known.labels[label] === value ? [] : [[label, value] as const];
+    });
+    if (changes.length === 0) continue;
+    const labels = Object.fromEntries(changes);
     try {
-      await pd().setStoreLabels(known.storeId, { zone }, { origin: "operator", timeoutMs: TIMEOUT_MS });
-      logger.log("info", "reported a store's zone to PD", { name, zone });
+      await pd().setStoreLabels(known.storeId, labels, { origin: "operator", timeoutMs: TIMEOUT_MS });
+      logger.log("info", "reported a store's labels to PD", { name, labels: JSON.stringify(labels) });
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
       // Those after it would fail likewise, and each would take its time.
       return [
         {
           object: name,
-          reason: `its zone ${zone} cannot be reported to PD, which places replicas by it: ${code}: ${message}`,
+          reason: `its ${changes.map((change) => change.join(" ")).join(", ")} cannot be reported to PD, which places replicas by it: ${code}: ${message}`,
         },
       ];
     }

@@ -1,0 +1,25 @@
+import { labelNames } from "@rhea/proto";
+import { NOTHING, blocked, type PlanPart } from "./action.js";
+import type { Context } from "./judge.js";
+import type { PdConfig, PdStore } from "./observed.js";
+
+/** Whether PD's isolation level allows a voter on `store` beside voters on `others`. PD decides; this only keeps the plan from asking in vain. */
+export function isIsolated(store: PdStore, others: readonly PdStore[], config: PdConfig): boolean {
+  const { isolationLevel: level = "", locationLabels = "" } = config;
+  if (level === "") return true;
+  const labels = labelNames(locationLabels);
+  const tellsApart = (other: PdStore, label: string) => {
+    const [value, otherValue] = [store.labels[label], other.labels[label]];
+    return value !== undefined && otherValue !== undefined && value !== otherValue;
+  };
+  const wider = labels.slice(0, labels.indexOf(level));
+  const isApart = (other: PdStore) =>
+    other.labels[level] !== store.labels[level] || wider.some((label) => tellsApart(other, label));
+  return store.labels[level] !== undefined && others.every(isApart);
+}
+
+/** Reports the first region for which PD cannot meet the isolation level: the others have the same cause, as a rule. */
+export function watchIsolation({ view }: Context): PlanPart {
+  const region = view?.regions.find(({ isolationProblem = "" }) => isolationProblem !== "");
+  return region === undefined ? NOTHING : blocked(`region ${region.regionId}`, region.isolationProblem ?? "");
+}

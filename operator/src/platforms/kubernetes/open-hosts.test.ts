@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import type { Node } from "../../kube/index.js";
+import { wanted } from "../../plan/testing/plan-fixture.js";
+import { openHosts } from "./open-hosts.js";
+import { takeTime } from "./times.js";
+
+const node = (name: string, spec: NonNullable<Node["spec"]> = {}, status = "True", pool = "kv"): Node => ({
+  metadata: { name, labels: { pool } },
+  spec,
+  status: { conditions: [{ type: "Ready", status, lastTransitionTime: "1970-01-01T00:00:04Z" }] },
+});
+
+describe("nodes that may get a store", () => {
+  it("are ready, not cordoned, selected and tolerated", () => {
+    const taints = (key: string) => ({ taints: [{ key, value: "x", effect: "NoSchedule" }] });
+    const nodes = [
+      ...[node("plain"), node("tolerated", taints("ours")), node("tainted", taints("theirs"))],
+      ...[node("cordoned", { unschedulable: true }), node("lost", {}, "Unknown"), node("other", {}, "True", "web")],
+    ];
+    const demand = { ...wanted().storePod, nodeSelector: { pool: "kv" }, tolerations: [{ key: "ours", value: "x" }] };
+    const found = openHosts(nodes, demand, takeTime({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
+    assert.deepEqual(
+      found.map(({ host, readySinceMs }) => `${host.name} ${readySinceMs}`),
+      ["plain 1000", "tolerated 1000"],
+    );
+  });
+});

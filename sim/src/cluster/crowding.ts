@@ -1,0 +1,33 @@
+/** Two stores on one node while another has none: how it comes about, and how it is seen. */
+import { LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
+import type { World } from "./world.js";
+
+/** The operator moves a store to a node that has been back for five minutes. */
+export const NODE_BACK_MS = 320_000;
+
+function storeNodes({ pods }: World): string[] {
+  return pods.flatMap(({ metadata, spec }) => (metadata?.name?.includes("-store-") ? (spec?.nodeName ?? []) : []));
+}
+
+export function isCrowded(world: World): boolean {
+  const nodes = storeNodes(world);
+  return new Set(nodes).size < Math.min(nodes.length, world.machines.names().length);
+}
+
+/** A store on each node, tied to it. */
+export function onePerNode({ machines }: World, spec: World["spec"]): World["spec"] {
+  const stores = { replicas: machines.names().length, storage: { size: "10Gi", className: LOCAL_CLASS } };
+  return { ...spec, pd: { ...spec.pd, replicas: 3 }, stores, regions: { replicas: 3 } };
+}
+
+/** Turns a node with a store off. Returns what turns it on again. */
+export function darkenNode(world: World): () => void {
+  const { machines, kubelets, random } = world;
+  const node = random.pick(storeNodes(world));
+  machines.lose(node);
+  kubelets.powerOff(node);
+  return () => {
+    machines.restore(node);
+    kubelets.nodeReturns(node);
+  };
+}

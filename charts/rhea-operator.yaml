@@ -543,6 +543,13 @@ spec:
                 description: RegionsSpec configures how the key space is split and
                   replicated.
                 properties:
+                  isolationLevel:
+                    description: One of locationLabels. No two voters of a region
+                      are placed in one such domain, even if a lost voter then cannot
+                      be replaced. Unset means best effort.
+                    maxLength: 317
+                    minLength: 1
+                    type: string
                   learners:
                     description: Number of read replicas per region, in addition to
                       the voters. They serve reads, and never vote or lead. Defaults
@@ -559,6 +566,19 @@ spec:
                     maximum: 1000000000
                     minimum: 0
                     type: integer
+                  locationLabels:
+                    description: Labels that tell failure domains, widest first. A
+                      region's replicas are spread over them. zone and host are the
+                      node's zone and name; any other is the node label of that name.
+                      Defaults to [zone, rack, host].
+                    items:
+                      maxLength: 317
+                      pattern: ^[A-Za-z0-9][A-Za-z0-9._/-]*$
+                      type: string
+                    maxItems: 6
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   maxBytes:
                     description: Size in bytes above which a region is split into
                       even parts. Defaults to 100663296 (96 MiB).
@@ -619,6 +639,13 @@ spec:
                     format: int32
                     type: integer
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .isolationLevel
+                  message: regions.isolationLevel must be one of regions.locationLabels
+                    (default zone, rack, host)
+                  rule: '!has(self.isolationLevel) || (has(self.locationLabels) ?
+                    self.isolationLevel in self.locationLabels : self.isolationLevel
+                    in [''zone'', ''rack'', ''host''])'
               stores:
                 description: StoresSpec configures the stores.
                 properties:
@@ -1870,4 +1897,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 4242da989ada0b25ba8d47d6ec2af553655adcda18110a347459e059c5c51ad3
+# checksum: 236fd6da68ca3a64afe2b516e868a1c456d2c6173e50e3799b0f456a2a352d98

@@ -68,6 +68,8 @@ spec:
       maxKeys: 200000
       afterSeconds: 1800
       limit: 8
+    locationLabels: [zone, rack, host]
+    isolationLevel: host
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3

@@ -858,6 +858,12 @@ export interface ClusterConfig {
   mergeMaxKeys: number | null;
   mergeAfterMs: number | null;
   mergeLimit: number | null;
+  locationLabels: string | null;
+  isolationLevel: string | null;
+  hotReadLimit: number | null;
+  hotWriteLimit: number | null;
+  hotRegionLoad: number | null;
+  scatterLimit: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -880,6 +886,12 @@ export interface ClusterConfigInit {
   readonly mergeMaxKeys?: number | null | undefined;
   readonly mergeAfterMs?: number | null | undefined;
   readonly mergeLimit?: number | null | undefined;
+  readonly locationLabels?: string | null | undefined;
+  readonly isolationLevel?: string | null | undefined;
+  readonly hotReadLimit?: number | null | undefined;
+  readonly hotWriteLimit?: number | null | undefined;
+  readonly hotRegionLoad?: number | null | undefined;
+  readonly scatterLimit?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -1566,6 +1578,7 @@ export interface RegionHealth {
   pinnedPeerIds: number[];
   followerReads: FollowerReads[];
   mergingWith: number;
+  isolationProblem: string;
 }
 export interface RegionHealthInit {
   readonly regionId?: number | undefined;
@@ -1581,6 +1594,7 @@ export interface RegionHealthInit {
   readonly pinnedPeerIds?: readonly number[] | undefined;
   readonly followerReads?: readonly FollowerReadsInit[] | undefined;
   readonly mergingWith?: number | undefined;
+  readonly isolationProblem?: string | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;
 export interface RegionTraffic {

@@ -1539,6 +1539,12 @@ function readClusterConfig(r) {
   let $loadSplitKeysPerSecond = null;
   let $loadSplitAfterMs = null;
   let $loadSplitMaxRegions = null;
+  let $locationLabels = null;
+  let $isolationLevel = null;
+  let $hotReadLimit = null;
+  let $hotWriteLimit = null;
+  let $hotRegionLoad = null;
+  let $scatterLimit = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1562,12 +1568,18 @@ function readClusterConfig(r) {
       case 144: $loadSplitKeysPerSecond = r.uint32(); break;
       case 152: $loadSplitAfterMs = r.uint32(); break;
       case 160: $loadSplitMaxRegions = r.uint32(); break;
+      case 170: $locationLabels = r.stringVerify(); break;
+      case 178: $isolationLevel = r.stringVerify(); break;
+      case 184: $hotReadLimit = r.uint32(); break;
+      case 192: $hotWriteLimit = r.uint32(); break;
+      case 200: $hotRegionLoad = r.uint32(); break;
+      case 208: $scatterLimit = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -1588,6 +1600,12 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($loadSplitKeysPerSecond != null) w.uint32(144).uint32($loadSplitKeysPerSecond);
   if ($loadSplitAfterMs != null) w.uint32(152).uint32($loadSplitAfterMs);
   if ($loadSplitMaxRegions != null) w.uint32(160).uint32($loadSplitMaxRegions);
+  if ($locationLabels != null) w.uint32(170).string($locationLabels);
+  if ($isolationLevel != null) w.uint32(178).string($isolationLevel);
+  if ($hotReadLimit != null) w.uint32(184).uint32($hotReadLimit);
+  if ($hotWriteLimit != null) w.uint32(192).uint32($hotWriteLimit);
+  if ($hotRegionLoad != null) w.uint32(200).uint32($hotRegionLoad);
+  if ($scatterLimit != null) w.uint32(208).uint32($scatterLimit);
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -2913,6 +2931,7 @@ function readRegionHealth(r) {
   let $pinnedPeerIds = [];
   let $mergingWith = 0;
   let $followerReads = [];
+  let $isolationProblem = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2932,12 +2951,13 @@ function readRegionHealth(r) {
       case 90: { const end = r.enter(); while (r.pos < r.len) $pinnedPeerIds.push(r.uint64()); r.leave(end); break; }
       case 96: $mergingWith = r.uint64(); break;
       case 106: { const end = r.enter(); $followerReads.push(readFollowerReads(r)); r.leave(end); break; }
+      case 162: $isolationProblem = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, followerReads: $followerReads, mergingWith: $mergingWith };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, followerReads: $followerReads, mergingWith: $mergingWith, isolationProblem: $isolationProblem };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, mergingWith: $mergingWith, followerReads: $followerReads }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, mergingWith: $mergingWith, followerReads: $followerReads, isolationProblem: $isolationProblem }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -2951,6 +2971,7 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($pinnedPeerIds != null && $pinnedPeerIds.length > 0) { w.uint32(90).fork(); for (const v of $pinnedPeerIds) w.uint64(v); w.ldelim(); }
   if ($mergingWith != null && $mergingWith !== 0) w.uint32(96).uint64($mergingWith);
   if ($followerReads != null) for (let i = 0; i < $followerReads.length; i++) writeFollowerReads($followerReads[i], w.uint32(106).fork()).ldelim();
+  if ($isolationProblem != null && $isolationProblem !== "") w.uint32(162).string($isolationProblem);
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };

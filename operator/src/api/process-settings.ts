@@ -22,6 +22,8 @@ export function clusterSettings(desired: DesiredCluster) {
     mergeMaxKeys: desired.merge.maxKeys,
     mergeAfterMs: desired.merge.afterSeconds * 1_000,
     mergeLimit: desired.merge.limit,
+    locationLabels: desired.locationLabels.join(),
+    isolationLevel: desired.isolationLevel,
   } satisfies Partial<Record<ClusterSettingName, unknown>>;
 }
 
@@ -29,8 +31,9 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
   // An older image refuses a key that it does not know.
   const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
     const row = CLUSTER_SETTINGS[name as ClusterSettingName];
-    const isNew = name === "learners" || /^(merge|loadSplit)/.test(name);
-    return [row.key, isNew && value === row.default ? undefined : value] as const;
+    const isNew = /^(learners|merge|loadSplit|locationLabels|isolationLevel)/.test(name);
+    if (isNew && value === row.default) return [row.key, undefined] as const;
+    return [row.key, name === "locationLabels" ? desired.locationLabels : value] as const;
   });
   return { logLevel: desired.logLevel, ...Object.fromEntries(keyed), plugins: desired.plugins.paths };
 }

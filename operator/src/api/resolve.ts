@@ -79,6 +79,10 @@ export interface DesiredCluster {
   readonly regionMaxKeys: number;
   readonly loadSplitKeysPerSecond: number;
   readonly merge: Required<MergeSpec>;
+  /** Store labels that tell failure domains, widest first. */
+  readonly locationLabels: readonly string[];
+  /** One of them, or empty. */
+  readonly isolationLevel: string;
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
@@ -149,6 +153,8 @@ export function resolveCluster(
     regionMaxKeys: regions.maxKeys ?? 960_000,
     loadSplitKeysPerSecond: regions.loadSplitKeysPerSecond ?? 10_000,
     merge: { ...DEFAULT_MERGE, ...regions.merge },
+    locationLabels: [...new Set(regions.locationLabels ?? ["zone", "rack", "host"])],
+    isolationLevel: regions.isolationLevel ?? "",
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",

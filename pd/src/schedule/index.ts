@@ -11,5 +11,6 @@ export { pinChanges, type PinChange } from "./pin-changes.js";
 export { neighboursOf, sharedByPeer, sharedDomains } from "./placement.js";
 export { isSameRequest, planRequest, unknownRegion } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
+export { Rounds } from "./rounds.js";
 export { checkRegion, proposeBalance } from "./schedule.js";
 export { SCHEDULERS } from "./schedulers/index.js";

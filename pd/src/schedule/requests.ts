@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import { SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
+  isolationRefusal,
   isVoter,
   LEARNERS_LEVEL,
   peerById,
@@ -197,6 +198,9 @@ function proposeOn(
       );
     return propose(request, after, fact);
   }
+  const leavingIds = after.flatMap((step) => (step.kind === "removePeer" ? [step.peerId] : []));
+  const barred = isolationRefusal(region, request.storeId, leavingIds, context.view);
+  if (barred !== undefined) refuse(region, `store ${request.storeId} is ${barred}`);
   if (present !== undefined)
     return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], fact);
   requireRoom(region, request.storeId, context);

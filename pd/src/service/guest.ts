@@ -61,7 +61,7 @@ export class Guest {
         ...own,
         clusterId,
         // The flags of the process are the host's settings.
-        settings: { ...DEFAULT_SETTINGS, locationLabels: host.cluster.settings.locationLabels },
+        settings: DEFAULT_SETTINGS,
         records,
         persisted,
         group: metadata.group,

@@ -1,6 +1,7 @@
 /** How a region is doing, for those who must not make it worse. Pure. */
 import type { FollowerReads, FollowerReadsInit, RegionHealthInit, StoreStats } from "@rhea/proto";
 import {
+  isolationProblem,
   pinnedLearners,
   spareLearners,
   storeHealth,
@@ -40,6 +41,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     mergingWith: region.mergingWith,
     wantedLearners: wantedLearners(region, view),
     pinnedPeerIds: pinnedLearners(region, view).map(({ peerId }) => peerId),
+    isolationProblem: isolationProblem(region, live < view.settings.replicas, view, nowMs),
     traffic: keysWritten + keysRead === 0 ? null : { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead },
     followerReads: region.peers.flatMap(({ storeId }) => followerReads(region.regionId, storeId, view, nowMs)),
   };

@@ -1,6 +1,7 @@
 /** Pieces of PD's work, ready to be measured by someone who has a real clock. */
 import { StoreToPd } from "@rhea/proto";
 import { silentLogger } from "@rhea/common";
+import { PluginRunner } from "../../plugins/index.js";
 import { chooseStore } from "../../schedule/placement.js";
 import { Planner } from "../../service/planner.js";
 import { addSampleRegion, addSampleStore, NOW, sampleCluster, sampleDescriptor, sampleTable } from "../samples.js";
@@ -35,7 +36,7 @@ export function restingModel({ stores, regions }: Omit<Size, "seed">): { tick():
     addSampleRegion(cluster, sampleDescriptor(at + 1, voters, [], range), { approximateSize: 72 * MIB });
   }
   const options = { cluster, operations: sampleTable(cluster), logger: silentLogger, leadingSinceMs: 0 };
-  const planner = new Planner({ ...options, isHeld: () => false, dispatch: () => undefined });
+  const planner = new Planner({ ...options, plugins: new PluginRunner(undefined, 1, silentLogger), isHeld: () => false, dispatch: () => undefined });
   return {
     /** With all schedulers awake. */
     tick() {

@@ -100,8 +100,8 @@ const HARMS = {
   },
   split: (site, pair) => straySplit(site, either(site, pair)),
   peerRemoved: (site, pair) => strayOnFollower(site, either(site, pair), StepKind.REMOVE_PEER),
-  /** For so long that the logs go on without it. */
-  followerAway: (site, pair) => isolate(site, bystander(site, pair), 1_500, 3_000),
+  /** For so long that a merge that waits for it is taken back, and the logs go on without it. */
+  followerAway: (site, pair) => isolate(site, bystander(site, pair), 3_500, 4_500),
   pdDown(site) {
     SITE_FAULTS.pdDown(site);
     return true;

@@ -1,5 +1,6 @@
 /** All regions, ordered by start key. Invariants: ranges never overlap; a region's confVer and version never fall. */
 import { createOrderedMap, type OrderedMap } from "@rhea/common";
+import type { StoreStats } from "@rhea/proto";
 import { hasLoad, RegionHistory, type HistoryView } from "./region-history.js";
 import { isJoint, peerById, rangeCovers, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
 
@@ -202,6 +203,15 @@ export class RegionMap implements RegionsView {
     this.#byStart.delete(region.startKey);
     if (region.reportedAtMs >= 0) this.#reportedCount--;
     return true;
+  }
+
+  /** A region that only its followers serve is not quiet, though its leader counts nothing. */
+  noteFollowerReads({ followerReads, intervalStart, intervalEnd }: StoreStats, nowMs: number): void {
+    const interval = { keysWritten: 0, bytesWritten: 0, intervalMs: intervalEnd - intervalStart };
+    for (const { regionId, keysRead, bytesRead } of followerReads) {
+      const region = this.#byId.get(regionId);
+      if (region !== undefined && hasLoad({ ...interval, keysRead, bytesRead })) region.quietSinceMs = nowMs;
+    }
   }
 
   /** Takes in what the leader reports of a known region. */

@@ -25,7 +25,7 @@ import {
 } from "../cluster/index.js";
 import { MemberKeeper, type MemberGroup, type ProvenMember } from "../members/index.js";
 import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
-import { OperationTable, type OperationView } from "../operations/index.js";
+import { childrenOf, OperationTable, type OperationView } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
 import { PluginRunner, type Plugins } from "../plugins/index.js";
 import { emptinessDoubt, pinChanges, voteDoubt, type PinChange } from "../schedule/index.js";
@@ -276,6 +276,7 @@ export class Coordinator {
     if (message.fullRound) this.#noteHeldPeers(storeId, message);
     if (message.stats === null) return;
     if (!hadStats) this.requestPlanning();
+    this.cluster.regions.noteFollowerReads(message.stats, nowMs);
     for (const { regionId } of message.stats.faults) {
       const region = this.cluster.regions.get(regionId);
       if (region !== undefined && this.planner.check(region, nowMs) !== undefined) this.dispatch(regionId);
@@ -503,8 +504,10 @@ export class Coordinator {
     if (state === "succeeded") this.setPins(pinChanges(operation, this.cluster));
     if (isRequested) this.writeBehind.removeOperation(operationId);
     const { regions } = this.cluster;
-    if (isRequested && kind === "split" && state === "succeeded")
-      regions.history.noteSplitByHand(regions.get(regionId)?.endKey ?? "", operation.finishedAtMs);
+    if (isRequested && kind === "split" && state === "succeeded") {
+      for (const { splitKey } of operation.steps.flatMap(childrenOf))
+        regions.history.noteSplitByHand(splitKey || (regions.get(regionId)?.endKey ?? ""), operation.finishedAtMs);
+    }
     this.logger.log("info", `operation ${state}`, { operationId, regionId, kind, origin, message: operation.message });
     this.requestPlanning();
   }

@@ -30,7 +30,8 @@ export function serveHeartbeats(
   const mayBegin = (coordinator: Coordinator): boolean => {
     if (isClosed) return false;
     // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
-    if (leading(coordinator.clusterId) !== coordinator) throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
+    if (leading(coordinator.clusterId) !== coordinator)
+      throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
     return true;
   };
   const admit = async (first: StoreToPd) => {

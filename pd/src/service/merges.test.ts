@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { FEATURE_LEVEL, PeerRole, RegionStats, StepKind, type AddOperationRequestInit } from "@rhea/proto";
+import { FEATURE_LEVEL, PeerRole, RegionStats, StepKind, StoreToPd, type AddOperationRequestInit } from "@rhea/proto";
 import { DEFAULT_SETTINGS, type ClusterSettings } from "../cluster/index.js";
 import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
@@ -245,13 +245,14 @@ describe("merges by PD", () => {
   it("wait after a change of PD's leader, and twice as long at a border that someone asked for", async () => {
     const { world, right, act } = await threeRegions({ mergeAfterMs: 2 * MINUTE });
     await world.restartPd();
-    await act({ kind: "split", regionId: right.regionId, splitKey: Buffer.from("m") });
+    const furtherSplitKeys = [Buffer.from("p")];
+    await act({ kind: "split", regionId: right.regionId, splitKey: Buffer.from("m"), furtherSplitKeys });
     await world.time.advance(1.8 * MINUTE);
-    assert.equal(world.regions.size, 4);
+    assert.equal(world.regions.size, 5);
     await world.time.advance(2 * MINUTE);
     assert.deepEqual(
       inOrder(world).map(({ startKey }) => startKey),
-      ["", "m"],
+      ["", "m", "p"],
     );
     await world.time.advance(MINUTE);
     assert.equal(world.regions.size, 1);
@@ -268,6 +269,16 @@ describe("merges by PD", () => {
       inOrder(world).map(({ startKey }) => startKey),
       ["", "k0001"],
     );
+  });
+
+  it("leave a region alone that is read only through its followers", async () => {
+    const { world, stores, left } = await threeRegions({ mergeAfterMs: 2 * MINUTE });
+    const stats = { intervalEnd: 5000, followerReads: [{ regionId: left.regionId, keysRead: 500 }] };
+    for (let i = 0; i < 40; i++) {
+      world.leading.onMessage(stores[5]!.storeId, overWire(StoreToPd, { stats }));
+      await world.time.advance(5000);
+    }
+    assert.deepEqual([world.regions.size, left.endKey], [2, "k0001"]);
   });
 
   for (const off of [{ mergeLimit: 0 }, { mergeMaxBytes: MIB - 1 }, { mergeMaxKeys: 10 }, { schedulingPaused: true }])

@@ -36,7 +36,12 @@ export function restingModel({ stores, regions }: Omit<Size, "seed">): { tick():
     addSampleRegion(cluster, sampleDescriptor(at + 1, voters, [], range), { approximateSize: 72 * MIB });
   }
   const options = { cluster, operations: sampleTable(cluster), logger: silentLogger, leadingSinceMs: 0 };
-  const planner = new Planner({ ...options, plugins: new PluginRunner(undefined, 1, silentLogger), isHeld: () => false, dispatch: () => undefined });
+  const planner = new Planner({
+    ...options,
+    plugins: new PluginRunner(undefined, 1, silentLogger),
+    isHeld: () => false,
+    dispatch: () => undefined,
+  });
   return {
     /** With all schedulers awake. */
     tick() {

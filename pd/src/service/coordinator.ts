@@ -194,6 +194,11 @@ export class Coordinator {
     return this.#level.required;
   }
 
+  /** The highest level that all of PD's members speak. */
+  membersLevel(): number {
+    return Math.min(...[...this.members.present(), this.#options.self()].map((one) => Math.max(1, one.featureLevel)));
+  }
+
   /**
    * Registers or renews a store; durable when it resolves. `hasHistory`: it holds or ever held a region. Throws what {@link requireAdmissible} and
    * {@link RecordsLoss.admit} throw.

@@ -64,11 +64,11 @@ async function start(records = new Map<string, Uint8Array>(), more: Partial<PdOp
     const region = { regionId: firstId, epoch: { confVer: 1, version: 1 }, peers };
     return (await call(clusterId, m.Bootstrap, { store, region, isNew: true })).won;
   };
-  const listen = async (clusterId: number, store: StoreInit) => {
+  const listen = async (clusterId: number, store: StoreInit, featureLevel = 0) => {
     const stream = channel.stream(m.Heartbeats);
     const session = { heard: [] as PdToStore[], isOpen: true, send: () => stream.send({}) };
     stream.listen({ onMessage: (message) => session.heard.push(message), onClose: () => (session.isOpen = false) });
-    stream.send({ header: { clusterId }, store });
+    stream.send({ header: { clusterId }, store, featureLevel });
     await time.advance(100);
     return session;
   };
@@ -255,6 +255,15 @@ describe("lost records of a shared PD", () => {
     await call(12, m.RebuildRecords, { incomplete: true });
     assert.deepEqual(await states(), ["serving", "serving", "new"]);
     assert.deepEqual([host.session.isOpen, a.session.isOpen], [true, true]);
+  });
+
+  it("are not rebuilt at a feature level that would lock PD's members out", async () => {
+    const { call, admit, listen } = await start();
+    await admit(A, { hasData: true });
+    await listen(A, { storeId: 700, name: "old", address: "old:1", uuid: Uint8Array.of(7) }, FEATURE_LEVEL + 1);
+    const refusal = { code: "OPERATION_REFUSED", message: /upgrade PD/ };
+    await assert.rejects(call(A, m.RebuildRecords, { incomplete: true }), refusal);
+    await call(HOST, m.AddMember, { name: "b", address: "b:1", uuid: new Uint8Array(16), featureLevel: FEATURE_LEVEL });
   });
 
   it("let no forgotten guest begin anew over its data", async () => {

@@ -22,10 +22,20 @@ export async function rebuildRecords(
   const survey = loss.survey();
   if (!request.preview) {
     requireDecided(survey, request.incomplete);
+    requireSpoken(survey, coordinator.membersLevel());
     logger.log("warn", "rebuilding PD's records", { origin: request.origin, incomplete: request.incomplete });
     await loss.rebuild(survey);
   }
   return { survey: surveyToProto(survey, state) };
+}
+
+/** The level is the stores' word, also a guest's. Once it is recorded, members below it are refused and stop. */
+function requireSpoken({ featureLevel }: Survey, spoken: number): void {
+  if (featureLevel <= spoken) return;
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    `a store says that the cluster is at feature level ${featureLevel}, and a member of PD speaks only ${spoken}: upgrade PD first, or stop that store`,
+  );
 }
 
 function requireDecided(survey: Survey, mayBeIncomplete: boolean): void {

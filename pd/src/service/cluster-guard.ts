@@ -2,6 +2,9 @@
 import { RheaError, requireOwnName, type Caller, type RpcServer } from "@rhea/common";
 import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
 
+/** Of a request's `origin` and `reason`. They are logged, and kept with each of the last thousand operations. */
+const MAX_TEXT_LENGTH = 4_096;
+
 /** The clusters that a member knows of. */
 export interface Served {
   readonly hostId: number;
@@ -48,6 +51,17 @@ function requireOwn(request: object, caller: Caller | undefined): void {
   if (caller?.role === "pd" && name !== undefined) requireOwnName(caller, { ...request, name });
 }
 
+function requireShortTexts(path: string, request: Partial<Record<"origin" | "reason", string>>): void {
+  for (const field of ["origin", "reason"] as const) {
+    const length = request[field]?.length ?? 0;
+    if (length > MAX_TEXT_LENGTH)
+      throw new RheaError(
+        "INVALID_ARGUMENT",
+        `${path}: ${field} has ${length} characters, ${MAX_TEXT_LENGTH} are allowed`,
+      );
+  }
+}
+
 /**
  * Has every unary call of a server checked. Who does not know the cluster yet may ask for it: ClusterInfo alone takes an id of 0, which then stands for the
  * cluster of the caller's certificate, or else the host.
@@ -67,6 +81,7 @@ export function guardCluster(server: RpcServer, served: Served): Pick<RpcServer,
           throw new RheaError("PERMISSION_DENIED", `${method.path}: ${why}`);
         }
         requireOwn(request as object, caller);
+        requireShortTexts(method.path, request as object);
         return handler(request, context);
       });
     },

@@ -143,6 +143,16 @@ describe("a PD with guests", () => {
     assert.deepEqual([await running(HOST), await running(A), await running(B), a.session.isOpen], [0, 1, 0, true]);
   });
 
+  it("takes no long text from an administrator: it would be kept and logged", async () => {
+    const { call, a, coordinator } = await startShared();
+    const { regionId } = coordinator(A).cluster.regions.find("") ?? assert.fail();
+    const [long, refusal] = ["x".repeat(4_097), { code: "INVALID_ARGUMENT", message: /4097 characters/ }];
+    await assert.rejects(call(A, m.AddOperation, { kind: "split", regionId, reason: long }), refusal);
+    await assert.rejects(call(A, m.DrainStore, { storeId: a.store.storeId, origin: long }), refusal);
+    const split = call(A, m.AddOperation, { kind: "split", regionId, splitKey: Buffer.from(long) });
+    await assert.rejects(split, { code: "INVALID_ARGUMENT", message: /1 to 4096 bytes/ });
+  });
+
   it("has a feature level for each cluster, and takes no member that a guest is too new for", async () => {
     const { call, admit, register, time, records, pd } = await start(undefined, {
       self: () => ({ ...SELF, featureLevel: 5 }),

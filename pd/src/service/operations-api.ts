@@ -76,7 +76,7 @@ function parseRequest(message: AddOperationRequest): OperationRequest {
 }
 
 function parseSplitKeys({ splitKey, furtherSplitKeys }: AddOperationRequest) {
-  const keys = furtherSplitKeys.length === 0 ? [] : [splitKey, ...furtherSplitKeys];
+  const keys = splitKey.length + furtherSplitKeys.length === 0 ? [] : [splitKey, ...furtherSplitKeys];
   if (keys.length > MAX_SPLIT_CHILDREN || keys.some(({ length }) => length === 0 || length > LIMITS.keyBytes)) {
     const allowed = `up to ${MAX_SPLIT_CHILDREN}, each of 1 to ${LIMITS.keyBytes} bytes`;
     throw new RheaError("INVALID_ARGUMENT", `AddOperation: ${keys.length} split keys, allowed: ${allowed}`);

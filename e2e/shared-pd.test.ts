@@ -1,5 +1,6 @@
 /** Three clusters on one PD, each with a CA of its own. Runs the built programs. */
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -147,6 +148,13 @@ describe("clusters that share a PD", function () {
   it("refuses what is no CA, and follows a guest to a new one", async () => {
     const { admin } = kv(HOST);
     await assert.rejects(admin.addGuest({ clusterId: 20, authorities: "text" }), { code: "INVALID_ARGUMENT" });
+    for (const id of [HOST, A]) {
+      // Another certificate with the subject and the key identifier of that cluster's CA.
+      const der = Buffer.from(new X509Certificate(caOf(id).certPem).raw);
+      der.writeUInt8(der.readUInt8(der.length - 1) ^ 1, der.length - 1);
+      const authorities = new X509Certificate(der).toString();
+      await assert.rejects(admin.addGuest({ clusterId: 21, hasData: false, authorities }), { message: /cannot tell/ });
+    }
     const [first, second] = [await newCa(), await newCa()];
     const codes = async (...trusted: Ca[]) => {
       await admin.addGuest({ clusterId: 20, hasData: false, authorities: trusted.map((ca) => ca.certPem).join("") });

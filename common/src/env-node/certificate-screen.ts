@@ -22,7 +22,16 @@ const EARLY_DATA = 42;
 const LIST_BYTES = 400;
 /** Extensions that may be longer, since they hold keys, names or padding: padding, ticket, pre-shared key, cookie, CAs, key share, encrypted hello. */
 const LONG_EXTENSIONS = [21, 35, 41, 44, 47, 51, 0xfe0d];
-const DER = { integer: 0x02, bits: 0x03, sequence: 0x30, version: 0xa0 } as const;
+const DER = {
+  integer: 0x02,
+  bits: 0x03,
+  octets: 0x04,
+  oid: 0x06,
+  sequence: 0x30,
+  version: 0xa0,
+  extensions: 0xa3,
+} as const;
+const SUBJECT_KEY_ID = Buffer.from("551d0e", "hex");
 /** By the length of the secret: Node does not tell the suite before the handshake is over. */
 const SUITES = {
   32: { cipher: "aes-128-gcm", keyBytes: 16, hash: "sha256" },
@@ -169,8 +178,24 @@ function isSignedBy(der: Buffer, signer: X509Certificate): boolean {
   return forms.some((form) => DIGESTS.some((digest) => verify(digest, signed, form, signature)));
 }
 
+/** What OpenSSL looks a CA up by: its subject as DER, and its key identifier if it has one. Throws for what is not DER. */
+export function lookupKeysOf({ raw }: X509Certificate): { readonly subject: Buffer; readonly keyId?: Buffer } {
+  const { subject, afterSubject } = partsOf(raw);
+  const fields = new Reader(afterSubject);
+  fields.der(DER.sequence);
+  const extensions = fields.rest[0] === DER.extensions ? fields.der(DER.extensions).der(DER.sequence) : undefined;
+  while (extensions !== undefined && extensions.rest.length > 0) {
+    const extension = extensions.der(DER.sequence);
+    if (!extension.der(DER.oid).rest.equals(SUBJECT_KEY_ID)) continue;
+    return { subject, keyId: extension.der(DER.octets).der(DER.octets).rest };
+  }
+  return { subject };
+}
+
 /** RFC 5280, section 4.1. */
-function partsOf(der: Buffer): Readonly<Record<"signed" | "issuer" | "subject" | "signature", Buffer>> {
+function partsOf(
+  der: Buffer,
+): Readonly<Record<"signed" | "issuer" | "subject" | "afterSubject" | "signature", Buffer>> {
   const certificate = new Reader(der).der(DER.sequence);
   const all = certificate.rest;
   const fields = certificate.der(DER.sequence);
@@ -180,7 +205,7 @@ function partsOf(der: Buffer): Readonly<Record<"signed" | "issuer" | "subject" |
   const next = () => fields.der(DER.sequence).rest;
   const [, issuer, , subject] = [next(), next(), next(), next()];
   certificate.der(DER.sequence);
-  return { signed, issuer, subject, signature: certificate.der(DER.bits).rest.subarray(1) };
+  return { signed, issuer, subject, afterSubject: fields.rest, signature: certificate.der(DER.bits).rest.subarray(1) };
 }
 
 /** Takes fields off the front of some bytes. What OpenSSL could read in another way, such as a field without a length, is refused. */

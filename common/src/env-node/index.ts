@@ -7,7 +7,7 @@ export { grpcNet } from "./grpc-net.js";
 export type { GrpcNetOptions } from "./grpc-net.js";
 export { ClusterKey } from "./cluster-key.js";
 export { lockDirectory, type DirectoryLock } from "./directory-lock.js";
-export { readAuthorities } from "./guest-trust.js";
+export { checkGuestAuthorities } from "./guest-admission.js";
 export { memberNet } from "./member-net.js";
 export { startStatusServer } from "./status-server.js";
 export type { StatusPage } from "./status-server.js";

@@ -1,12 +1,13 @@
 /** Puts a PD member together from Node's environment. */
+import { readFileSync } from "node:fs";
 import { type ConfigOf, type Logger, RheaError } from "@rhea/common";
 import {
+  checkGuestAuthorities,
   memberNet,
   nodeClock,
   nodeDisk,
   nodeRng,
   nodeScheduler,
-  readAuthorities,
   startStatusServer,
 } from "@rhea/common/env-node";
 import { FEATURE_LEVEL } from "@rhea/proto";
@@ -47,7 +48,10 @@ export async function startPd(
       startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, refusals) }),
     onFatal,
     onLogLevel,
-    checkAuthorities: readAuthorities,
+    checkAuthorities: (pem, ofGuests) => {
+      const caFile = config["tls.caFile"];
+      checkGuestAuthorities(pem, [caFile === undefined ? "" : readFileSync(caFile, "utf8"), ...ofGuests]);
+    },
   });
 }
 

@@ -68,8 +68,8 @@ export interface MemberDependencies {
   readonly onFatal: (error: RheaError) => void;
   /** The cluster's log level, "" for the process's own; told when it changes. */
   readonly onLogLevel: (level: string) => void;
-  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM. Absent where there is no TLS. */
-  readonly checkAuthorities?: (pem: string) => unknown;
+  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. Absent where there is no TLS. */
+  readonly checkAuthorities?: (pem: string, ofGuests: readonly string[]) => void;
 }
 
 export interface RunningPd {

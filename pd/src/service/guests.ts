@@ -12,8 +12,8 @@ const MAX_AUTHORITIES_BYTES = 32 << 10;
 const NAME = /^[a-z0-9.-]{0,63}$/;
 
 export interface GuestsOptions extends GuestOptions {
-  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM. */
-  readonly checkAuthorities?: ((pem: string) => unknown) | undefined;
+  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. */
+  readonly checkAuthorities?: ((pem: string, ofGuests: readonly string[]) => void) | undefined;
 }
 
 export class Guests {
@@ -81,6 +81,8 @@ export class Guests {
     this.#check(request, caller);
     return this.#inLine(async () => {
       const known = this.#admitted.get(clusterId);
+      if (authorities !== "" && authorities !== known?.record.authorities)
+        this.#checkAuthorities(clusterId, authorities);
       if (known !== undefined) {
         if (known.record.name === name && known.record.authorities === authorities) return;
         const record = { ...known.record, name, authorities };
@@ -147,7 +149,7 @@ export class Guests {
   }
 
   #check({ guestId, name, authorities, origin }: AddGuestRequest, caller: Caller | undefined): void {
-    const { host, checkAuthorities } = this.#options;
+    const { host } = this.#options;
     const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `cluster ${guestId} cannot be a guest: ${why}`);
     if (!Number.isSafeInteger(guestId) || guestId < 1) throw refuse("an id is a whole number from 1 to 2^53 - 1");
     if (guestId === host.clusterId) throw refuse("PD belongs to it");
@@ -159,7 +161,11 @@ export class Guests {
     if (caller !== undefined && caller.clusterId !== 0 && authorities === "")
       throw refuse("this PD uses TLS, so give the CA that signs the guest's certificates");
     if (caller?.clusterId === 0 && authorities !== "") throw refuse("this PD does not use TLS, so give no CA");
-    if (authorities !== "") checkAuthorities?.(authorities);
+  }
+
+  #checkAuthorities(clusterId: number, authorities: string): void {
+    const others = [...this.#admitted].flatMap(([id, { record }]) => (id === clusterId ? [] : record.authorities));
+    this.#options.checkAuthorities?.(authorities, others);
   }
 
   #requireRoom(): void {

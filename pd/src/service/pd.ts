@@ -58,8 +58,8 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly askElder?: (address: string) => void;
   /** Told again and again the CAs of all guests that have any, by cluster id. */
   readonly trustGuests?: (authorities: ReadonlyMap<number, string>) => void;
-  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM. Absent where there is no TLS. */
-  readonly checkAuthorities?: ((pem: string) => unknown) | undefined;
+  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. Absent where there is no TLS. */
+  readonly checkAuthorities?: ((pem: string, ofGuests: readonly string[]) => void) | undefined;
 }
 
 /** Whether a member serves, and why not. */

@@ -184,7 +184,8 @@ export class RunningWatch implements Watch {
         return;
       } catch (thrown) {
         const error = RheaError.from(thrown);
-        if (!PASSING.has(error.code) && isWanted()) {
+        if (!isWanted()) return;
+        if (!PASSING.has(error.code)) {
           this.#lineUp(error);
           return;
         }

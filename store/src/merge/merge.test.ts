@@ -500,7 +500,7 @@ describe("a merge", function () {
     batch.delete(turnMarkerKey(sequenceOfKey(newest!.key)));
     await stores.time.finish(kv.write(batch));
     const { check } = await openTurnMarkers(kv);
-    assert.deepEqual(check.kind === "lost" && [...check.regions], [2, 1]);
+    assert.deepEqual(check.kind === "lost" && [...check.regions].sort(), [1, 2]);
   });
 
   it("finds no odd replica in comparisons that it overtakes", async () => {

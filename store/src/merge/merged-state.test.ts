@@ -62,6 +62,7 @@ describe("what two regions held, after their merge", function () {
     const stores = await new VirtualStores().begin("m");
     await stores.put(1, "a", "x".repeat(1_000));
     await stores.put(2, "n", "x".repeat(5_000));
+    await stores.time.advance(2_000); // both are measured
     await stores.merge(1, 2);
     await stores.becomes("1[,)");
     const { approximateSize, approximateKeys } = stores.replica(1, 2).load;

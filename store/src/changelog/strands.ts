@@ -5,7 +5,7 @@
 import { overlaps, type KeyRange } from "../format/descriptor.js";
 import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
 
-/** Beyond so many the oldest go, and a position in them is COMPACTED. */
+/** Beyond so many those go that ended first, and a position in them is COMPACTED. */
 const MAX_SEGMENTS = 128;
 const MAX_FORMER_HISTORIES = 128;
 
@@ -16,6 +16,8 @@ export interface Strand<S> extends KeyRange {
   /** Before this step it has no previous values, whatever the region's lease says. */
   readonly previousFrom: number;
 }
+
+type KeyedSegment = Segment & { readonly keys: KeyRange };
 
 /** One of two regions that merge. */
 export interface Side {
@@ -54,12 +56,22 @@ export function joinRecordings(sides: readonly Side[], step: number): Recording 
     former: [...histories].slice(-MAX_FORMER_HISTORIES),
     until: latest(({ until }) => until),
     previous: previousUntil === -Infinity ? undefined : { until: previousUntil, fromStep: 0 },
-    // The sort is stable, so each key's segments stay in order, and what is cut off is the beginning of its history.
-    segments: segments.sort((a, b) => a.fromStamp - b.fromStamp).slice(-MAX_SEGMENTS),
+    segments: newestOf(segments),
   };
 }
 
-function segmentsOf({ range, recording, shiftMs }: Side, step: number): Segment[] {
+/** Not by their beginning: the only segment of a quiet region began long ago, and its watchers are still in it. */
+function newestOf(segments: readonly KeyedSegment[]): Segment[] {
+  const ended = segments.map((segment, at) => {
+    const next = segments.find(({ keys }, later) => later > at && overlaps(keys, segment.keys));
+    return { segment, stamp: next?.fromStamp ?? Number.MAX_VALUE };
+  });
+  // The sort is stable, so each key's segments stay in order, and what is cut off is the beginning of its history.
+  ended.sort((a, b) => a.stamp - b.stamp);
+  return ended.slice(-MAX_SEGMENTS).map(({ segment }) => segment);
+}
+
+function segmentsOf({ range, recording, shiftMs }: Side, step: number): KeyedSegment[] {
   const previousFrom = recording?.previous?.fromStep ?? step;
   return (recording?.segments ?? []).flatMap((segment) => {
     const { keys = range } = segment;

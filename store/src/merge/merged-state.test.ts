@@ -235,6 +235,22 @@ describe("what two regions held, after their merge", function () {
       });
     }
 
+    it("goes on from the newest position of a quiet region, however long its neighbour's history of merges is", async () => {
+      const stores = await new VirtualStores().begin("b");
+      await begin(stores, 1, ["", "b"]);
+      await begin(stores, 2, ["b", ""]);
+      const keys = [..."cdefghijklmnopqr"];
+      for (const firstId of [10, 30, 50]) {
+        for (const [at, key] of [...keys.entries()].reverse()) await stores.split(2, key, firstId + at);
+        for (const at of keys.keys()) await stores.merge(2, firstId + at);
+      }
+      const newest = await begin(stores, 1, ["", "b"]);
+      await stores.merge(2, 1);
+      await stores.put(2, "a", "1");
+      assert.equal(await changesFrom(stores, 2, newest), "a=1");
+      assert.equal(stores.replica(2, 1).changes.logIds.length, 129);
+    });
+
     it("goes on from one position for all keys, over splits, merges and a further split", async () => {
       const stores = await new VirtualStores().begin();
       const whole = await begin(stores, 1, ["", ""]);

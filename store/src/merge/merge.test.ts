@@ -169,6 +169,20 @@ describe("a merge", function () {
     await stores.verify(1);
   });
 
+  it("lets the snapshot of a new peer of its source land, whose range was claimed before the reservation", async () => {
+    const stores = await twoRegions();
+    await stores.start(4);
+    await stores.at(1, (leader) => leader.addPeer({ peerId: 14, storeId: 4, role: "learner" }));
+    await stores.time.advance(3_000);
+    await stores.at(2, (leader) => leader.addPeer({ peerId: 24, storeId: 4, role: "learner" }));
+    await stores.time.until("the claim", () => stores.engine(4).internal(2) !== undefined);
+    await stores.beginMerge(1, 2);
+    await stores.time.until("the reservation", () => stores.replica(1, 4).bond !== undefined);
+    assert.equal(stores.replica(2, 4).state, "awaiting");
+    await stores.becomes("1[,)", [...ALL, 4]);
+    await stores.verify(1);
+  });
+
   describe("whose source is frozen", () => {
     it("lets the target serve, and no replica of the source, however stale a read may be", async () => {
       const stores = await twoRegions();

@@ -103,7 +103,10 @@ function keepWhatSplitOff(region: Region, now: RegionDescriptor): void {
 /** A snapshot never lands on another region's range: that one has to shrink or go first. */
 function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   const { ranges } = region.context;
-  const holders = region.state === "awaiting" ? holdersAndHeirs(ranges, descriptor) : ranges.overlapping(descriptor);
+  const present = ranges.overlapping(descriptor);
+  // A reservation that came after a new peer's claim cannot be committed without that peer's range, and takes nothing from it.
+  const hasClaim = present.includes(region) && subtractRanges(descriptor, [region.descriptor]).length === 0;
+  const holders = region.state === "awaiting" && !hasClaim ? holdersAndHeirs(ranges, descriptor) : present;
   const other = holders.find((holder) => holder !== region);
   if (other === undefined) return;
   throw new RheaError(

@@ -46,10 +46,13 @@ export function advance(position: Part[], part: Part): void {
   position.splice(at, 1, ...below, part, ...above);
 }
 
-/** Makes one part of those within a range, which are all at its mark; in place. */
+/** Makes one part of a range that is all at one mark, and ends where a part does; in place. */
 export function unite(position: Part[], part: Part): void {
-  const at = position.findIndex(({ start }) => start === part.start);
-  position.splice(at, position.findIndex(({ end }) => end === part.end) - at + 1, part);
+  // A range that a split has divided off is no part of its own before its first answer.
+  const at = position.findLastIndex(({ start }) => start <= part.start);
+  const first = position[at] ?? part;
+  const below = first.start < part.start ? [{ ...first, end: part.start }] : [];
+  position.splice(at, position.findIndex(({ end }) => end === part.end) - at + 1, ...below, part);
 }
 
 export function isSameMark(a: ChangeMark | undefined, b: ChangeMark): boolean {

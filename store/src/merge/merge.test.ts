@@ -504,7 +504,8 @@ describe("a merge", function () {
   it("blames the target for a batch of the source that the engine has lost", async () => {
     const stores = await twoRegions();
     const kv = stores.kv(3);
-    await stores.time.advance(1_000);
+    // Until the target's size is measured and stored: that must not be in the lost batch.
+    await stores.time.advance(5_000);
     await stores.put(2, "o", "lost");
     await stores.time.advance(1_000);
     const [newest] = await kv.iterate({ ...TURN_MARKER_RANGE, reverse: true }).next(1);

@@ -91,10 +91,10 @@ describe("the pieces of a split", function () {
 
   it("are scattered over the stores, peers and leaders", async () => {
     const { world, pieces } = await splitOne(700 * MIB);
-    assert.equal(pieces.length, 8);
+    assert.equal(pieces.length, 10);
     assert.ok(Math.max(...world.peersOf(pieces)) <= 3 && Math.max(...world.leadersOf(pieces)) <= 2);
     assert.ok(spread(world.leadersOf()) <= 1 && world.isHealthy());
-    assert.match(reasons(world, "scatter-region").join(), /store \d+ has \d of the 8 pieces of a split, store \d+ 0/);
+    assert.match(reasons(world, "scatter-region").join(), /store \d+ has \d+ of the 10 pieces of a split, store \d+ 0/);
     assert.deepEqual(world.leading.cluster.families.open(world.time.nowMs), []);
   });
 

@@ -292,11 +292,12 @@ describe("merges by PD", () => {
   it("never swing with splits, however small regions have to be", async () => {
     const { world } = await VirtualCluster.of(3, { regionMaxBytes: 4096, mergeAfterMs: 1000 }, 70_000);
     await world.time.advance(MINUTE);
-    assert.deepEqual([world.regions.size, world.executed.get(StepKind.MERGE)], [32, undefined]);
+    assert.deepEqual([world.regions.size, world.executed.get(StepKind.MERGE)], [24, undefined]);
+    const splits = world.executed.get(StepKind.SPLIT);
     resize(world, 900, 9);
     await world.time.advance(2 * MINUTE);
-    assert.ok(world.regions.size <= 16 && inOrder(world).every(({ size }) => size <= 3072));
-    assert.equal(world.executed.get(StepKind.SPLIT), 31);
+    assert.ok(world.regions.size <= 12 && inOrder(world).every(({ size }) => size <= 3072));
+    assert.equal(world.executed.get(StepKind.SPLIT), splits);
   });
 
   it("give way to a request for the target", async () => {

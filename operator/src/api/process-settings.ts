@@ -31,8 +31,9 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
   // An older image refuses a key that it does not know.
   const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
     const row = CLUSTER_SETTINGS[name as ClusterSettingName];
-    const isNew = /^(learners|merge|loadSplit|locationLabels|isolationLevel)/.test(name);
-    if (isNew && value === row.default) return [row.key, undefined] as const;
+    const isNew = /^(learners|merge|locationLabels|isolationLevel)/.test(name);
+    // The plan sets the limit of splits by load before a region can have stayed hot.
+    if ((isNew && value === row.default) || name === "loadSplitKeysPerSecond") return [row.key, undefined] as const;
     return [row.key, name === "locationLabels" ? desired.locationLabels : value] as const;
   });
   return { logLevel: desired.logLevel, ...Object.fromEntries(keyed), plugins: desired.plugins.paths };

@@ -1,9 +1,18 @@
 /** Plans a merge: the region that ends moves to the stores of the one that stays, which then takes it in. Pure. */
-import { borderOf, describeRegion, isJoint, isVoter, peerOnStore, type RegionView } from "../cluster/index.js";
+import {
+  borderOf,
+  describeRegion,
+  isJoint,
+  isolationRefusal,
+  isVoter,
+  peerOnStore,
+  type RegionPeer,
+  type RegionView,
+} from "../cluster/index.js";
 import { mergeObstacle, mergeStep, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { addPeerSteps, addVoterSteps, removePeerStep, type MovePlan } from "./move-steps.js";
-import { mebibytes, placementRefusal } from "./placement.js";
+import { mebibytes, placementRefusal, sharedDomains } from "./placement.js";
 
 /** Below this feature level some store or member of PD knows no merge. */
 export const MERGE_LEVEL = 6;
@@ -63,8 +72,11 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
     return none(
       `only one of it and region ${target.regionId} has a pinned learner on store ${odd}: pin both or neither`,
     );
-  const steps = alignmentSteps(source, target);
+  const steps = alignmentSteps(source, target, context);
   for (const step of steps) {
+    // In the end its voters stand as the target's do.
+    const barred = step.kind === "promote" ? isolationRefusal(target, step.storeId, [], view) : undefined;
+    if (step.kind === "promote" && barred !== undefined) return none(`store ${step.storeId} is ${barred}`);
     const store = step.kind === "addLearner" && step.peerId === 0 ? view.stores.get(step.storeId) : undefined;
     const refusal = store && placementRefusal(store, context);
     if (store && refusal !== undefined) return none(`store ${store.storeId} can take no peer: ${refusal}`);
@@ -74,10 +86,10 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
 }
 
 /** Each voter that goes has its successor first. No voter becomes a learner: it goes, and a learner comes. */
-function alignmentSteps(source: RegionView, target: RegionView): readonly Step[] {
+function alignmentSteps(source: RegionView, target: RegionView, context: ScheduleContext): readonly Step[] {
   const votesOn = (region: RegionView, storeId: number) =>
     region.peers.some((peer) => peer.storeId === storeId && isVoter(peer));
-  // The leader goes last, so that leadership moves only once.
+  // Of equals the leader goes last, so that leadership moves only once.
   const leaving = source.peers
     .filter((peer) => isVoter(peer) && !votesOn(target, peer.storeId))
     .sort((a, b) => Number(a.peerId === source.leaderPeerId) - Number(b.peerId === source.leaderPeerId));
@@ -86,7 +98,7 @@ function alignmentSteps(source: RegionView, target: RegionView): readonly Step[]
   const wanted = target.peers.filter(isVoter);
   for (const { storeId } of wanted.filter((peer) => !votesOn(source, peer.storeId))) {
     steps.push(...addVoterSteps(storeId, peerOnStore(source, storeId)?.peerId));
-    const going = ++voters > wanted.length ? leaving.splice(0, 1) : [];
+    const going = ++voters > wanted.length ? leaving.splice(nearestTo(storeId, leaving, context), 1) : [];
     voters -= going.length;
     steps.push(...going.map(removePeerStep));
   }
@@ -97,4 +109,11 @@ function alignmentSteps(source: RegionView, target: RegionView): readonly Step[]
   }
   const spare = source.peers.filter((peer) => !isVoter(peer) && peerOnStore(target, peer.storeId) === undefined);
   return [...steps, ...spare.map(removePeerStep)];
+}
+
+/** The index of the first peer that shares most failure domains with a store. It makes way: else two votes stand in one zone while the next peer is copied. */
+function nearestTo(storeId: number, peers: readonly RegionPeer[], context: ScheduleContext): number {
+  const store = context.view.stores.get(storeId);
+  const shared = peers.map((peer) => (store === undefined ? 0 : sharedDomains(store, [peer.storeId], context)));
+  return shared.indexOf(Math.max(...shared));
 }

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { ClusterConfig, type ClusterConfigInit } from "@rhea/proto";
+import { ClusterConfig, StepKind, type ClusterConfigInit } from "@rhea/proto";
 import { isVoter, type ClusterSettings } from "../cluster/index.js";
 import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
@@ -90,6 +90,35 @@ describe("an isolation level", () => {
     await world.time.advance(5000);
     assert.deepEqual(zonesOf(world), ["abc"]);
     assert.match(world.leading.operations.of(regionId)!.message, /is in zone a with the voter/);
+  });
+
+  it("holds after every removal on the way to a merge", async () => {
+    const { world, stores } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0 });
+    const [source, target] = [...world.regions.values()];
+    for (const at of [1, 2, 0]) {
+      const { storeId } = await world.addStore({ ...stores[at]!.labels });
+      const move = { kind: "replace-peer", regionId: target!.regionId, fromStoreId: stores[at]!.storeId, storeId };
+      await addOperation(world.leading, operationRequest(move));
+      await world.time.advance(3000);
+    }
+    const seen = new Set<string>();
+    world.onStep = (_, { kind }) => kind === StepKind.REMOVE_PEER && zonesOf(world).map((zones) => seen.add(zones));
+    const merge = { kind: "merge", regionId: source!.regionId, targetRegionId: target!.regionId };
+    await addOperation(world.leading, operationRequest(merge));
+    await world.time.advance(5000);
+    assert.deepEqual([world.regions.size, [...seen]], [3, ["abc"]]);
+  });
+
+  it("refuses a merge that would need a vote where it allows none", async () => {
+    const { world, stores } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0, isolationLevel: "" });
+    const [source, target] = [...world.regions.values()];
+    const { storeId } = await world.addStore();
+    const move = { kind: "replace-peer", regionId: target!.regionId, fromStoreId: stores[0]!.storeId, storeId };
+    await addOperation(world.leading, operationRequest(move));
+    await world.time.advance(3000);
+    await set(world, { isolationLevel: "zone" });
+    const merge = { kind: "merge", regionId: source!.regionId, targetRegionId: target!.regionId };
+    await assert.rejects(addOperation(world.leading, operationRequest(merge)), /without the label zone/);
   });
 
   it("parts voters that stood together before it was set, also while balancing is off", async () => {

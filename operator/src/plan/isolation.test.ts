@@ -36,6 +36,17 @@ describe("an isolation level in the plan", () => {
     );
   });
 
+  it("keeps the only store of a domain when there is one too many", () => {
+    const stores = ["a", "a", "b", "c"].map((rack, at) => pdStore(at, { labels: { rack } }));
+    const config = { ...view().config, isolationLevel: "rack" };
+    const four = observed({
+      stores: [0, 1, 2, 3].map((ordinal) => record(ordinal)),
+      nextOrdinal: 4,
+      view: view({ stores, config, regions: [region(5, [0, 2, 3])] }),
+    });
+    assert.deepEqual(actionsOf(four, wanted({ isolationLevel: "rack" })), ["drain demo-store-1"]);
+  });
+
   it("shows where PD cannot meet it", () => {
     const regions = [region(5, [0, 1, 2]), region(6, [0, 1], { isolationProblem: "too few zones" })];
     assert.equal(blockedOf(observed({ view: view({ regions }) })), "region 6: too few zones");

@@ -18,6 +18,21 @@ export function isIsolated(store: PdStore, others: readonly PdStore[], config: P
   return store.labels[level] !== undefined && others.every(isApart);
 }
 
+/** The stores without which there would be fewer domains than a region has voters: the drain of such a one would never end. */
+export function soleInDomain(stores: readonly PdStore[], config: PdConfig): readonly PdStore[] {
+  if ((config.isolationLevel ?? "") === "") return [];
+  const domains: PdStore[] = [];
+  for (const store of stores) if (isIsolated(store, domains, config)) domains.push(store);
+  if (domains.length > config.replicas) return [];
+  return domains.filter((store) =>
+    isIsolated(
+      store,
+      stores.filter((other) => other !== store),
+      config,
+    ),
+  );
+}
+
 /** Reports the first region for which PD cannot meet the isolation level: the others have the same cause, as a rule. */
 export function watchIsolation({ view }: Context): PlanPart {
   const region = view?.regions.find(({ isolationProblem = "" }) => isolationProblem !== "");

@@ -1,3 +1,4 @@
+import { soleInDomain } from "./isolation.js";
 import type { Context, JudgedStore } from "./judge.js";
 import type { Host, PdStore } from "./observed.js";
 
@@ -10,20 +11,28 @@ export function isRegistered(store: JudgedStore): store is RegisteredStore {
 }
 
 /**
- * Chooses the store that goes first when there are too many: from the fullest domain, by each topology key in turn; then what does not run; does
+ * Chooses the store that goes first when there are too many: not one that the isolation level needs; from the fullest domain, by each topology key in turn; then what does not run; does
  * not serve; is marked `removeFirst`; has the fewest regions; stands on a cordoned host; is the youngest. When a dead store came back after
  * a spare took over some of its regions, it is the fewest regions that decide which of the two goes, so that the least data moves.
  */
 export function chooseVictim(
   members: readonly RegisteredStore[],
-  { desired: { storePod } }: Context,
+  { desired: { storePod }, view }: Context,
 ): RegisteredStore | undefined {
   const crowds = crowdsOf(members, storePod.topologyKeys);
+  const needed =
+    view === undefined
+      ? []
+      : soleInDomain(
+          members.map(({ pd }) => pd),
+          view.config,
+        );
   const facts = members.map((store) => {
     const { record, pd, verdict } = store;
     return {
       store,
       order: [
+        needed.includes(pd) ? 1 : 0,
         ...crowds(record.host).map((crowd) => -crowd),
         record.process.kind === "running" ? 1 : 0,
         verdict.kind === "live" ? 1 : 0,

@@ -40,7 +40,9 @@ export {
 export type { ClusterSettings } from "./settings.js";
 export {
   identityFromProto,
+  isBusyStore,
   isEvictingLeaders,
+  isStalled,
   isLiveStore,
   stateForWire,
   storeFromRecord,

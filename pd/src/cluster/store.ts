@@ -76,6 +76,19 @@ export function isLiveStore(store: StoreView | undefined, nowMs: number, setting
   return store?.isConnected === true && storeHealth(store, nowMs, settings) === "up";
 }
 
+/**
+ * Whether the store is busy for another reason than its load. One whose engine is merely behind says so for as long as its clients write all they
+ * can, and so would its neighbours: repairs and drains cannot wait for that to end.
+ */
+export function isStalled({ stats }: StoreView): boolean {
+  return stats?.isBusy === true && stats.busyReasons.join() !== "engine_behind";
+}
+
+/** Whether the store is busy for any reason: it gets nothing for the sake of order, and comes last for the rest. */
+export function isBusyStore(store: StoreView | undefined): boolean {
+  return store?.stats?.isBusy === true;
+}
+
 /** Whether leaders should leave this store. */
 export function isEvictingLeaders(store: StoreView, nowMs: number): boolean {
   return store.lifecycle === "draining" || store.evictLeadersUntilMs > nowMs || store.stats?.drainingLeaders === true;

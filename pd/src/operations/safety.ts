@@ -1,7 +1,9 @@
 /** Proofs that a change leaves a live quorum, and the choice of who may lead. Pure; asked when an operation is made and again before each step is sent. */
 import {
+  isBusyStore,
   isEvictingLeaders,
   isLiveStore,
+  isStalled,
   peerById,
   votersOf,
   type ClusterView,
@@ -68,14 +70,15 @@ export function leaderRefusal(
   if (!votersOf(region).includes(peer)) return `peer ${peer.peerId} is a learner`;
   const store = view.stores.get(peer.storeId);
   if (store === undefined || !isLivePeer(region, peer, view, nowMs)) return `peer ${peer.peerId} is down or pending`;
-  if (store.stats?.isBusy === true) return `store ${store.storeId} is busy`;
+  if (isStalled(store)) return `store ${store.storeId} is busy`;
   return isEvictingLeaders(store, nowMs) ? `leaders are being evicted from store ${store.storeId}` : undefined;
 }
 
-/** The voters that may take the leadership now, without the present leader; those with the fewest leaders first. */
+/** The voters that may take the leadership now, without the present leader; those with the fewest leaders first, those on busy stores last. */
 export function leaderCandidates(region: RegionView, view: ClusterView, nowMs: number): readonly RegionPeer[] {
   const leaders = (peer: RegionPeer) => view.regions.usage(peer.storeId).leaderRegionIds.size;
+  const busy = (peer: RegionPeer) => Number(isBusyStore(view.stores.get(peer.storeId)));
   return votersOf(region)
     .filter((peer) => peer.peerId !== region.leaderPeerId && leaderRefusal(region, peer, view, nowMs) === undefined)
-    .sort((a, b) => leaders(a) - leaders(b) || a.storeId - b.storeId);
+    .sort((a, b) => busy(a) - busy(b) || leaders(a) - leaders(b) || a.storeId - b.storeId);
 }

@@ -1,7 +1,7 @@
 /** What a plugin may wish for, and PD's judgement of it. Pure. */
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
-import { describeRegion, isLiveStore, isVoter, peerOnStore, type RegionView } from "../cluster/index.js";
+import { describeRegion, isBusyStore, isLiveStore, isVoter, peerOnStore, type RegionView } from "../cluster/index.js";
 import { PRIORITY, type Proposal } from "../operations/index.js";
 import {
   isWell,
@@ -80,6 +80,8 @@ export function planWish(
 
 function refusalOf(request: OperationRequest, region: RegionView, context: ScheduleContext): string | undefined {
   if (!isOpenToPlugins(region, context)) return "it is not fully healthy";
+  if (isBusyStore(context.view.stores.get(request.storeId)) && request.storeId !== region.leaderStoreId)
+    return `store ${request.storeId} is busy`;
   if (request.kind !== "replace-peer") return undefined;
   const { fromStoreId, storeId } = request;
   const leaving = peerOnStore(region, fromStoreId);

@@ -1,5 +1,6 @@
 /** What all moves have in common that nothing forces: they touch only regions in full health, and leave every region as safe as it was. */
 import {
+  isBusyStore,
   isEvictingLeaders,
   isolationRefusal,
   isVoter,
@@ -10,7 +11,7 @@ import {
   type RegionView,
   type StoreView,
 } from "../cluster/index.js";
-import type { OperationKind, Step } from "../operations/index.js";
+import { leaderCandidates, type OperationKind, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { addPeerSteps, isWell, removePeerStep } from "./move-steps.js";
 import { neighboursOf, placementRefusal, roleOf, ROOMY_RATIO, sharedDomains, usedRatio } from "./placement.js";
@@ -24,7 +25,17 @@ export const CLEARLY_RATIO = 0.1;
 export function openStores(context: ScheduleContext): StoreView[] {
   return context.view.stores
     .all()
-    .filter((store) => placementRefusal(store, context) === undefined && !isEvictingLeaders(store, context.nowMs));
+    .filter(
+      (store) =>
+        placementRefusal(store, context) === undefined &&
+        !isBusyStore(store) &&
+        !isEvictingLeaders(store, context.nowMs),
+    );
+}
+
+/** The voters that may be given the leadership; those with the fewest leaders first. */
+export function openHeirs(region: RegionView, { view, nowMs }: ScheduleContext): RegionPeer[] {
+  return leaderCandidates(region, view, nowMs).filter(({ storeId }) => !isBusyStore(view.stores.get(storeId)));
 }
 
 /** Of these, the ones whose disks are not filling; or, where all are, the ones that are about as empty as the emptiest. */

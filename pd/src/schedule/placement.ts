@@ -1,8 +1,10 @@
 /** Where a new peer may stand and where it stands best. Pure. */
 import {
+  isBusyStore,
   isEvictingLeaders,
   isLiveStore,
   isolationRefusal,
+  isStalled,
   isVoter,
   locationLabelsOf,
   peerOnStore,
@@ -36,7 +38,7 @@ export function placementRefusal(store: StoreView, context: ScheduleContext): st
   if (!isLiveStore(store, nowMs, view.settings)) return "down or disconnected";
   const { stats } = store;
   if (stats === undefined) return "no statistics yet";
-  if (stats.isBusy) return "busy";
+  if (isStalled(store)) return "busy";
   if (stats.drainingLeaders) return "shutting down";
   if (isFull(stats.capacity, stats.available)) return `full (${mebibytes(stats.available)} free)`;
   const snapshots = stats.receivingSnapCount + stats.applyingSnapCount;
@@ -45,10 +47,10 @@ export function placementRefusal(store: StoreView, context: ScheduleContext): st
   return incoming >= INCOMING_LIMIT ? `${incoming} peers being added` : undefined;
 }
 
-/** Whether leaders may be sent to the store. */
+/** Whether leaders may be sent to the store for the sake of order. */
 export function acceptsLeaders(store: StoreView, context: ScheduleContext): boolean {
   const { view, nowMs } = context;
-  return isLiveStore(store, nowMs, view.settings) && store.stats?.isBusy !== true && !isEvictingLeaders(store, nowMs);
+  return isLiveStore(store, nowMs, view.settings) && !isBusyStore(store) && !isEvictingLeaders(store, nowMs);
 }
 
 /** Whether a store on which the region is not pinned can take a new peer of it, now or once it has less to do. */
@@ -81,7 +83,7 @@ export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: rea
 /**
  * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail of late,
  * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then one whose disk is not filling,
- * then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
+ * then one that is not busy, then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
  */
 export function chooseStore(
   region: RegionView,
@@ -94,7 +96,8 @@ export function chooseStore(
     role === "voter" ? isolationRefusal(region, storeId, leavingPeerIds, context.view) : undefined;
   const isAllowed = (storeId: number) => barred(storeId) === undefined;
   const refusals: string[] = [];
-  let best: { store: StoreView; misfits: number; shared: number; filling: number; score: number } | undefined;
+  let best:
+    { store: StoreView; misfits: number; shared: number; filling: number; busy: number; score: number } | undefined;
   let candidates = 0;
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
@@ -109,9 +112,15 @@ export function chooseStore(
     const score = storeScore(store.storeId, context);
     const misfits = context.misfits(region.regionId, store.storeId);
     const filling = Math.max(0, Math.ceil((usedRatio(store, context) - ROOMY_RATIO) * 10));
+    const busy = Number(isBusyStore(store));
     const order =
-      best && (misfits - best.misfits || shared - best.shared || filling - best.filling || score - best.score);
-    if (order === undefined || order < 0) best = { store, misfits, shared, filling, score };
+      best &&
+      (misfits - best.misfits ||
+        shared - best.shared ||
+        filling - best.filling ||
+        busy - best.busy ||
+        score - best.score);
+    if (order === undefined || order < 0) best = { store, misfits, shared, filling, busy, score };
   }
   if (best === undefined) {
     const more = refusals.length > SHOWN_REFUSALS ? `, and ${refusals.length - SHOWN_REFUSALS} more` : "";

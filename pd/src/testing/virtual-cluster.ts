@@ -74,6 +74,8 @@ export interface VirtualStore {
   countsPeers: boolean;
   /** Bytes. Default: half of a terabyte is free. */
   disk?: () => { readonly capacity: number; readonly available: number };
+  /** What else its statistics say. */
+  stats?: () => StoreStatsInit;
   /** Where its messages go while PD's records are lost. */
   listener?: Listener | undefined;
 }
@@ -372,6 +374,7 @@ export class VirtualCluster {
       capacity: 1e12,
       available: 5e11,
       ...store.disk?.(),
+      ...store.stats?.(),
       regionCount: store.held.size,
       faults: store.faults,
       isEmpty: store.held.size === 0 && store.faults.length === 0 && !store.keepsData,

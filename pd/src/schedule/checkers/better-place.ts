@@ -5,6 +5,7 @@
  */
 import {
   describeRegion,
+  isBusyStore,
   isEvictingLeaders,
   isVoter,
   voterBeside,
@@ -34,6 +35,7 @@ export const betterPlaceChecker: Checker = (region, context) => {
     if (isPinned ? !isVoter(peer) : shared === 0) continue;
     const place = bestPlace(region, peer, context);
     if (place === undefined || (!isPinned && place.shared >= shared)) continue;
+    if (isBusyStore(stores.get(place.storeId))) continue;
     const now = isPinned ? "votes in the place of a pinned learner" : `shares failure domains worth ${shared}`;
     return {
       kind: "better-place",

@@ -1,5 +1,5 @@
 /** Merges a small region into a neighbour once both have been quiet for long. The result is never near the size or the load at which regions split. */
-import { borderOf, describeRegion, type RegionView } from "../../cluster/index.js";
+import { borderOf, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import { limitOf } from "../admission.js";
 import type { Checker, ScheduleContext } from "../context.js";
@@ -25,7 +25,8 @@ export const mergeChecker: Checker = (region, context) => {
       isAtRest(other, context) &&
       leavesRoom(region, other, context) &&
       nowMs - view.regions.history.splitByHandAtMs(borderOf(region, other) ?? "") >= 2 * mergeAfterMs &&
-      other.peers.every(({ storeId }) => context.misfits(region.regionId, storeId) === 0),
+      other.peers.every(({ storeId }) => context.misfits(region.regionId, storeId) === 0) &&
+      other.peers.every(({ storeId }) => peerOnStore(region, storeId) ?? !isBusyStore(view.stores.get(storeId))),
   );
   const plan = targets.length === 0 ? undefined : planBestMerge(region, targets, context);
   if (plan?.kind !== "steps") return undefined;

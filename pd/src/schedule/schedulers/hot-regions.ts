@@ -3,9 +3,9 @@
  * loads by a margin that noise does not reach, and no other scheduler piles load up ({@link StoreLoads.allows}): it ends.
  */
 import { describeRegion, type RegionView, type StoreView } from "../../cluster/index.js";
-import { leaderCandidates, PRIORITY, type SchedulerKind } from "../../operations/index.js";
+import { PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { isFree, mayGoTo, movablePeer, movePeerSteps, roomyStores, transferStep } from "../free-moves.js";
+import { isFree, mayGoTo, movablePeer, movePeerSteps, openHeirs, roomyStores, transferStep } from "../free-moves.js";
 import { StoreLoads, type LoadKind } from "../store-loads.js";
 
 /** A store gives load away from this multiple of the mean. */
@@ -105,7 +105,7 @@ function proposeOne(
 
 function leaderWay({ context, loads }: Look): FindWay {
   return (region, _fromId, isCool) => {
-    const [heir] = leaderCandidates(region, context.view, context.nowMs)
+    const [heir] = openHeirs(region, context)
       .filter(({ storeId }) => isCool(storeId))
       .sort((a, b) => loads.of("lead", a.storeId) - loads.of("lead", b.storeId));
     return heir && { toId: heir.storeId, heirId: heir.storeId, steps: [transferStep(heir)] };

@@ -1,6 +1,6 @@
 /** Spreads the pieces of a range that was split over the stores, once: first their peers, then their leaders. Balancing leaves them alone until it is done. */
 import { describeRegion, regionScore, type Family, type RegionView } from "../../cluster/index.js";
-import { leaderCandidates, PRIORITY } from "../../operations/index.js";
+import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
   addTo,
@@ -9,6 +9,7 @@ import {
   mayGoTo,
   movablePeer,
   movePeerSteps,
+  openHeirs,
   roomyStores,
   transferStep,
 } from "../free-moves.js";
@@ -109,7 +110,7 @@ function* spreadLeaders({ context, loads, pieces, bookedLeaders }: Look): Genera
     if (ledBy(fromId) < 2 || !isFree(region, "scatter-region", context)) continue;
     // The last step of evenness is not worth a transfer that balancing would have to make up for.
     const isWorth = (toId: number) => ledBy(fromId) - ledBy(toId) >= (total(fromId) > total(toId) ? 2 : 3);
-    const [heir] = leaderCandidates(region, context.view, context.nowMs)
+    const [heir] = openHeirs(region, context)
       .filter(({ storeId }) => isWorth(storeId) && loads.allows("lead", region, fromId, storeId))
       .sort((a, b) => ledBy(a.storeId) - ledBy(b.storeId));
     if (heir === undefined) continue;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Host, Observed, ProcessState, StoreRecord } from "./observed.js";
 import { plan } from "./plan.js";
-import { NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
+import { DISK_LOST, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
 
 const host = (name: string): Host => ({ name, state: "ready", isCordoned: false, labels: { zone: "z", host: name } });
 const on = (ordinal: number, name: string, change: Partial<StoreRecord> = {}) =>
@@ -51,6 +51,20 @@ describe("two stores on one host", () => {
   it("stay where the empty host has only just come, or was there when they were placed", () => {
     for (const readyForMs of [200_000, 950_000])
       assert.deepEqual(actionsOf(crowded({ openHosts: [open("a"), open("b"), open("c", readyForMs)] })), []);
+  });
+
+  it("get one more store also where the isolation level keeps a dead one from being replaced", () => {
+    const labelled = (ordinal: number, name: string) => pdStore(ordinal, { labels: { host: name } });
+    const short = region(5, [0, 1, 2], { isFullyReplicated: false, isolationProblem: "too few hosts" });
+    const stuck = crowded({
+      stores: [on(0, "a"), on(1, "b"), on(2, "gone", { process: DISK_LOST }), on(3, "a")],
+      view: view({
+        config: { ...view().config, isolationLevel: "host" },
+        stores: [labelled(0, "a"), labelled(1, "b"), pdStore(2, { diskLost: true }), labelled(3, "a")],
+        regions: [short],
+      }),
+    });
+    assert.deepEqual(actionsOf(stuck, wanted({ isolationLevel: "host" })), ["add demo-store-4"]);
   });
 
   it("stay while a region is short, and where the spec does not spread over hosts", () => {

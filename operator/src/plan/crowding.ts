@@ -33,7 +33,7 @@ export function crowding(context: Context, wanted: number): string | undefined {
   const coming = members.find((store) => !isRegistered(store));
   const isDue =
     coming === undefined
-      ? left > 0 && isCalm(context)
+      ? left > 0 && (isCalm(context) || lacksDomain(context))
       : left >= 0 && now - (coming.record.createdMs ?? -Infinity) < PATIENCE_MS;
   const host = first.record.host?.name ?? "";
   const names = crowded.filter(({ record }) => record.host?.name === host).map(({ record }) => record.name);
@@ -83,4 +83,10 @@ function isCalm({ stores, view }: Context): boolean {
   const isFine = (store: JudgedStore) =>
     isServing(store) && !store.isLeaving && outdatedOf(store.record.process) === undefined;
   return stores.every(isFine) && view?.regions.every(({ isFullyReplicated }) => isFullyReplicated) === true;
+}
+
+/** The isolation level keeps a voter missing, since the replacement stands beside another store: there is no calm until a store stands elsewhere. */
+function lacksDomain({ stores, view }: Context): boolean {
+  const isStuck = view?.regions.some(({ isolationProblem = "" }) => isolationProblem !== "") === true;
+  return isStuck && stores.every((store) => isServing(store) || store.verdict.kind === "dead");
 }

@@ -1194,6 +1194,7 @@ export interface StoreStats {
   snapshotsApplied: number;
   busyReasons: string[];
   followerReads: FollowerReads[];
+  keptSize: number;
 }
 export interface StoreStatsInit {
   readonly storeId?: number | undefined;
@@ -1224,6 +1225,7 @@ export interface StoreStatsInit {
   readonly snapshotsApplied?: number | undefined;
   readonly busyReasons?: readonly string[] | undefined;
   readonly followerReads?: readonly FollowerReadsInit[] | undefined;
+  readonly keptSize?: number | undefined;
 }
 export declare const StoreStats: MessageCodec<StoreStats, StoreStatsInit>;
 export interface FollowerReads {

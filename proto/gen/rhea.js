@@ -2208,6 +2208,7 @@ function readStoreStats(r) {
   let $snapshotsApplied = 0;
   let $busyReasons = [];
   let $followerReads = [];
+  let $keptSize = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2239,12 +2240,13 @@ function readStoreStats(r) {
       case 208: $snapshotsApplied = r.uint64(); break;
       case 218: $busyReasons.push(r.stringVerify()); break;
       case 226: { const end = r.enter(); $followerReads.push(readFollowerReads(r)); r.leave(end); break; }
+      case 232: $keptSize = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads };
+  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize };
 }
-function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads }, w = new Writer()) {
+function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize }, w = new Writer()) {
   if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
   if ($capacity != null && $capacity !== 0) w.uint32(16).uint64($capacity);
   if ($available != null && $available !== 0) w.uint32(24).uint64($available);
@@ -2273,6 +2275,7 @@ function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $a
   if ($snapshotsApplied != null && $snapshotsApplied !== 0) w.uint32(208).uint64($snapshotsApplied);
   if ($busyReasons != null) for (let i = 0; i < $busyReasons.length; i++) w.uint32(218).string($busyReasons[i]);
   if ($followerReads != null) for (let i = 0; i < $followerReads.length; i++) writeFollowerReads($followerReads[i], w.uint32(226).fork()).ldelim();
+  if ($keptSize != null && $keptSize !== 0) w.uint32(232).uint64($keptSize);
   return w;
 }
 export const StoreStats = { encode: writeStoreStats, decode: (bytes) => readStoreStats(readerOf(bytes)) };

@@ -7,6 +7,9 @@ const NONE_RATIO = 1 / 8;
 /** A store is well again only with so much more than what made it short, so that it does not change its mind with every file that comes and goes. */
 const BACK_RATIO = 1.25;
 
+/** With less than this part of it free, PD gives a disk no more for balance: space that a compaction would free must not count against it. */
+const FILLING_RATIO = 0.3;
+
 /** What work that could wait, or be done elsewhere, leaves free in any case. */
 export const leastFreeBytes = (reserveBytes: number): number => reserveBytes * NONE_RATIO;
 
@@ -22,7 +25,7 @@ export interface SpaceWatchOptions {
   readonly directories: readonly string[];
   readonly reserveBytes: number;
   /** Hears of every measurement, before anything follows from it. */
-  readonly onMeasured: (freeBytes: number) => void;
+  readonly onMeasured: (freeBytes: number, isFilling: boolean) => void;
   readonly onChanged: (space: DiskSpace) => void;
 }
 
@@ -44,7 +47,10 @@ export class SpaceWatch {
     const { env, directories, reserveBytes, onMeasured, onChanged } = this.#options;
     const spaces = await Promise.all(directories.map((directory) => env.disk.space(directory)));
     const freeBytes = Math.min(...spaces.map((space) => space.freeBytes));
-    onMeasured(freeBytes);
+    onMeasured(
+      freeBytes,
+      spaces.some((one) => one.freeBytes < one.totalBytes * FILLING_RATIO),
+    );
     const space = judgeSpace(this.#space, freeBytes, reserveBytes);
     if (space === this.#space) return;
     this.#space = space;

@@ -131,7 +131,7 @@ export class StoreEngineCore implements StoreEngine {
       env: options.env,
       reserveBytes: limits.reserveBytes,
       directories: [options.logDirectory, options.snapshotDirectory],
-      onMeasured: (freeBytes) => this.#givenUp.tick(freeBytes < SHORT_OF_SPACE * limits.reserveBytes),
+      onMeasured: (free, isFilling) => this.#givenUp.tick(free < SHORT_OF_SPACE * limits.reserveBytes, isFilling),
       onChanged: (space) => this.host.setDiskSpace(space),
     });
     this.#fixedStates = new FixedStates(options.env);

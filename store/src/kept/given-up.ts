@@ -66,9 +66,9 @@ export class GivenUp {
     return { verdict: { kind: "unknown" }, isListed };
   }
 
-  /** Once a second. `isShort`: the disk needs the space of what is kept. */
-  tick(isShort: boolean): void {
-    this.kept.tick(isShort);
+  /** Once a second. `isShort`: the disk needs the space of what is kept. `isFilling`: it needs that of what is cleared. */
+  tick(isShort: boolean, isFilling: boolean): void {
+    this.kept.tick(isShort, isFilling);
     this.#others.rest();
   }
 

@@ -104,9 +104,9 @@ describe("kept data", () => {
     return subject;
   }
 
-  async function pass(subject: Subject, ms: number, isShort = false): Promise<void> {
+  async function pass(subject: Subject, ms: number, isShort = false, isFilling = false): Promise<void> {
     await subject.env.time.advance(ms);
-    subject.kept.tick(isShort);
+    subject.kept.tick(isShort, isFilling);
     for (let i = 0; i < 10; i++) await over(subject.env, nodeDisk.stat(inFolder()));
   }
 
@@ -165,6 +165,17 @@ describe("kept data", () => {
     assert.deepEqual(reclaimed, ["db", "kb", "sb"], "the disk gets the space of what was cleared");
     await over(subject.env, subject.kept.drop(2));
     await assert.rejects(subject.kept.drop(2), { code: "NOT_FOUND" });
+  });
+
+  it("last their time on a disk that fills, which then gets their space back", async () => {
+    const subject = await keeping();
+    const reclaimed: string[] = [];
+    subject.kv.reclaim = async (start) => void reclaimed.push(start);
+    await pass(subject, 1_000, false, true);
+    assert.equal(subject.kept.list().length, 1);
+    await pass(subject, KEEP_MS, false, true);
+    await pass(subject, 1_000, false, true);
+    assert.deepEqual(reclaimed, ["db", "kb", "sb"]);
   });
 
   it("go to files when their range is needed, where they last for the rest of their time", async () => {

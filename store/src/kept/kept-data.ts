@@ -134,15 +134,18 @@ export class KeptData {
     await this.#options.clears.finish(range);
   }
 
-  /** Lets go of what is due and lives elsewhere. Called every second; `isShort`: the disk needs the space, so nothing waits for its time. */
-  tick(isShort: boolean): void {
+  /**
+   * Lets go of what is due and lives elsewhere. Called every second. `isShort`: the disk needs the space, so nothing waits for its time.
+   * `isFilling`: the space of what is cleared does not wait for the engine's next compaction.
+   */
+  tick(isShort: boolean, isFilling = false): void {
     this.#isShort = isShort;
-    if ((this.#kept.size === 0 && !isShort) || this.#isClosed) return;
+    if ((this.#kept.size === 0 && !isShort && !isFilling) || this.#isClosed) return;
     if (this.#kept.size > 0 && this.#time.now() - this.#timeSavedMs >= SAVE_TIME_MS) {
       this.#saveTime();
       this.#options.overlay.endTurn();
     }
-    this.#retiring ??= this.#retireDue()
+    this.#retiring ??= this.#retireDue(isFilling)
       .catch((error: unknown) => {
         if (!this.#isClosed) this.#options.onFailed(RheaError.from(error));
       })
@@ -219,7 +222,7 @@ export class KeptData {
     return sealedJson({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
   }
 
-  async #retireDue(): Promise<void> {
+  async #retireDue(isFilling: boolean): Promise<void> {
     for (const kept of [...this.#kept.values()]) {
       const { dueMs } = kept.record;
       const nowMs = this.#time.now();
@@ -236,7 +239,7 @@ export class KeptData {
       // Before the next goes early, what this one gives is measured.
       if (this.#isShort) break;
     }
-    if (!this.#isShort) return;
+    if (!this.#isShort && !isFilling) return;
     await this.#options.clears.finish({ start: "", end: "" });
     await this.#options.clears.reclaim();
   }

@@ -89,7 +89,7 @@ export class PendingClears {
     await Promise.all(awaited.map(({ done }) => done.promise));
   }
 
-  /** Has the engine give the space of all that was cleared back to the disk; called when space is short. */
+  /** Has the engine give the space of all that was cleared back to the disk; called when the disk fills. */
   async reclaim(): Promise<void> {
     for (let range = this.#unclaimed.shift(); range !== undefined && !this.#isClosed; range = this.#unclaimed.shift()) {
       for (const namespace of USER_NAMESPACES) {

@@ -29,6 +29,14 @@ describe("what a store says that it holds", () => {
     assert.deepEqual(await look(), { peers: 0, isEmpty: true });
   });
 
+  it("has the size of what is kept, which the disk will get back", async () => {
+    const { env, engine, goOn } = await leaving();
+    goOn();
+    await env.time.advance(15_000);
+    const measure = createStoreMeasure({ ...env, engine, dataDirectory: "data", usedSize: () => 0 });
+    assert.ok(((await settled(env, measure())).keptSize ?? 0) > 0);
+  });
+
   it("reports the last traffic of a replica that has left, once", async () => {
     const subject = await openBeside({ stores: [1, 2] });
     const { env, engine, region, answers } = subject;

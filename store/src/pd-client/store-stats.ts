@@ -49,6 +49,7 @@ export function createStoreMeasure(options: {
       isBusy: busyReasons.size > 0,
       busyReasons: [...busyReasons],
       usedSize: options.usedSize(),
+      keptSize: Math.ceil(engine.kept.bytes),
       bytesWritten: growth("bytesWritten"),
       bytesRead: growth("bytesRead"),
       keysWritten: growth("keysWritten"),

@@ -92,13 +92,15 @@ function moveOf({ region, peer, target, why }: Found): Move {
 function relieve(look: Look): Found | undefined {
   const { context } = look;
   const used = (store: StoreView, bytes = 0) => usedRatio(store, context, bytes);
+  // A peer that left frees its space only minutes later. Without that in mind the store would be emptied meanwhile, and then filled again.
+  const needed = (store: StoreView, bytes = 0) => used(store, bytes - (store.stats?.keptSize ?? 0));
   const percent = (store: StoreView) => `${Math.round(used(store) * 100)} %`;
-  for (const source of look.sources.filter((one) => used(one) > TIGHT_RATIO).sort((a, b) => used(b) - used(a))) {
-    const limit = used(source) - CLEARLY_RATIO;
+  for (const source of look.sources.filter((one) => needed(one) > TIGHT_RATIO).sort((a, b) => needed(b) - needed(a))) {
+    const limit = needed(source) - CLEARLY_RATIO;
     const targets = look.targets.filter((target) => used(target) < limit);
     const candidates = targets.length === 0 ? [] : candidatesOn(source, context);
     for (const target of targets) {
-      const fits = (bytes: number) => used(target, bytes) <= Math.min(limit, used(source, -bytes));
+      const fits = (bytes: number) => used(target, bytes) <= Math.min(limit, needed(source, -bytes));
       const found = candidates.find((one) => fits(regionScore(one.region)) && mayMove(one, target, look));
       if (found === undefined) continue;
       const why = `the disk of store ${source.storeId} is ${percent(source)} full, that of store ${target.storeId} ${percent(target)}`;

@@ -296,7 +296,7 @@ describe("merges by PD", () => {
     const splits = world.executed.get(StepKind.SPLIT);
     resize(world, 900, 9);
     await world.time.advance(2 * MINUTE);
-    assert.ok(world.regions.size <= 16 && inOrder(world).every(({ size }) => size <= 3072));
+    assert.ok(world.regions.size <= 12 && inOrder(world).every(({ size }) => size <= 3072));
     assert.equal(world.executed.get(StepKind.SPLIT), splits);
   });
 

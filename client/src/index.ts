@@ -75,6 +75,7 @@ export type {
   RegionDispute,
   RegionEpoch,
   RegionTraffic,
+  SplitChild,
   StepKind,
   Store,
   StoreState,

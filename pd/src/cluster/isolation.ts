@@ -70,9 +70,10 @@ export function domainShortage({ stores, settings }: ClusterView, nowMs: number)
   }
   const names = apart.length === 0 ? "" : ` (${apart.map(({ labels }) => labels[level]).join(", ")})`;
   const lacking = unlabelled === 0 ? "" : `, and ${unlabelled} lack the label`;
+  const labelling = unlabelled === 0 ? "" : `label them (--labels ${level}=NAME), `;
   return (
     `isolation level ${level}: ${replicas} voters need a ${level} each, live stores are in ${apart.length}${names}${lacking}: ` +
-    `add a store in another ${level}, or lower the isolation level`
+    `${labelling}add a store in another ${level}, or lower the isolation level`
   );
 }
 

@@ -78,7 +78,7 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
 /** The error for an id that PD has no region of. */
 export function unknownRegion(regionId: number, { regions }: ClusterView): RheaError {
   const heir = regions.history.mergedInto(regionId);
-  const what = heir === undefined ? "is unknown to PD" : `was merged into region ${heir}`;
+  const what = heir === undefined ? "is unknown to PD: see rheactl regions" : `was merged into region ${heir}`;
   return new RheaError("NOT_FOUND", `region ${regionId} ${what}`, { details: { regionId } });
 }
 
@@ -280,9 +280,8 @@ function planSplit(request: OperationRequest, region: RegionView, { view }: Sche
   const keys = splitKeysOf(request).filter((key) => region.endKey !== key && view.regions.find(key)?.startKey !== key);
   if (keys.length === 0) return { kind: "done", fact: "a region starts at this key" };
   if (keys.some((key) => key <= region.startKey || (region.endKey !== "" && key > region.endKey))) {
-    throw new RheaError("KEY_NOT_IN_REGION", `${describeRegion(region)} does not hold the split key`, {
-      details: { regionId: region.regionId },
-    });
+    const message = `${describeRegion(region)} does not hold the split key: choose a key in it, or name no region in rheactl split`;
+    throw new RheaError("KEY_NOT_IN_REGION", message, { details: { regionId: region.regionId } });
   }
   if (keys.length > 1 && view.featureLevel < SEVERAL_CHILDREN_LEVEL)
     refuse(region, "cannot split at several keys until all stores and PD members are upgraded: give one key at a time");

@@ -102,7 +102,10 @@ describe("a split with several children", () => {
   it("takes keys in any order, and leaves out those at which a region starts", () => {
     const cluster = setUp([0, 0, 0]);
     assert.deepEqual(keysOf(ask(cluster, "t", "c", "b", "t")), ["c", "t"]);
-    assert.throws(() => ask(cluster, "c", "z"), { code: "KEY_NOT_IN_REGION" });
+    assert.throws(() => ask(cluster, "c", "z"), {
+      code: "KEY_NOT_IN_REGION",
+      message: /choose a key in it, or name no region/,
+    });
   });
 
   it("has new ids for every child and peer, and is the same for PD's next leader", () => {

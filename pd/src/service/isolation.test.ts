@@ -46,7 +46,7 @@ describe("an isolation level", () => {
     assert.deepEqual(zonesOf(world), ["ab"]);
     assert.match(
       problemOf(world, regionId),
-      /3 voters need a zone each, live stores are in 2 \(a, b\), and 1 lack the label/,
+      /3 voters need a zone each, live stores are in 2 \(a, b\), and 1 lack the label: label them \(--labels zone=NAME\), add a store/,
     );
     await world.addStore({ zone: "c" });
     await world.time.advance(30_000);

@@ -63,6 +63,7 @@ describe("merges that someone asks for", () => {
     assert.equal((await merge(world, left, middle)).alreadyDone, true);
     const refusal = { code: "NOT_FOUND", message: new RegExp(`was merged into region ${middle.regionId}`) };
     await assert.rejects(ask(world, { kind: "split", regionId: left.regionId }), refusal);
+    await assert.rejects(ask(world, { kind: "merge", regionId: 9999 }), /unknown to PD: see rheactl regions/);
   });
 
   it("choose the neighbour that needs no move", async () => {

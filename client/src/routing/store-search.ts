@@ -23,7 +23,10 @@ export function searchStores(
     const unasked = new Set(addresses);
     const asked = new Set<string>();
     const answers: RouteAnswer[] = [];
-    let lastError = new RheaError("UNAVAILABLE", "no store's address is known");
+    let lastError = new RheaError(
+      "UNAVAILABLE",
+      "no store's address is known: to start without PD, give the option stores or cacheDir",
+    );
     let open = 0;
     let isFound = false;
     let isOver = false;

@@ -107,7 +107,10 @@ describe("routing without PD", () => {
   it("finds the stores that an earlier client met, and writes only what is new", async () => {
     const { state, place, connect } = await startStores(3);
     place(routeOf(1, 0, 0, [3]));
-    await assert.rejects(connect({ pd: ["pd:1"] }), { code: "DEADLINE_EXCEEDED" });
+    await assert.rejects(connect({ pd: ["pd:1"] }), {
+      code: "DEADLINE_EXCEEDED",
+      message: /give the option stores or cacheDir/,
+    });
     await connect({ stores: ["s1:1"] });
     await connect({ pd: ["pd:1"] });
     assert.equal(state.writes, 1);

@@ -108,7 +108,10 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
       throw new RheaError(code, message.replaceAll(scratch, directory), { cause });
     });
   }
-  throw new RheaError("NOT_FOUND", `${storeDirectory}: no store data found`);
+  throw new RheaError(
+    "NOT_FOUND",
+    `${storeDirectory}: no store data found: give a store's dataDir, such as .rhea/stores/NAME`,
+  );
 }
 
 async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<StoppedReplica[]> {

@@ -6,6 +6,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { openLevelKv } from "./leveldb-engine.js";
+import { withStoppedData } from "./stopped-data.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
 /** Opens a LevelDB in a process of its own (a process never locks itself out) and says "open" or "locked". */
@@ -71,5 +72,14 @@ describe("the lock of a stopped store", function () {
   it("is absent where no store was started", async () => {
     rmSync(directory(), { recursive: true });
     assert.equal(await lockStoppedStore(inFolder()), undefined);
+  });
+});
+
+describe("a folder that is no store's", () => {
+  const inFolder = folderPerTest();
+
+  it("is refused with the folder to give instead", async () => {
+    const reading = withStoppedData(inFolder(), () => Promise.resolve());
+    await assert.rejects(reading, { code: "NOT_FOUND", message: /give a store's dataDir/ });
   });
 });

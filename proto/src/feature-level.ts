@@ -1,4 +1,4 @@
-/** What this build can write and read, as one number. */
+/** What this build can write and read, as one number, and the levels that features need. */
 
 /**
  * The highest set of formats and commands that this build speaks: the only place that says so. What is written is ruled by the level in
@@ -6,6 +6,13 @@
  *
  * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
- * changelog that watches read, procedures, and learners that stay. 6: regions that merge.
+ * changelog that watches read, procedures, and learners that stay. 6: the three below.
  */
 export const FEATURE_LEVEL = 6;
+
+/** From this level on regions merge. */
+export const MERGE_LEVEL = 6;
+/** From this level on a split may have several children. */
+export const SEVERAL_CHILDREN_LEVEL = 6;
+/** Members of PD below this level would turn guests away. */
+export const GUESTS_LEVEL = 6;

@@ -5,11 +5,11 @@
 export { CliMethods, KvMethods, MergeMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
-export { FEATURE_LEVEL } from "./feature-level.js";
+export { FEATURE_LEVEL, GUESTS_LEVEL, MERGE_LEVEL, SEVERAL_CHILDREN_LEVEL } from "./feature-level.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";
-export { MAX_SPLIT_CHILDREN, SEVERAL_CHILDREN_LEVEL, childrenFor, loadOf, type Extent } from "./splits.js";
+export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";

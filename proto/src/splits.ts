@@ -1,7 +1,5 @@
 /** What PD and the stores must count alike when they split regions (docs/design/0021-splits.md). */
 
-/** From this feature level on a split may have several children. */
-export const SEVERAL_CHILDREN_LEVEL = 6;
 /** Children of one split at most: each gets a copy of the sessions in one turn. Replicas judge by it, so changing it takes a feature level. */
 export const MAX_SPLIT_CHILDREN = 16;
 

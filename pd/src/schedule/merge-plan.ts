@@ -1,4 +1,5 @@
 /** Plans a merge: the region that ends moves to the stores of the one that stays, which then takes it in. Pure. */
+import { MERGE_LEVEL } from "@rhea/proto";
 import {
   borderOf,
   describeRegion,
@@ -13,9 +14,6 @@ import { mergeObstacle, mergeStep, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { addPeerSteps, addVoterSteps, removePeerStep, type MovePlan } from "./move-steps.js";
 import { mebibytes, placementRefusal, sharedDomains } from "./placement.js";
-
-/** Below this feature level some store or member of PD knows no merge. */
-export const MERGE_LEVEL = 6;
 
 const none = (reason: string): MovePlan => ({ kind: "none", reason });
 

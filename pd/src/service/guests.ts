@@ -1,11 +1,16 @@
 /** The clusters that PD serves beside its own, during one leadership: who is admitted, and who is gone for good (docs/design/0025-shared-pd.md). */
 import { RheaError, type Caller } from "@rhea/common";
-import type { AddGuestRequest, GuestInfoInit, PdGuestRecord, PdLoss, RemoveGuestRequest } from "@rhea/proto";
+import {
+  GUESTS_LEVEL,
+  type AddGuestRequest,
+  type GuestInfoInit,
+  type PdGuestRecord,
+  type PdLoss,
+  type RemoveGuestRequest,
+} from "@rhea/proto";
 import type { Coordinator } from "./coordinator.js";
 import { Guest, type GuestOptions } from "./guest.js";
 
-/** Members below it would turn guests away. */
-const GUESTS_LEVEL = 6;
 /** Each costs a timer, a set of metrics, and its CAs in every handshake. */
 const MAX_GUESTS = 100;
 const MAX_AUTHORITIES_BYTES = 32 << 10;

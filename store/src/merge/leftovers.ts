@@ -3,13 +3,12 @@
  * never heard of it. No quorum of their region is left to say so, and they would keep every other region out of their range. Another store's tombstone is the
  * proof. A source that was rolled back has none, however long its replica here stays frozen.
  */
-import { MergeMethods, type RegionFatesResponse } from "@rhea/proto";
+import { MERGE_LEVEL, MergeMethods, type RegionFatesResponse } from "@rhea/proto";
 import { descriptorFromProto, overlaps, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
 import { MAX_FATES } from "./merge-service.js";
 import type { MergeStore } from "./merge-store.js";
-import { REGIONS_MERGE } from "./rules.js";
 import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
 
 /** For how long a replica is in doubt before others are asked. A learner never notices that its leader is gone. */
@@ -52,7 +51,7 @@ export class Leftovers {
   /** Called once a second. Beside those that have `changed` it looks at a few regions in turn: a leader goes without a sign. */
   tick(changed: readonly Region[]): void {
     const { options, orphans, level, ends } = this.#store;
-    if (level.level < REGIONS_MERGE || options.storeBook === undefined) return;
+    if (level.level < MERGE_LEVEL || options.storeBook === undefined) return;
     const nowMs = options.env.clock.monotonicMs();
     for (const { regionId } of [...changed, ...this.#nextInTurn()]) this.#look(regionId, nowMs);
     for (const regionId of orphans.keys()) this.#look(regionId, nowMs);

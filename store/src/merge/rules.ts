@@ -3,9 +3,6 @@ import { MergeOrder, PeerRole, type MergeStepResponse } from "@rhea/proto";
 import { FORCED_CONF_VERSIONS, type Epoch, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeAttempt, MergeBond } from "../format/merge-bond.js";
 
-/** The feature level from which regions merge. */
-export const REGIONS_MERGE = 6;
-
 /** What the rules look at of a replica. */
 interface Replica {
   readonly descriptor: RegionDescriptor;

@@ -1,9 +1,10 @@
 /** Merges a small region into a neighbour once both have been quiet for long. The result is never near the size or the load at which regions split. */
+import { MERGE_LEVEL } from "@rhea/proto";
 import { borderOf, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import { limitOf } from "../admission.js";
 import type { Checker, ScheduleContext } from "../context.js";
-import { adjacentRegions, MERGE_LEVEL, planBestMerge } from "../merge-plan.js";
+import { adjacentRegions, planBestMerge } from "../merge-plan.js";
 import { isWell } from "../move-steps.js";
 import { mebibytes } from "../placement.js";
 

@@ -1,8 +1,15 @@
 /** One row for each kind of command. A kind without a row does not compile. */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, LIMITS, SEVERAL_CHILDREN_LEVEL, maxKeysOf, type Command, type KeyValue } from "@rhea/proto";
+import {
+  CommandKind,
+  LIMITS,
+  MERGE_LEVEL,
+  SEVERAL_CHILDREN_LEVEL,
+  maxKeysOf,
+  type Command,
+  type KeyValue,
+} from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
-import { REGIONS_MERGE } from "../../merge/rules.js";
 import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
 import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
 import {
@@ -70,7 +77,7 @@ const WRITES = { level: 1, from: "client", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
 const DELETES = { level: 1, from: "client", grows: false, views: nothing } as const;
 const OWN = { from: "store", keys: "none", grows: false, views: nothing, decide: "alone" } as const;
-const MERGES = { ...OWN, level: REGIONS_MERGE, check: nothing } as const;
+const MERGES = { ...OWN, level: MERGE_LEVEL, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
 const RESERVED: CommandRule = {
   ...WRITES,

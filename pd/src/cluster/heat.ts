@@ -1,7 +1,7 @@
 /** The smoothed load of the regions that have any to speak of. Load is keys per second, where every 4 KiB count as one more key. */
+import { loadOf } from "@rhea/proto";
 import type { RegionView } from "./region.js";
 
-const BYTES_PER_KEY = 4096;
 /** Time constant of the moving average, ms. */
 const SMOOTH_MS = 15_000;
 /** A region with traffic reports every 5 s, and one without says nothing: silence longer than this counts as no load, ms. */
@@ -58,8 +58,8 @@ export class HeatTable implements HeatView {
     const { regionId, version, intervalMs, reportedAtMs: nowMs } = region;
     // A new leader's first report has no interval, and counts all that it applied as a follower.
     if (intervalMs <= 0) return;
-    const read = ((region.keysRead + region.bytesRead / BYTES_PER_KEY) * 1000) / intervalMs;
-    const write = ((region.keysWritten + region.bytesWritten / BYTES_PER_KEY) * 1000) / intervalMs;
+    const read = (loadOf(region.keysRead, region.bytesRead) * 1000) / intervalMs;
+    const write = (loadOf(region.keysWritten, region.bytesWritten) * 1000) / intervalMs;
     const isLow = read + write < hotLoad * FLOOR_RATIO;
     let entry = this.#entries.get(regionId);
     if (entry === undefined) {

@@ -13,7 +13,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
   const changes = [
     ...keys
       .filter((key) => wanted[key] !== known[key])
-      .map((key) => `${key} is ${String(known[key])}, wanted ${wanted[key]}`),
+      .map((key) => `${key} is ${String(known[key]) || "empty"}, wanted ${String(wanted[key]) || "empty"}`),
     ...(known.users === undefined ? [] : userChanges(known.users.list, desired.users)),
   ];
   const unsupported = (what: string, field: string) => ({

@@ -103,7 +103,11 @@ describe("a placement driver that lost all of its data", function () {
     assert.equal(split.code, 0, split.err);
     const [region] = (await calls().regions()).routes;
     const target = region?.region?.peers.find(({ storeId }) => storeId !== region.leader?.storeId)?.storeId ?? 0;
-    const moved = await rheactl("transfer-leader", String(region?.region?.regionId), String(target));
+    // PD scatters the pieces of the split, and a new leader has yet to hear of its peers.
+    const moved = await until("a peer that may lead", async () => {
+      const ended = await rheactl("transfer-leader", String(region?.region?.regionId), String(target));
+      return /is down or pending/.test(ended.err) ? undefined : ended;
+    });
     assert.equal(moved.code, 0, moved.err);
     stores.push(await startStore("d"));
     const isFilled = async () =>

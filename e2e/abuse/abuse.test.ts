@@ -18,7 +18,15 @@ const MAX_GROWTH_MIB = 100;
 const KEPT = Array.from({ length: 50 }, (_, i) => `kept/${i}`).sort();
 
 /** Written out here, not taken from the table that is under test. */
-const FOR_CLIENTS = ["Kv/Operations", "Kv/Routes", "Pd/ClusterInfo", "Pd/GetRegion", "Pd/ScanRegions", "Pd/GetStores"];
+const FOR_CLIENTS = [
+  "Kv/Operations",
+  "Kv/Routes",
+  "Pd/ClusterInfo",
+  "Pd/Timestamps",
+  "Pd/GetRegion",
+  "Pd/ScanRegions",
+  "Pd/GetStores",
+];
 /** With these an administrator may take data or stores away, as it should. */
 const DESTRUCTIVE = /Kv\/Operations|DrainStore|RemoveStore|ReportDiskLost|ResetPeers/;
 
@@ -82,7 +90,7 @@ describe("a cluster that is abused", function () {
   });
   after(() => cluster.close());
 
-  it("lets a client call six methods, and another cluster or a certificate without a readable role none", async () => {
+  it("lets a client call seven methods, and another cluster or a certificate without a readable role none", async () => {
     for (const [caller, allowed] of [
       [await callerAs("client", "mallory"), FOR_CLIENTS],
       [await callerAs("admin", "root", CLUSTER_ID + 1), []],

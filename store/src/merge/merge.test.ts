@@ -183,6 +183,32 @@ describe("a merge", function () {
     await stores.verify(1);
   });
 
+  it("is to be asked for again while the source's new voter on the leader's store still loads its snapshot", async () => {
+    const stores = await twoRegions();
+    await stores.start(4);
+    const move = async (regionId: number) => {
+      const peer = { peerId: 10 * regionId + 4, storeId: 4 };
+      await stores.at(regionId, (leader) => leader.addPeer({ ...peer, role: "learner" }));
+      await stores.time.advance(3_000);
+      await stores.at(regionId, (leader) => leader.addPeer({ ...peer, role: "voter" }));
+    };
+    await move(1);
+    await stores.lead(1, 4);
+    // Raft counts a peer as caught up once its snapshot is staged, so PD goes on before the rows have landed.
+    let land = (): void => undefined;
+    stores.replica(1, 4).context.merges.makeWay = () => new Promise((resolve) => (land = resolve));
+    await move(2);
+    assert.equal(stores.replica(2, 4).state, "awaiting");
+    const progress = stores.replica(2, 1).node?.status().progress;
+    assert.ok(progress?.some(({ peerId, isCaughtUp }) => peerId === 24 && isCaughtUp));
+    const outcome = await stores.time.finish((await stores.beginMerge(1, 2)).outcome);
+    assert.ok(outcome instanceof RheaError && outcome.retryable, String(outcome));
+    land();
+    await stores.time.advance(1_000);
+    await stores.merge(1, 2);
+    await stores.becomes("1[,)", [...ALL, 4]);
+  });
+
   describe("whose source is frozen", () => {
     it("lets the target serve, and no replica of the source, however stale a read may be", async () => {
       const stores = await twoRegions();

@@ -67,9 +67,13 @@ export class Merges implements RegionMerges {
     throw refusal(`the merge was taken back: ${why ?? "an earlier leader gave it up"}`);
   }
 
-  /** The replica here may be a moment behind what the caller has heard of its leader. */
+  /** The replica here may be behind what the caller has heard of its leader: a new one counts as caught up before its snapshot has landed. */
   async #replicaAt({ regionId, epoch }: RegionDescriptor): Promise<Region | undefined> {
     const region = this.#store.regions.get(regionId);
+    if (region?.state === "awaiting" && region.fault === undefined) {
+      const what = `its replica on store ${this.#store.options.storeId} has yet to load its snapshot`;
+      throw new RheaError("SERVER_BUSY", `region ${regionId}: ${what}; retry the merge`, { details: { regionId } });
+    }
     if (region?.state === "live" && !isSameEpoch(epoch, region.descriptor.epoch))
       await region.node?.readIndex().catch(() => undefined);
     return region?.state === "live" && region.fault === undefined ? region : undefined;

@@ -2328,10 +2328,12 @@ export declare const RegionFatesRequest: MessageCodec<RegionFatesRequest, Region
 export interface RegionFatesResponse {
   merged: MergedRegion[];
   live: Region[];
+  awaiting: number[];
 }
 export interface RegionFatesResponseInit {
   readonly merged?: readonly MergedRegionInit[] | undefined;
   readonly live?: readonly RegionInit[] | undefined;
+  readonly awaiting?: readonly number[] | undefined;
 }
 export declare const RegionFatesResponse: MessageCodec<RegionFatesResponse, RegionFatesResponseInit>;
 export interface MergedRegion {

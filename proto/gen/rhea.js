@@ -4405,19 +4405,23 @@ export const RegionFatesRequest = { encode: writeRegionFatesRequest, decode: (by
 function readRegionFatesResponse(r) {
   let $merged = [];
   let $live = [];
+  let $awaiting = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $merged.push(readMergedRegion(r)); r.leave(end); break; }
       case 18: { const end = r.enter(); $live.push(readRegion(r)); r.leave(end); break; }
+      case 24: $awaiting.push(r.uint64()); break;
+      case 26: { const end = r.enter(); while (r.pos < r.len) $awaiting.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { merged: $merged, live: $live };
+  return { merged: $merged, live: $live, awaiting: $awaiting };
 }
-function writeRegionFatesResponse({ merged: $merged, live: $live }, w = new Writer()) {
+function writeRegionFatesResponse({ merged: $merged, live: $live, awaiting: $awaiting }, w = new Writer()) {
   if ($merged != null) for (let i = 0; i < $merged.length; i++) writeMergedRegion($merged[i], w.uint32(10).fork()).ldelim();
   if ($live != null) for (let i = 0; i < $live.length; i++) writeRegion($live[i], w.uint32(18).fork()).ldelim();
+  if ($awaiting != null && $awaiting.length > 0) { w.uint32(26).fork(); for (const v of $awaiting) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const RegionFatesResponse = { encode: writeRegionFatesResponse, decode: (bytes) => readRegionFatesResponse(readerOf(bytes)) };

@@ -21,12 +21,6 @@ export function serveHeartbeats(
   const isOpen = () => !isClosed;
   const early: StoreToPd[] = [];
 
-  const refuse = (thrown: unknown) => {
-    const error = RheaError.from(thrown);
-    const code = error.code === "NOT_LEADER" ? "PD_NOT_LEADER" : error.code;
-    stream.send({ error: { code, message: error.message, leaderAddress: error.details.leader?.address ?? "" } });
-    stream.close();
-  };
   const mayBegin = (coordinator: Coordinator): boolean => {
     if (isClosed) return false;
     // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
@@ -72,7 +66,7 @@ export function serveHeartbeats(
         early.push(message);
       } else {
         isAdmitting = true;
-        admit(message).catch(refuse);
+        admit(message).catch((thrown: unknown) => refuse(stream, thrown));
       }
     },
     onClose() {
@@ -80,6 +74,13 @@ export function serveHeartbeats(
       admitted?.onClose();
     },
   });
+}
+
+function refuse(stream: RpcStream<StoreToPd, PdToStoreInit>, thrown: unknown): void {
+  const error = RheaError.from(thrown);
+  const code = error.code === "NOT_LEADER" ? "PD_NOT_LEADER" : error.code;
+  stream.send({ error: { code, message: error.message, leaderAddress: error.details.leader?.address ?? "" } });
+  stream.close();
 }
 
 function identityOf(first: StoreToPd): StoreIdentity {

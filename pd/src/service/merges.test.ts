@@ -66,6 +66,19 @@ describe("merges that someone asks for", () => {
     await assert.rejects(ask(world, { kind: "merge", regionId: 9999 }), /unknown to PD: see rheactl regions/);
   });
 
+  it("wait for a move that PD has begun itself, whose new peer would end them", async () => {
+    const { world, stores, left, middle } = await threeRegions();
+    const steps = [{ kind: "addLearner", storeId: stores[3]!.storeId, peerId: 0 }] as const;
+    const move = { regionId: middle.regionId, kind: "balance-region", origin: "scheduler", reason: "test" } as const;
+    world.leading.operations.add({ ...move, steps, priority: 0 }, world.leading.nowMs());
+    world.leading.dispatch(middle.regionId);
+    await assert.rejects(merge(world, left, middle), { code: "CONF_CHANGE_BUSY", message: /balance-region/ });
+    await world.time.advance(5000);
+    await merge(world, left, middle);
+    await world.time.advance(5000);
+    assert.equal(endOf(world), "succeeded");
+  });
+
   it("choose the neighbour that needs no move", async () => {
     const { world, left, middle, right, move } = await threeRegions();
     await move(left, 0, 3);

@@ -1,5 +1,4 @@
 /** What lock, expiry and mixed worlds have in common: one PD and a few stores, for clients that the world brings. */
-import type { ClusterSettings } from "@rhea/pd";
 import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";

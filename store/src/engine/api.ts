@@ -174,7 +174,7 @@ export interface RegionHandle {
   /**
    * Takes over a neighbour, left or right, that has peers on the same stores with the same roles; or joins that merge, if it is under way. Resolves when it
    * is applied here. `epoch`: this region's, as the caller saw it; default: now. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED (also for a merge that was taken
-   * back), SERVER_BUSY (the source's replica here still loads its snapshot), and NOT_LEADER, after which the next leader finishes the merge or takes it back.
+   * back), SERVER_BUSY (a replica still loads its snapshot), and NOT_LEADER, after which the next leader finishes the merge or takes it back.
    */
   merge(source: RegionDescriptor, epoch?: Epoch): Promise<void>;
 }

@@ -98,13 +98,14 @@ function isPast(store: MergeStore, merge: MergeAttempt): boolean {
   return lifecycle?.state === "destroyed" && lifecycle.peerId >= peerId && !wasForced(epoch, lifecycle);
 }
 
-function answerFates({ regions, overlay }: MergeStore, regionIds: readonly number[]): RegionFatesResponseInit {
+export function answerFates({ regions, overlay }: MergeStore, regionIds: readonly number[]): RegionFatesResponseInit {
   if (regionIds.length > MAX_FATES)
     throw new RheaError("BATCH_TOO_LARGE", `${regionIds.length} regions are asked about; at most ${MAX_FATES} may be`);
-  const here = regionIds.flatMap((regionId) => regions.get(regionId) ?? []).filter(({ state }) => state === "live");
+  const here = regionIds.flatMap((regionId) => regions.get(regionId) ?? []);
   const ended = regionIds.flatMap((regionId) => readMergeTombstone(overlay, regionId) ?? []);
   return {
-    live: here.map(({ descriptor }) => descriptorToProto(descriptor)),
+    live: here.filter(({ state }) => state === "live").map(({ descriptor }) => descriptorToProto(descriptor)),
+    awaiting: here.filter(({ state, fault }) => state === "awaiting" && !fault).map(({ regionId }) => regionId),
     merged: ended.map(({ source, into }) => ({ source: descriptorToProto(source), into })),
   };
 }

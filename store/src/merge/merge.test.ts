@@ -176,38 +176,41 @@ describe("a merge", function () {
     await stores.time.advance(3_000);
     await stores.at(2, (leader) => leader.addPeer({ peerId: 24, storeId: 4, role: "learner" }));
     await stores.time.until("the claim", () => stores.engine(4).internal(2) !== undefined);
-    await stores.beginMerge(1, 2);
+    // As if store 4 had not answered when the leader asked whether all replicas had landed.
+    const [target, source] = [stores.replica(1, 1), stores.replica(2, 1).descriptor];
+    void propose(target, CMD_MERGE_RESERVE, { target: target.descriptor, source, attempt: 0 });
     await stores.time.until("the reservation", () => stores.replica(1, 4).bond !== undefined);
     assert.equal(stores.replica(2, 4).state, "awaiting");
     await stores.becomes("1[,)", [...ALL, 4]);
     await stores.verify(1);
   });
 
-  it("is to be asked for again while the source's new voter on the leader's store still loads its snapshot", async () => {
-    const stores = await twoRegions();
-    await stores.start(4);
-    const move = async (regionId: number) => {
-      const peer = { peerId: 10 * regionId + 4, storeId: 4 };
-      await stores.at(regionId, (leader) => leader.addPeer({ ...peer, role: "learner" }));
-      await stores.time.advance(3_000);
-      await stores.at(regionId, (leader) => leader.addPeer({ ...peer, role: "voter" }));
-    };
-    await move(1);
-    await stores.lead(1, 4);
-    // Raft counts a peer as caught up once its snapshot is staged, so PD goes on before the rows have landed.
-    let land = (): void => undefined;
-    stores.replica(1, 4).context.merges.makeWay = () => new Promise((resolve) => (land = resolve));
-    await move(2);
-    assert.equal(stores.replica(2, 4).state, "awaiting");
-    const progress = stores.replica(2, 1).node?.status().progress;
-    assert.ok(progress?.some(({ peerId, isCaughtUp }) => peerId === 24 && isCaughtUp));
-    const outcome = await stores.time.finish((await stores.beginMerge(1, 2)).outcome);
-    assert.ok(outcome instanceof RheaError && outcome.retryable, String(outcome));
-    land();
-    await stores.time.advance(1_000);
-    await stores.merge(1, 2);
-    await stores.becomes("1[,)", [...ALL, 4]);
-  });
+  for (const leader of [1, 4])
+    it(`is to be asked for again while the source's new voter on store 4 still loads its snapshot, and store ${leader} leads`, async () => {
+      const stores = await twoRegions();
+      await stores.start(4);
+      const move = async (regionId: number) => {
+        const peer = { peerId: 10 * regionId + 4, storeId: 4 };
+        await stores.at(regionId, (region) => region.addPeer({ ...peer, role: "learner" }));
+        await stores.time.advance(3_000);
+        await stores.at(regionId, (region) => region.addPeer({ ...peer, role: "voter" }));
+      };
+      await move(1);
+      await stores.lead(1, leader);
+      // Raft counts a peer as caught up once its snapshot is staged, so PD goes on before the rows have landed.
+      let land = (): void => undefined;
+      stores.replica(1, 4).context.merges.makeWay = () => new Promise((resolve) => (land = resolve));
+      await move(2);
+      assert.equal(stores.replica(2, 4).state, "awaiting");
+      const progress = stores.replica(2, 1).node?.status().progress;
+      assert.ok(progress?.some(({ peerId, isCaughtUp }) => peerId === 24 && isCaughtUp));
+      const outcome = await stores.time.finish((await stores.beginMerge(1, 2)).outcome);
+      assert.ok(outcome instanceof RheaError && outcome.retryable, String(outcome));
+      land();
+      await stores.time.advance(1_000);
+      await stores.merge(1, 2);
+      await stores.becomes("1[,)", [...ALL, 4]);
+    });
 
   describe("whose source is frozen", () => {
     it("lets the target serve, and no replica of the source, however stale a read may be", async () => {
@@ -286,7 +289,7 @@ describe("a merge", function () {
     const stores = await twoRegions();
     stores.isolate(3);
     const { outcome } = await stores.beginMerge(1, 2);
-    await stores.time.advance(100);
+    await stores.time.until("the reservation", () => stores.replica(1, 1).bond !== undefined);
     const merge = stores.replica(1, 1).bond!;
     await stores.time.finish(outcome);
     await refused(stores.time.finish(propose(stores.replica(2, 1), CMD_MERGE_PREPARE, merge)), "OPERATION_REFUSED");

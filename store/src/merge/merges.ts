@@ -1,6 +1,6 @@
 /** The merges of one store: those that it leads, its share in those of others, and what they leave behind. */
 import { RheaError, type RegionDetail, type RpcServer } from "@rhea/common";
-import { CommandKind } from "@rhea/proto";
+import { CommandKind, MergeMethods } from "@rhea/proto";
 import type { RaftLog } from "@rhea/raft";
 import type { GroupLog } from "../engine/recovery.js";
 import { descriptorToProto, overlaps, type Epoch, type RegionDescriptor } from "../format/descriptor.js";
@@ -11,9 +11,10 @@ import { epochError, mergingError, notLeaderError } from "../region/epoch-errors
 import type { Region, RegionMerges } from "../region/region.js";
 import { drive } from "./drive.js";
 import { Leftovers } from "./leftovers.js";
-import { addMergeService } from "./merge-service.js";
+import { addMergeService, answerFates } from "./merge-service.js";
 import { propose, type MergeStore } from "./merge-store.js";
 import { isBoundBy, isSameEpoch, whyUnfit } from "./rules.js";
+import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
 
 /** Regions that the error for a merged one names, at most. */
 const MAX_HEIRS = 16;
@@ -46,6 +47,7 @@ export class Merges implements RegionMerges {
     if (!target.isLeader) throw notLeaderError(target);
     const isUnderWay = target.bond?.state !== "frozen" && target.bond?.source.regionId === source.regionId;
     if (!isUnderWay) {
+      await this.#requireLanded(target.descriptor, source);
       const here = await this.#replicaAt(source);
       if (target.bond !== undefined) throw mergingError(regionId, target.bond);
       if (!isSameEpoch(epoch, target.descriptor.epoch)) throw epochError(target, epoch, []);
@@ -67,13 +69,28 @@ export class Merges implements RegionMerges {
     throw refusal(`the merge was taken back: ${why ?? "an earlier leader gave it up"}`);
   }
 
-  /** The replica here may be behind what the caller has heard of its leader: a new one counts as caught up before its snapshot has landed. */
+  /** A new peer counts as caught up before its snapshot has landed, which may take longer than an attempt has. Silence is left to the attempt. */
+  async #requireLanded(target: RegionDescriptor, source: RegionDescriptor): Promise<void> {
+    const { options } = this.#store;
+    const calls = new StoreCalls(options);
+    const request = { clusterId: options.clusterId, regionIds: [target.regionId, source.regionId] };
+    const ask = async ({ storeId }: RegionDescriptor["peers"][number]) => {
+      const fates =
+        storeId === options.storeId
+          ? answerFates(this.#store, request.regionIds)
+          : await calls.ask(storeId, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT));
+      return (fates?.awaiting ?? []).map((regionId) => ({ regionId, storeId }));
+    };
+    const [late] = (await Promise.all(target.peers.map(ask)).finally(() => calls.close())).flat();
+    if (late === undefined) return;
+    const { regionId, storeId } = late;
+    const what = `its replica on store ${storeId} has yet to load its snapshot`;
+    throw new RheaError("SERVER_BUSY", `region ${regionId}: ${what}; retry the merge`, { details: { regionId } });
+  }
+
+  /** The replica here may be a moment behind what the caller has heard of its leader. */
   async #replicaAt({ regionId, epoch }: RegionDescriptor): Promise<Region | undefined> {
     const region = this.#store.regions.get(regionId);
-    if (region?.state === "awaiting" && region.fault === undefined) {
-      const what = `its replica on store ${this.#store.options.storeId} has yet to load its snapshot`;
-      throw new RheaError("SERVER_BUSY", `region ${regionId}: ${what}; retry the merge`, { details: { regionId } });
-    }
     if (region?.state === "live" && !isSameEpoch(epoch, region.descriptor.epoch))
       await region.node?.readIndex().catch(() => undefined);
     return region?.state === "live" && region.fault === undefined ? region : undefined;

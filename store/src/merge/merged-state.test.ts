@@ -240,7 +240,7 @@ describe("what two regions held, after their merge", function () {
       const stores = await new VirtualStores().begin("b");
       await begin(stores, 1, ["", "b"]);
       await begin(stores, 2, ["b", ""]);
-      const keys = [..."cdefghijklmnopqr"];
+      const keys = "cdefghijklmnopqr".split("");
       for (const firstId of [10, 30, 50]) {
         for (const [at, key] of [...keys.entries()].reverse()) await stores.split(2, key, firstId + at);
         for (const at of keys.keys()) await stores.merge(2, firstId + at);

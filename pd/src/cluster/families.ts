@@ -1,6 +1,6 @@
 /** The key ranges that were split of late. The regions in one such range are a family: they begin on the same stores, and tend to be busy together. */
 import type { KeyRange } from "./pins.js";
-import { rangesOverlap } from "./region.js";
+import { rangeCovers, rangesOverlap } from "./region.js";
 
 /** Further splits in a range within this time of the first add to its family, ms. */
 const FAMILY_MS = 600_000;
@@ -11,11 +11,6 @@ export interface Family extends KeyRange {
   lastSplitMs: number;
   /** Set by the scatter scheduler when it has no more to do; cleared by the next split. */
   isScattered: boolean;
-}
-
-function covers(outer: KeyRange, inner: KeyRange): boolean {
-  const reachesEnd = outer.endKey === "" || (inner.endKey !== "" && inner.endKey <= outer.endKey);
-  return outer.startKey <= inner.startKey && reachesEnd;
 }
 
 /** Read access to {@link FamilyTable}. */
@@ -34,8 +29,10 @@ export class FamilyTable implements FamiliesView {
 
   /** Notes a split if `newer` is a part of `older`: whoever asked for it, and whichever piece reports first. */
   note(older: KeyRange, newer: KeyRange, nowMs: number): void {
-    if (!covers(older, newer) || covers(newer, older)) return;
-    const known = this.#families.find((family) => covers(family, older) && nowMs - family.firstSplitMs < FAMILY_MS);
+    if (!rangeCovers(older, newer) || rangeCovers(newer, older)) return;
+    const known = this.#families.find(
+      (family) => rangeCovers(family, older) && nowMs - family.firstSplitMs < FAMILY_MS,
+    );
     if (known !== undefined) {
       known.lastSplitMs = nowMs;
       known.isScattered = false;

@@ -9,7 +9,7 @@ import {
   type JudgedStore,
 } from "./judge.js";
 import type { PdView } from "./observed.js";
-import { deletion } from "./replacement.js";
+import { forget } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";
 
 /** What happens to drains, and how many stores come back by it. */
@@ -90,8 +90,7 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const why = record.wantsDrain ? "a user asked to replace it" : "its volume is being deleted";
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
-    const proof = "it has not run since PD was asked, and PD has never known it, so no region has a peer on it";
-    if (neverRegistered(next, context)) return deletion(record.name, why, proof);
+    if (neverRegistered(next, context)) return forget(next, why);
     return wait("it is drained once it has registered");
   }
   if (draining.some((store) => store.record.drainedByOperator)) return wait("it is drained after the current drain");

@@ -198,7 +198,7 @@ function retire(store: JudgedStore, context: Context, view: PdView): PlanPart {
   if (verdict.kind !== "dead") return NOTHING;
   if (pd === undefined) {
     if (!neverRegistered(store, context)) return keepUnknown(store);
-    return deletion(record.name, `dead: ${verdict.why}`, "PD has never known it, so no region has a peer on it");
+    return forget(store, `dead: ${verdict.why}`);
   }
   // Until PD knows of the loss it may put peers there, which a view from before that does not show.
   if (verdict.isDiskLost && !pd.diskLost) return NOTHING;
@@ -232,7 +232,12 @@ function deleteRemoved({ record, pd }: JudgedStore, view: PdView, now: number): 
   return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }
 
-/** The deletion of a store's data. */
-export function deletion(name: string, reason: string, proof: string): PlanPart {
+/** The deletion of a store that {@link neverRegistered}. */
+export function forget({ record }: JudgedStore, reason: string): PlanPart {
+  const proof = "it has not run since PD was asked, and PD has never known it, so no region has a peer on it";
+  return deletion(record.name, reason, proof);
+}
+
+function deletion(name: string, reason: string, proof: string): PlanPart {
   return act({ kind: "deleteStore", name, reason, proof, undo: "none" });
 }

@@ -3,6 +3,7 @@ import type { Host, Observed, PdStore, ProcessState, StoreRecord } from "./obser
 import {
   DISK_LOST,
   FAILING,
+  KILLED,
   NOW,
   actionsOf,
   blockedOf,
@@ -209,6 +210,19 @@ describe("plan of scaling", () => {
       assert.deepEqual(actionsOf(seen), ["delete the data of demo-store-3"]);
       assert.deepEqual(actionsOf(seen, wanted({ storeReplicas: 4 })), ["start demo-store-3"]);
     }
+  });
+
+  it("starts no store anew that is half deleted and not wanted, while another goes first or a dead one is waited for", () => {
+    const bare = record(5, { initialised: false, process: { kind: "stopped" }, directory: "missing" });
+    const process = { kind: "pending", sinceMs: NOW - 9_000, cause: "unschedulable", why: "no node" } as const;
+    const pending = record(4, { initialised: false, process });
+    const [three, dead] = [[record(0), record(1), record(2)], record(3, { directory: "missing", process: KILLED })];
+    assert.deepEqual(actionsOf(observed({ stores: [...three, pending, bare] })), ["delete the data of demo-store-5"]);
+    const actions = actionsOf(observed({ stores: [...three, dead, bare], view: view({ stores: pdFour }) }));
+    assert.deepEqual(
+      actions.filter((action) => action.includes("store-5")),
+      ["delete the data of demo-store-5"],
+    );
   });
 
   it("does not choose while a store is only just starting: it may be back with all its data", () => {

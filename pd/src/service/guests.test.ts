@@ -1,10 +1,19 @@
 import { strict as assert } from "node:assert";
 import { silentLogger, type Caller, type RpcMethod, type RpcServer } from "@rhea/common";
-import { FEATURE_LEVEL, PdMethods, type AddGuestRequestInit, type PdToStore, type StoreInit } from "@rhea/proto";
+import {
+  FEATURE_LEVEL,
+  PdMethods,
+  StepKind,
+  StoreToPd,
+  type AddGuestRequestInit,
+  type PdToStore,
+  type StoreInit,
+} from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { MemberBook } from "../members/index.js";
 import { MemoryMetadata } from "../metadata/index.js";
+import { overWire } from "../testing/requests.js";
 import { createPd, type PdOptions } from "./pd.js";
 
 const [HOST, A, B] = [1, 10, 11];
@@ -90,6 +99,20 @@ async function startShared() {
 }
 
 describe("a PD with guests", () => {
+  it("places a guest's keyspace among the guest's regions", async () => {
+    const { call, coordinator, pd, a, time } = await startShared();
+    const { regionId, peers } = coordinator(A).cluster.regions.find("") ?? assert.fail();
+    const region = { regionId, epoch: { confVer: 1, version: 1 }, peers };
+    await time.advance(500);
+    coordinator(A).onMessage(
+      a.store.storeId,
+      overWire(StoreToPd, { regions: [{ region, leader: peers[0] ?? null, term: 6 }] }),
+    );
+    assert.equal((await call(A, m.PlaceKeyspace, { name: "a" })).regionId, 0);
+    assert.equal(a.session.heard.flatMap(({ steps }) => steps)[0]?.kind, StepKind.SPLIT);
+    assert.equal(pd.leading?.operations.runningCount, 0);
+  });
+
   it("admits nobody who just connects", async () => {
     const { call, listen, records, admit } = await start();
     await admit(A);
@@ -265,6 +288,17 @@ describe("lost records of a shared PD", () => {
     await call(12, m.RebuildRecords, { incomplete: true });
     assert.deepEqual(await states(), ["serving", "serving", "new"]);
     assert.deepEqual([host.session.isOpen, a.session.isOpen], [true, true]);
+  });
+
+  it("once rebuilt, send a store back to register that was turned away a moment before", async () => {
+    const { call, admit, listen } = await start();
+    await admit(A, { hasData: true });
+    const store = { storeId: 700, name: "old", address: "old:1", uuid: Uint8Array.of(7), featureLevel: FEATURE_LEVEL };
+    await listen(A, store, FEATURE_LEVEL);
+    await call(A, m.RebuildRecords, { incomplete: true });
+    const late = await listen(A, store, FEATURE_LEVEL);
+    assert.deepEqual([late.heard[0]?.error?.message, late.isOpen], ["PD has its records again: register anew", false]);
+    assert.equal((await listen(A, store)).isOpen, true);
   });
 
   it("are not rebuilt at a feature level that would lock PD's members out", async () => {

@@ -41,6 +41,8 @@ export function serveHeartbeats(
       if (first.featureLevel === 0) coordinator.loss.requireRecords();
       admitted = coordinator.listenTo(identityOf(first), sender);
     } else {
+      // The other way round: it was not registered because the records were lost, and would never know that it may take part.
+      if (first.featureLevel !== 0) throw new RheaError("UNAVAILABLE", "PD has its records again: register anew");
       const identity = requireRegistered(identityOf(first), coordinator);
       await coordinator.putStore(identity);
       if (!mayBegin(coordinator)) return;

@@ -8,14 +8,15 @@ const ARROWS = {
   testkit: ["common"],
   proto: [],
   raft: ["common", "proto"],
-  store: ["raft", "common", "proto"],
+  etcd: ["common", "proto"],
+  store: ["etcd", "raft", "common", "proto"],
   pd: ["store", "raft", "common", "proto"],
   client: ["common", "proto"],
   embedded: ["client", "store", "pd", "raft", "common", "proto"],
   history: ["common"],
   operator: ["client", "common", "proto"],
-  cli: ["client", "operator", "history", "common"],
-  sim: ["common", "proto", "raft", "store", "pd", "client", "history", "operator"],
+  cli: ["client", "operator", "history", "etcd", "common", "proto"],
+  sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "history", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);
 

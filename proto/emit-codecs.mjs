@@ -11,16 +11,22 @@ const SCALARS = {
   sint32: { wire: VARINT, zero: "0", method: "sint32" },
   uint32: { wire: VARINT, zero: "0", method: "uint32" },
   uint64: { wire: VARINT, zero: "0", method: "uint64" },
+  int64: { wire: VARINT, zero: "0", method: "int64" },
   double: { wire: 1, zero: "0", method: "double" },
   string: { wire: DELIMITED, zero: '""', method: "string" },
   bytes: { wire: DELIMITED, zero: "NO_BYTES", method: "bytes" },
 };
 const ENUM = { wire: VARINT, zero: "0", method: "int32" };
 
+const BIG = { wire: VARINT, zero: "0n", method: "bigInt64" };
+
+/** Whether a field may need all of its 64 bits, and so is a bigint. */
+export const isBig = (field) => field.options?.jstype === "JS_STRING";
+
 /** Undefined for a field that holds a message. */
 function scalarOf(field) {
   const isMessage = field.resolvedType instanceof protobuf.Type;
-  const scalar = field.resolvedType instanceof protobuf.Enum ? ENUM : SCALARS[field.type];
+  const scalar = field.resolvedType instanceof protobuf.Enum ? ENUM : isBig(field) ? BIG : SCALARS[field.type];
   const isOddMap = field.map && (field.keyType !== "string" || field.type !== "string");
   if ((scalar === undefined && !isMessage) || isOddMap || (field.partOf !== null && !isOptional(field)))
     throw new Error(`${field.fullName}: proto/emit-codecs.mjs has no code for this kind of field yet`);

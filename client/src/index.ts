@@ -39,9 +39,12 @@ export type {
   StoreWait,
 } from "./admin/admin.js";
 export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";
+export type { KeyspaceAdmin, KeyspaceRef, NewKeyspace } from "./admin/keyspaces.js";
 export type { StoreKept } from "./admin/store-kept.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
-export { CLUSTER_SETTINGS } from "@rhea/proto";
+export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState } from "@rhea/proto";
+export type { ClientCas, ClientCasInit, KeyspaceInfo, KeyspaceSettings, KeyspaceSettingsInit } from "@rhea/proto";
+export { keyspaceAt } from "@rhea/proto";
 export { peerRoleName, stepKindName, storeStateName } from "./admin/names.js";
 export type {
   ClusterConfig,

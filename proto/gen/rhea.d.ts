@@ -5,6 +5,252 @@ export interface MessageCodec<T, Init> {
   encode(message: Init, writer?: object): { finish(): Uint8Array };
   decode(bytes: Uint8Array): T;
 }
+export interface KeyspaceSettings {
+  quotaBytes: number | null;
+  historyMs: number | null;
+  progressMs: number | null;
+  clientCas: ClientCas | null;
+}
+export interface KeyspaceSettingsInit {
+  readonly quotaBytes?: number | null | undefined;
+  readonly historyMs?: number | null | undefined;
+  readonly progressMs?: number | null | undefined;
+  readonly clientCas?: ClientCasInit | null | undefined;
+}
+export declare const KeyspaceSettings: MessageCodec<KeyspaceSettings, KeyspaceSettingsInit>;
+export interface ClientCas {
+  certificates: Uint8Array[];
+}
+export interface ClientCasInit {
+  readonly certificates?: readonly Uint8Array[] | undefined;
+}
+export declare const ClientCas: MessageCodec<ClientCas, ClientCasInit>;
+export declare const KeyspaceState: {
+  readonly KEYSPACE_ABSENT: 0;
+  readonly KEYSPACE_SERVING: 1;
+  readonly KEYSPACE_LOADING: 2;
+  readonly KEYSPACE_DELETING: 3;
+};
+export type KeyspaceState = (typeof KeyspaceState)[keyof typeof KeyspaceState];
+export interface KeyspaceInfo {
+  name: string;
+  state: KeyspaceState;
+  id: number;
+  regionId: number;
+  leaderStoreId: number;
+  settings: KeyspaceSettings | null;
+  revision: number;
+  compactedRevision: number;
+  keys: number;
+  leases: number;
+  bytes: number;
+  isOutOfSpace: boolean;
+  isAuthEnabled: boolean;
+  owner: string;
+}
+export interface KeyspaceInfoInit {
+  readonly name?: string | undefined;
+  readonly state?: KeyspaceState | undefined;
+  readonly id?: number | undefined;
+  readonly regionId?: number | undefined;
+  readonly leaderStoreId?: number | undefined;
+  readonly settings?: KeyspaceSettingsInit | null | undefined;
+  readonly revision?: number | undefined;
+  readonly compactedRevision?: number | undefined;
+  readonly keys?: number | undefined;
+  readonly leases?: number | undefined;
+  readonly bytes?: number | undefined;
+  readonly isOutOfSpace?: boolean | undefined;
+  readonly isAuthEnabled?: boolean | undefined;
+  readonly owner?: string | undefined;
+}
+export declare const KeyspaceInfo: MessageCodec<KeyspaceInfo, KeyspaceInfoInit>;
+export declare const KeyspaceAction: {
+  readonly KEYSPACE_DESCRIBE: 0;
+  readonly KEYSPACE_CREATE: 1;
+  readonly KEYSPACE_CONFIGURE: 2;
+  readonly KEYSPACE_DELETE: 3;
+  readonly KEYSPACE_LOAD: 4;
+  readonly KEYSPACE_OPEN: 5;
+};
+export type KeyspaceAction = (typeof KeyspaceAction)[keyof typeof KeyspaceAction];
+export interface ManageKeyspaceRequest {
+  clusterId: number;
+  name: string;
+  action: KeyspaceAction;
+  id: number;
+  settings: KeyspaceSettings | null;
+  owner: string;
+  forLoading: boolean;
+  leases: Uint8Array[];
+  keys: Uint8Array[];
+  revision: number;
+}
+export interface ManageKeyspaceRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly name?: string | undefined;
+  readonly action?: KeyspaceAction | undefined;
+  readonly id?: number | undefined;
+  readonly settings?: KeyspaceSettingsInit | null | undefined;
+  readonly owner?: string | undefined;
+  readonly forLoading?: boolean | undefined;
+  readonly leases?: readonly Uint8Array[] | undefined;
+  readonly keys?: readonly Uint8Array[] | undefined;
+  readonly revision?: number | undefined;
+}
+export declare const ManageKeyspaceRequest: MessageCodec<ManageKeyspaceRequest, ManageKeyspaceRequestInit>;
+export interface LocateKeyspaceRequest {
+  clusterId: number;
+  name: string;
+}
+export interface LocateKeyspaceRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly name?: string | undefined;
+}
+export declare const LocateKeyspaceRequest: MessageCodec<LocateKeyspaceRequest, LocateKeyspaceRequestInit>;
+export interface LocateKeyspaceResponse {
+  hasReplica: boolean;
+  leaderStoreId: number;
+  isAbsent: boolean;
+}
+export interface LocateKeyspaceResponseInit {
+  readonly hasReplica?: boolean | undefined;
+  readonly leaderStoreId?: number | undefined;
+  readonly isAbsent?: boolean | undefined;
+}
+export declare const LocateKeyspaceResponse: MessageCodec<LocateKeyspaceResponse, LocateKeyspaceResponseInit>;
+export interface KeyspaceCaller {
+  user: string;
+  authority: string;
+  token: string;
+}
+export interface KeyspaceCallerInit {
+  readonly user?: string | undefined;
+  readonly authority?: string | undefined;
+  readonly token?: string | undefined;
+}
+export declare const KeyspaceCaller: MessageCodec<KeyspaceCaller, KeyspaceCallerInit>;
+export interface KeyspaceCommand {
+  action: number;
+  request: Uint8Array;
+  caller: KeyspaceCaller | null;
+  secret: Uint8Array;
+}
+export interface KeyspaceCommandInit {
+  readonly action?: number | undefined;
+  readonly request?: Uint8Array | undefined;
+  readonly caller?: KeyspaceCallerInit | null | undefined;
+  readonly secret?: Uint8Array | undefined;
+}
+export declare const KeyspaceCommand: MessageCodec<KeyspaceCommand, KeyspaceCommandInit>;
+export interface RelayFrames {
+  clusterId: number;
+  frames: RelayFrame[];
+  isLeaving: boolean;
+}
+export interface RelayFramesInit {
+  readonly clusterId?: number | undefined;
+  readonly frames?: readonly RelayFrameInit[] | undefined;
+  readonly isLeaving?: boolean | undefined;
+}
+export declare const RelayFrames: MessageCodec<RelayFrames, RelayFramesInit>;
+export interface RelayFrame {
+  call: number;
+  open: RelayOpen | null;
+  data: Uint8Array | null;
+  end: RelayEnd | null;
+  taken: number;
+}
+export interface RelayFrameInit {
+  readonly call?: number | undefined;
+  readonly open?: RelayOpenInit | null | undefined;
+  readonly data?: Uint8Array | null | undefined;
+  readonly end?: RelayEndInit | null | undefined;
+  readonly taken?: number | undefined;
+}
+export declare const RelayFrame: MessageCodec<RelayFrame, RelayFrameInit>;
+export interface RelayOpen {
+  keyspace: string;
+  path: string;
+  caller: KeyspaceCaller | null;
+  requiresLeader: boolean;
+}
+export interface RelayOpenInit {
+  readonly keyspace?: string | undefined;
+  readonly path?: string | undefined;
+  readonly caller?: KeyspaceCallerInit | null | undefined;
+  readonly requiresLeader?: boolean | undefined;
+}
+export declare const RelayOpen: MessageCodec<RelayOpen, RelayOpenInit>;
+export interface RelayEnd {
+  code: number;
+  message: string;
+  isMisdirected: boolean;
+  leaderStoreId: number;
+  isAbsent: boolean;
+}
+export interface RelayEndInit {
+  readonly code?: number | undefined;
+  readonly message?: string | undefined;
+  readonly isMisdirected?: boolean | undefined;
+  readonly leaderStoreId?: number | undefined;
+  readonly isAbsent?: boolean | undefined;
+}
+export declare const RelayEnd: MessageCodec<RelayEnd, RelayEndInit>;
+export interface KeyspaceRecord {
+  state: KeyspaceState;
+  id: number;
+  settings: KeyspaceSettings | null;
+  owner: string;
+  compactedRevision: number;
+  sweepFrom: Uint8Array | null;
+  isOutOfSpace: boolean;
+  isAuthEnabled: boolean;
+  authRevision: number;
+  tokenSecret: Uint8Array;
+  sweepsAgain: boolean;
+}
+export interface KeyspaceRecordInit {
+  readonly state?: KeyspaceState | undefined;
+  readonly id?: number | undefined;
+  readonly settings?: KeyspaceSettingsInit | null | undefined;
+  readonly owner?: string | undefined;
+  readonly compactedRevision?: number | undefined;
+  readonly sweepFrom?: Uint8Array | null | undefined;
+  readonly isOutOfSpace?: boolean | undefined;
+  readonly isAuthEnabled?: boolean | undefined;
+  readonly authRevision?: number | undefined;
+  readonly tokenSecret?: Uint8Array | undefined;
+  readonly sweepsAgain?: boolean | undefined;
+}
+export declare const KeyspaceRecord: MessageCodec<KeyspaceRecord, KeyspaceRecordInit>;
+export interface KeyspaceLease {
+  ttlSeconds: number;
+  endsAt: number;
+}
+export interface KeyspaceLeaseInit {
+  readonly ttlSeconds?: number | undefined;
+  readonly endsAt?: number | undefined;
+}
+export declare const KeyspaceLease: MessageCodec<KeyspaceLease, KeyspaceLeaseInit>;
+export interface KeyspaceUser {
+  password: Uint8Array;
+  roles: string[];
+  refusesPassword: boolean;
+}
+export interface KeyspaceUserInit {
+  readonly password?: Uint8Array | undefined;
+  readonly roles?: readonly string[] | undefined;
+  readonly refusesPassword?: boolean | undefined;
+}
+export declare const KeyspaceUser: MessageCodec<KeyspaceUser, KeyspaceUserInit>;
+export interface KeyspaceRole {
+  permissions: Uint8Array[];
+}
+export interface KeyspaceRoleInit {
+  readonly permissions?: readonly Uint8Array[] | undefined;
+}
+export declare const KeyspaceRole: MessageCodec<KeyspaceRole, KeyspaceRoleInit>;
 export declare const CommandKind: {
   readonly CMD_NONE: 0;
   readonly CMD_PUT: 1;
@@ -37,6 +283,7 @@ export declare const CommandKind: {
   readonly CMD_MERGE_RESERVE: 42;
   readonly CMD_MERGE_REFUSE: 43;
   readonly CMD_MERGE_RELEASE: 44;
+  readonly CMD_KEYSPACE: 45;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -653,6 +900,7 @@ export interface Store {
   featureLevel: number;
   raftAddress: string;
   diskLost: boolean;
+  etcdUrl: string;
 }
 export interface StoreInit {
   readonly storeId?: number | undefined;
@@ -668,6 +916,7 @@ export interface StoreInit {
   readonly featureLevel?: number | undefined;
   readonly raftAddress?: string | undefined;
   readonly diskLost?: boolean | undefined;
+  readonly etcdUrl?: string | undefined;
 }
 export declare const Store: MessageCodec<Store, StoreInit>;
 export interface Error {
@@ -1889,6 +2138,22 @@ export interface PdFeatureLevelInit {
   readonly level?: number | undefined;
 }
 export declare const PdFeatureLevel: MessageCodec<PdFeatureLevel, PdFeatureLevelInit>;
+export interface PlaceKeyspaceRequest {
+  header: PdHeader | null;
+  name: string;
+}
+export interface PlaceKeyspaceRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly name?: string | undefined;
+}
+export declare const PlaceKeyspaceRequest: MessageCodec<PlaceKeyspaceRequest, PlaceKeyspaceRequestInit>;
+export interface PlaceKeyspaceResponse {
+  regionId: number;
+}
+export interface PlaceKeyspaceResponseInit {
+  readonly regionId?: number | undefined;
+}
+export declare const PlaceKeyspaceResponse: MessageCodec<PlaceKeyspaceResponse, PlaceKeyspaceResponseInit>;
 export interface RaftEntry {
   kind: number;
   term: number;

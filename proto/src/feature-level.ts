@@ -6,9 +6,9 @@
  *
  * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
- * changelog that watches read, procedures, and learners that stay. 6: the three below.
+ * changelog that watches read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces.
  */
-export const FEATURE_LEVEL = 6;
+export const FEATURE_LEVEL = 7;
 
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;
@@ -16,3 +16,5 @@ export const MERGE_LEVEL = 6;
 export const SEVERAL_CHILDREN_LEVEL = 6;
 /** Members of PD below this level would turn guests away. */
 export const GUESTS_LEVEL = 6;
+/** From this level on regions may hold keyspaces. */
+export const KEYSPACES_LEVEL = 7;

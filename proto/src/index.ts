@@ -2,10 +2,26 @@
  * proto: the wire contracts. `rhea/*.proto` are the source; `gen/` is generated and committed (`npm run proto`). Imports
  * nothing of ours. `X` is a decoded message (all fields present), `XInit` what the encoder of `X` accepts.
  */
-export { CliMethods, KvMethods, MergeMethods, PdMethods, RaftMethods, VerifyMethods } from "./methods.js";
+export {
+  CliMethods,
+  KeyspaceMethods,
+  KvMethods,
+  MergeMethods,
+  PdMethods,
+  RaftMethods,
+  VerifyMethods,
+} from "./methods.js";
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
-export { FEATURE_LEVEL, GUESTS_LEVEL, MERGE_LEVEL, SEVERAL_CHILDREN_LEVEL } from "./feature-level.js";
+export { FEATURE_LEVEL, GUESTS_LEVEL, KEYSPACES_LEVEL, MERGE_LEVEL, SEVERAL_CHILDREN_LEVEL } from "./feature-level.js";
+export {
+  ALL_KEYSPACES,
+  DEFAULT_KEYSPACE,
+  KEYSPACE_SETTINGS,
+  flawOfKeyspaceName,
+  keyspaceAt,
+  keyspaceRange,
+} from "./keyspaces.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export { TooManyFields, decodeCommand, requestParts } from "./request-parts.js";

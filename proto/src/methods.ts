@@ -84,6 +84,13 @@ export const VerifyMethods = {
   Procedures: method("/rhea.Verify/Procedures", "unary", pb.ProceduresRequest, pb.ProceduresResponse, EQUALS),
 };
 
+/** Keyspaces: administrators to any store, and stores to each other. */
+export const KeyspaceMethods = {
+  Manage: method("/rhea.Keyspaces/Manage", "unary", pb.ManageKeyspaceRequest, pb.KeyspaceInfo, ADMINS),
+  Locate: method("/rhea.Keyspaces/Locate", "unary", pb.LocateKeyspaceRequest, pb.LocateKeyspaceResponse, EQUALS),
+  Relay: method("/rhea.Keyspaces/Relay", "stream", pb.RelayFrames, pb.RelayFrames, EQUALS),
+};
+
 /** Stores, clients, operator and rheactl to PD. */
 export const PdMethods = {
   ClusterInfo: method("/rhea.Pd/ClusterInfo", "unary", pb.ClusterInfoRequest, pb.ClusterInfoResponse, EVERYBODY),
@@ -98,6 +105,7 @@ export const PdMethods = {
   AllocId: method("/rhea.Pd/AllocId", "unary", pb.AllocIdRequest, pb.AllocIdResponse, STORES),
   PutStore: method("/rhea.Pd/PutStore", "unary", pb.PutStoreRequest, pb.PutStoreResponse, STORES),
   Heartbeats: method("/rhea.Pd/Heartbeats", "stream", pb.StoreToPd, pb.PdToStore, STORES),
+  PlaceKeyspace: method("/rhea.Pd/PlaceKeyspace", "unary", pb.PlaceKeyspaceRequest, pb.PlaceKeyspaceResponse, STORES),
   Timestamps: {
     ...method("/rhea.Pd/Timestamps", "stream", pb.TimestampsRequest, pb.TimestampsResponse, USERS),
     maxRequestBytes: 1 << 10,

@@ -67,6 +67,17 @@ export class Reader extends protobuf.BufferReader {
     return super.uint64() as never;
   }
 
+  /** A signed number, exact. */
+  bigInt64(): bigint {
+    let value = 0n;
+    for (let shift = 0n; shift < 70n && this.pos < this.len; shift += 7n) {
+      const byte = this.buf[this.pos++] ?? 0;
+      value |= BigInt(byte & 127) << shift;
+      if (byte < 128) return BigInt.asIntN(64, value);
+    }
+    throw new RangeError(`invalid varint before ${this.pos}`);
+  }
+
   /** Reads one entry of a map of strings. */
   pairInto(map: Record<string, string>): void {
     const end = this.enter();
@@ -97,5 +108,14 @@ export function readerOf(source: Uint8Array | Reader): Reader {
 export class Writer extends protobuf.BufferWriter {
   override uint64(value: number): protobuf.Writer {
     return value >>> 0 === value ? this.uint32(value) : super.uint64(value);
+  }
+
+  override int64(value: number): protobuf.Writer {
+    return this.uint64(value);
+  }
+
+  bigInt64(value: bigint): protobuf.Writer {
+    const [low, high] = [Number(BigInt.asUintN(32, value)), Number(BigInt.asUintN(32, value >> 32n))];
+    return super.uint64({ low, high, unsigned: true });
   }
 }

@@ -1,5 +1,5 @@
 /** Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the leading member. */
-import { RheaError, sleep, type Net, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type Environment, type Scheduler } from "@rhea/common";
 import {
   numbersOutOfRange,
   PdMethods,
@@ -22,6 +22,7 @@ import { encodeBound, type Key } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
+import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient } from "./pd-client.js";
 import { createStoreKept, type StoreKept } from "./store-kept.js";
 
@@ -82,6 +83,8 @@ export interface StoreWait {
 
 /** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
 export interface Admin extends GuestAdmin {
+  /** The etcds that this cluster serves. */
+  readonly keyspaces: KeyspaceAdmin;
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
   /** Changes the fields given; returns all of the configuration. */
   setClusterConfig(config: ClusterConfigInit, options?: CallOptions): Promise<ClusterConfig>;
@@ -221,14 +224,16 @@ function memberInfo(member: PdMember): PdMemberInfo {
 export function createAdminCalls(
   pd: PdClient,
   timeoutMs: number,
-  { net, scheduler }: { readonly net: Net; readonly scheduler: Scheduler },
+  environment: Pick<Environment, "net" | "scheduler" | "clock" | "rng">,
 ): Admin {
+  const { net, scheduler } = environment;
   const { header } = pd;
   const within: Within = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
   return {
     ...storeCalls(pd, within),
     ...regionCalls(pd, within, scheduler),
     ...guestCalls(pd, within),
+    keyspaces: keyspaceCalls(pd, within, environment),
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));
       pd.learn(info.members.map(({ address }) => address));

@@ -87,6 +87,10 @@ describe("the screening of a client's certificates", () => {
     assert.throws(screened(`0015${vector(2, "00".repeat(9_000))}`), /bytes of a hello/);
   });
 
+  it("refuses a hello of SSL 2, whose length it would misread", () => {
+    assert.throws(() => new CertificateScreen(trusted).isPassedWith(Buffer.from("8003010000", "hex")), /SSL 2/);
+  });
+
   it("refuses a handshake that comes in tiny records, of whatever kind", () => {
     const hello = "1603010004" + "01001000";
     for (const record of ["160301000100", "140301000101", "15030100020100"]) {

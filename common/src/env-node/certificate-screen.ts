@@ -15,14 +15,14 @@ const RECORDS = 80;
 const DIGESTS = ["sha256", "sha384", "sha512"];
 const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE-----" } as const;
 
-const RECORD = { headerBytes: 5, tagBytes: 16, alert: 21, handshake: 22, encrypted: 23 } as const;
+const RECORD = { headerBytes: 5, tagBytes: 16, alert: 21, handshake: 22, encrypted: 23, ssl2: 0x80 } as const;
 const MESSAGE_HEADER_BYTES = 4;
 const EARLY_DATA = 42;
 /** OpenSSL compares the lists of a hello with each other: two of 4 KiB take it 100 ms. Real ones have under 200 bytes. */
 const LIST_BYTES = 400;
 /** Extensions that may be longer, since they hold keys, names or padding: padding, ticket, pre-shared key, cookie, CAs, key share, encrypted hello. */
 const LONG_EXTENSIONS = [21, 35, 41, 44, 47, 51, 0xfe0d];
-const DER = {
+export const DER = {
   integer: 0x02,
   bits: 0x03,
   octets: 0x04,
@@ -49,6 +49,17 @@ export const SCREENED_TLS = {
   honorCipherOrder: false,
 } as const;
 
+/** The same with TLS 1.2 allowed, where certificates come unencrypted. Those of a second handshake would not be screened. */
+export const SCREENED_TLS_1_2 = {
+  ...SCREENED_TLS,
+  minVersion: "TLSv1.2",
+  ciphers: `${SCREENED_TLS.ciphers}:ECDHE+AESGCM`,
+  secureOptions: SCREENED_TLS.secureOptions + constants.SSL_OP_NO_RENEGOTIATION,
+} as const;
+
+/** The CAs that must have signed a client's certificates, or a check of these (in DER) that throws. */
+export type Trust = readonly X509Certificate[] | ((chain: readonly Buffer[]) => void);
+
 /** Follows one connection up to the message with the certificates. */
 export class CertificateScreen {
   #secret: Buffer | undefined;
@@ -57,9 +68,9 @@ export class CertificateScreen {
   #message = Buffer.alloc(0);
   #records = 0;
   #sequence = 0;
-  readonly #trusted: readonly X509Certificate[];
+  readonly #trusted: Trust;
 
-  constructor(trusted: readonly X509Certificate[]) {
+  constructor(trusted: Trust) {
     this.#trusted = trusted;
   }
 
@@ -78,8 +89,11 @@ export class CertificateScreen {
       if (++this.#records > RECORDS) throw new Error(`a handshake in over ${RECORDS} records`);
       const record = this.#record.subarray(0, end);
       this.#record = this.#record.subarray(end);
-      if (record[0] === RECORD.handshake) this.#takePlain(record.subarray(RECORD.headerBytes));
-      if (record[0] === RECORD.encrypted && this.#takeEncrypted(this.#decrypt(record))) return true;
+      const type = record.readUInt8(0);
+      // OpenSSL would read a hello in that format, and find the next record elsewhere than the screen.
+      if (type >= RECORD.ssl2) throw new Error("a record of SSL 2");
+      if (type === RECORD.handshake && this.#takePlain(record.subarray(RECORD.headerBytes))) return true;
+      if (type === RECORD.encrypted && this.#takeEncrypted(this.#decrypt(record))) return true;
     }
     return false;
   }
@@ -88,17 +102,32 @@ export class CertificateScreen {
     const typeAt = padded.findLastIndex((byte) => byte !== 0);
     if (padded[typeAt] === RECORD.alert) return false;
     if (padded[typeAt] !== RECORD.handshake) throw new Error("a record that is no part of a handshake");
-    const body = this.#collect(padded.subarray(0, typeAt), CERTIFICATE);
-    if (body !== undefined) checkChain(body, this.#trusted);
-    return body !== undefined;
+    return this.#takeCertificates(padded.subarray(0, typeAt), "1.3");
   }
 
-  #takePlain(bytes: Buffer): void {
+  #takeCertificates(bytes: Buffer, version: "1.2" | "1.3"): boolean {
+    const body = this.#collect(bytes, CERTIFICATE);
+    if (body === undefined) return false;
+    const chain: Buffer[] = [];
+    if (version === "1.3") body.vector(1);
+    for (const list = body.vector(3); list.rest.length > 0;) {
+      chain.push(list.vector(3).rest);
+      if (version === "1.3") list.vector(2);
+    }
+    if (typeof this.#trusted === "function") this.#trusted(chain);
+    else checkChain(chain, this.#trusted);
+    return true;
+  }
+
+  #takePlain(bytes: Buffer): boolean {
     if (this.#secret !== undefined) throw new Error("a plain record after the key exchange");
+    // Unless TLS 1.2 was agreed on, OpenSSL ends the connection at these.
+    if ((this.#message[0] ?? bytes[0]) === CERTIFICATE.type) return this.#takeCertificates(bytes, "1.2");
     const body = this.#collect(bytes, HELLO);
-    if (body === undefined) return;
+    if (body === undefined) return false;
     if (this.#message.length > 0) throw new Error("bytes behind a hello");
     checkHello(body);
+    return false;
   }
 
   /** Returns the message's body when it is whole. */
@@ -148,10 +177,8 @@ function checkHello(hello: Reader): void {
 }
 
 /** Each certificate must be signed by a trusted CA, or by a CA among the others. */
-function checkChain(message: Reader, trusted: readonly X509Certificate[]): void {
-  message.vector(1);
-  const unproven = new Set<Buffer>();
-  for (const list = message.vector(3); list.rest.length > 0; list.vector(2)) unproven.add(list.vector(3).rest);
+function checkChain(chain: readonly Buffer[], trusted: readonly X509Certificate[]): void {
+  const unproven = new Set(chain);
   if (unproven.size > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
   const signers = [...trusted];
   for (const signer of signers) {
@@ -159,12 +186,16 @@ function checkChain(message: Reader, trusted: readonly X509Certificate[]): void 
       if (!isSignedBy(der, signer)) continue;
       unproven.delete(der);
       if (unproven.size === 0) return;
-      // As PEM: in other bytes Node would look for a PEM text first.
-      const proven = new X509Certificate(`${PEM.begin}\n${der.toString("base64")}\n${PEM.end}\n`);
+      const proven = certificateOf(der);
       if (proven.ca) signers.push(proven);
     }
   }
   if (unproven.size > 0) throw new Error("a certificate that no trusted CA has signed");
+}
+
+/** By way of PEM: in other bytes Node would look for a PEM text first. */
+export function certificateOf(der: Buffer): X509Certificate {
+  return new X509Certificate(`${PEM.begin}\n${der.toString("base64")}\n${PEM.end}\n`);
 }
 
 /** The signed bytes name the algorithm, but nothing in them is believed yet: the usual ones are tried. */
@@ -193,7 +224,7 @@ export function lookupKeysOf({ raw }: X509Certificate): { readonly subject: Buff
 }
 
 /** RFC 5280, section 4.1. */
-function partsOf(
+export function partsOf(
   der: Buffer,
 ): Readonly<Record<"signed" | "issuer" | "subject" | "afterSubject" | "signature", Buffer>> {
   const certificate = new Reader(der).der(DER.sequence);
@@ -209,7 +240,7 @@ function partsOf(
 }
 
 /** Takes fields off the front of some bytes. What OpenSSL could read in another way, such as a field without a length, is refused. */
-class Reader {
+export class Reader {
   rest: Buffer;
 
   constructor(bytes: Buffer) {

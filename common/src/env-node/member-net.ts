@@ -8,11 +8,13 @@ import { tlsFiles } from "../tls-files.js";
 import { ClusterKey } from "./cluster-key.js";
 import { grpcNet } from "./grpc-net.js";
 
+type EtcdConfig = { readonly "etcd.address"?: string | undefined };
+
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
 /** `pdNet`: for calls to PD, which may have CAs of its own. `refusals`: calls refused because of the caller's identity, by path. Throws INVALID_CONFIG. */
 export function memberNet(
-  config: PortsConfig & { readonly name: string; readonly "tls.pdCaFile"?: string | undefined },
+  config: PortsConfig & { readonly name: string; readonly "tls.pdCaFile"?: string | undefined } & EtcdConfig,
   role: "store" | "pd",
   logger: Logger,
 ): {
@@ -45,9 +47,10 @@ export function memberNet(
   return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };
 }
 
-function requireGuarded({ address, raftAddress = address, clusterKeyFile }: PortsConfig): void {
+function requireGuarded(config: PortsConfig & EtcdConfig): void {
+  const { address, raftAddress = address, clusterKeyFile } = config;
   const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or pass --insecure";
-  const open = [address, raftAddress].find((one) => !LOOPBACK.test(one));
+  const open = [address, raftAddress, config["etcd.address"] ?? address].find((one) => !LOOPBACK.test(one));
   if (open !== undefined)
     throw new RheaError(
       "INVALID_CONFIG",

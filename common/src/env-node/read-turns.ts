@@ -2,11 +2,10 @@
  * Stands between a TLS port's sockets and TLS itself. Left alone, Node reads 2 MiB of every connection in one turn of the event loop, whatever that costs:
  * seconds, for handshakes, one-byte records or tiny frames. Here bytes are handed on in slices, and timed. Whose time is used up is read in a later turn.
  */
-import type { X509Certificate } from "node:crypto";
 import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { CertificateScreen } from "./certificate-screen.js";
+import { CertificateScreen, type Trust } from "./certificate-screen.js";
 import { KeptBuffers } from "./kept-buffers.js";
 import { writesOf } from "./silence-watch.js";
 import { nodeClock, nodeScheduler } from "./time.js";
@@ -168,8 +167,8 @@ function meteredUnder(socket: TLSSocket): MeteredSocket {
 }
 
 interface ReadRules {
-  /** The CAs of this moment. */
-  readonly trusted: () => readonly X509Certificate[];
+  /** What certificates must pass at this moment. */
+  readonly trusted: () => Trust;
   /** Whose time a connection takes after its handshake; undefined: no limit. All handshakes share one owner's. */
   readonly ownerOf: (socket: TLSSocket) => string | undefined;
   readonly onRefused: (remote: string | undefined, why: string) => void;
@@ -177,12 +176,19 @@ interface ReadRules {
   readonly onEnded?: (owner: string, why: string) => void;
 }
 
-/** Call it before adding listeners for "connection". */
-export function readInTurns(server: Server, { trusted, ownerOf, onRefused, onEnded }: ReadRules): void {
+/** Call it before adding listeners for "connection". Returns what gives an open connection another owner. */
+export function readInTurns(
+  server: Server,
+  { trusted, ownerOf, onRefused, onEnded }: ReadRules,
+): (socket: TLSSocket, owner: string) => void {
   const listeners = server.listeners("connection") as ((socket: Duplex) => void)[];
   const openAccount = (owner: string) => new Account((why) => onEnded?.(owner, why));
   const strangers = openAccount("strangers");
   const accounts = new Map<string | undefined, Account>();
+  const charge = (socket: TLSSocket, owner: string | undefined): void => {
+    if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, openAccount(owner));
+    meteredUnder(socket).chargeTo(accounts.get(owner), socket);
+  };
   server.removeAllListeners("connection").on("connection", (socket) => {
     const metered = new MeteredSocket(socket, strangers, new CertificateScreen(trusted()));
     metered.once("refused", ({ message }: Error) => onRefused(socket.remoteAddress, message));
@@ -194,13 +200,12 @@ export function readInTurns(server: Server, { trusted, ownerOf, onRefused, onEnd
   server.prependListener("secureConnection", (socket: TLSSocket) => {
     if (socket.destroyed) return;
     const metered = meteredUnder(socket);
-    const owner = ownerOf(socket);
-    if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, openAccount(owner));
-    metered.chargeTo(accounts.get(owner), socket);
+    charge(socket, ownerOf(socket));
     const { remoteAddress, remotePort } = metered.socket;
     Object.defineProperties(socket, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });
     // After an error TLS would keep all that still comes, and after the peer's goodbye read it for ever.
     socket.on("error", () => metered.destroy()).on("end", () => metered.destroy());
   });
   server.on("unknownProtocol", (socket: TLSSocket) => socket.destroy());
+  return charge;
 }

@@ -7,6 +7,7 @@ import { createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError } from "../errors.js";
 import { ConnectionLimit } from "./connection-limit.js";
+import { listenOn } from "./listen.js";
 
 export interface StatusPage {
   readonly status: number;
@@ -104,24 +105,8 @@ export async function startStatusServer(options: {
   );
   const connections = new ConnectionLimit(CONNECTIONS);
   connections.watch(server);
-  const split = options.address.lastIndexOf(":");
-  const host = options.address.slice(0, split);
-  await new Promise<void>((resolve, reject) => {
-    server.on("error", (cause) => {
-      reject(
-        new RheaError(
-          "UNAVAILABLE",
-          `the status pages cannot listen on ${options.address}: ${cause.message}: choose another address for them`,
-          { cause },
-        ),
-      );
-    });
-    server.listen(Number(options.address.slice(split + 1)), host.replace(/^\[|\]$/g, ""), resolve);
-  });
-  const bound = server.address();
-  const port = typeof bound === "object" && bound !== null ? bound.port : 0;
   return {
-    address: `${host}:${String(port)}`,
+    address: await listenOn(server, options.address, "the status pages"),
     close: () =>
       new Promise((resolve) => {
         server.close(() => {

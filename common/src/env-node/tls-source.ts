@@ -1,6 +1,6 @@
 /**
  * Certificates from files, kept up to date: the files are looked at every second, and what is good in them is taken over without a restart.
- * Called by `grpcNet` alone. A pair of files that do not belong together (caught half-way through a change) or garbage never takes the
+ * A pair of files that do not belong together (caught half-way through a change) or garbage never takes the
  * certificate in force away. It watches by `stat` through the given paths, so that Kubernetes' swap of the `..data` link is seen like a rename.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";

@@ -1,4 +1,5 @@
 /** The key ranges that were split of late. The regions in one such range are a family: they begin on the same stores, and tend to be busy together. */
+import { isAmongKeyspaces } from "./keyspaces.js";
 import type { KeyRange } from "./pins.js";
 import { rangeCovers, rangesOverlap } from "./region.js";
 
@@ -30,6 +31,9 @@ export class FamilyTable implements FamiliesView {
   /** Notes a split if `newer` is a part of `older`: whoever asked for it, and whichever piece reports first. */
   note(older: KeyRange, newer: KeyRange, nowMs: number): void {
     if (!rangeCovers(older, newer) || rangeCovers(newer, older)) return;
+    // Keyspaces have balancers of their own, which would have to wait for the scattering of empty gaps.
+    const newBorder = newer.startKey === older.startKey ? newer.endKey : newer.startKey;
+    if (isAmongKeyspaces(newBorder)) return;
     const known = this.#families.find(
       (family) => rangeCovers(family, older) && nowMs - family.firstSplitMs < FAMILY_MS,
     );

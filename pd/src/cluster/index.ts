@@ -7,6 +7,7 @@ export type { Cluster, ClusterView } from "./cluster.js";
 export type { Family } from "./families.js";
 export { IdWindow } from "./ids.js";
 export { domainShortage, isolationProblem, isolationRefusal, locationLabelsOf, voterBeside } from "./isolation.js";
+export { isAmongKeyspaces, keyspaceClaim, keyspaceOf } from "./keyspaces.js";
 export { LEARNERS_LEVEL, learnersOf, pinnedLearners, spareLearners, wantedLearners } from "./learners.js";
 export { pinsFromProto, pinsToProto, withPin } from "./pins.js";
 export type { KeyRange } from "./pins.js";

@@ -214,6 +214,12 @@ export class RegionMap implements RegionsView {
     }
   }
 
+  /** Somebody is about to use the region: its quiet begins anew. */
+  noteWanted(regionId: number, nowMs: number): void {
+    const region = this.#byId.get(regionId);
+    if (region !== undefined) region.quietSinceMs = nowMs;
+  }
+
   /** Takes in what the leader reports of a known region. */
   report(regionId: number, fields: RegionReportFields): void {
     const region = this.#byId.get(regionId);

@@ -16,6 +16,8 @@ export interface StoreIdentity {
   readonly address: string;
   readonly statusAddress: string;
   readonly raftAddress: string;
+  /** Where it serves keyspaces; empty: nowhere. */
+  readonly etcdUrl: string;
   readonly uuid: string;
   readonly incarnation: number;
   readonly bootNonce: string;
@@ -105,6 +107,7 @@ export function plainFields(store: Omit<StoreIdentity, "uuid" | "bootNonce">) {
     address,
     statusAddress,
     raftAddress,
+    etcdUrl: store.etcdUrl,
     incarnation,
     labels: { ...labels },
     version,

@@ -3,6 +3,7 @@ import {
   borderOf,
   describeRegion,
   descriptorOf,
+  keyspaceClaim,
   peerOnStore,
   rangeCovers,
   storeHealth,
@@ -45,6 +46,8 @@ export function mergeEnd(
   if (source.mergingWith === target.regionId || target.mergingWith === source.regionId) return undefined;
   if (isAligned ? !standTogether(source, target) : target.confVer !== step.target.confVer)
     return cancel(`the members of region ${source.regionId} or ${target.regionId} changed meanwhile`);
+  const claim = keyspaceClaim(source, view.settings, nowMs) ?? keyspaceClaim(target, view.settings, nowMs);
+  if (claim !== undefined) return cancel(claim);
   const need = repairNeed(source, view, nowMs) ?? repairNeed(target, view, nowMs);
   return need === undefined ? undefined : cancel(`repair comes first: ${need}`);
 }

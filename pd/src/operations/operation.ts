@@ -16,6 +16,8 @@ export type OperationKind =
   // also made by the checker
   | "split"
   | "merge"
+  // a split for a store that creates a keyspace
+  | "place-keyspace"
   // checkers
   | "leave-joint"
   | "make-up"

@@ -4,6 +4,7 @@ import {
   isEvictingLeaders,
   isolationRefusal,
   isVoter,
+  keyspaceOf,
   peerOnStore,
   rangesOverlap,
   regionScore,
@@ -53,6 +54,11 @@ export function isFree({ regionId, leaderPeerId }: RegionView, kind: OperationKi
 export function scattering({ view, nowMs }: ScheduleContext): (region: RegionView) => boolean {
   const families = view.settings.scatterLimit === 0 ? [] : view.families.open(nowMs);
   return (region) => families.some((family) => rangesOverlap(family, region));
+}
+
+/** Whether it is a keyspace that weighs no more than an empty gap: its peers are spread by count, not by size. */
+export function isSmallKeyspace(region: RegionView): boolean {
+  return keyspaceOf(region) !== undefined && region.approximateSize < regionScore(region);
 }
 
 /** The region's peer on a store, if it may leave for the sake of order. Pins stay as they are. */

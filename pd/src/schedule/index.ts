@@ -5,6 +5,7 @@
 export { Admission, limitOf } from "./admission.js";
 export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";
 export { drainStatus, emptinessDoubt, voteDoubt } from "./drain-status.js";
+export { planKeyspaceSplit, standingOf } from "./keyspace-splits.js";
 export { planLoadSplit } from "./load-split.js";
 export { isWell } from "./move-steps.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";

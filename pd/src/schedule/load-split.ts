@@ -1,7 +1,7 @@
 /** Judges a store's word that one of its replicas stays hot (docs/design/0021-splits.md). Pure. */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
-import { describeRegion, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
+import { describeRegion, isAmongKeyspaces, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
 import type { ClusterView, RegionView, StoreView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
@@ -19,6 +19,7 @@ export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleC
   const key = toLatin1(hot.splitKey);
   if (region?.version !== hot.version || !divides(key, region) || peerOnStore(region, storeId) === undefined)
     return "it has changed since";
+  if (isAmongKeyspaces(key)) return "its key is in the range of the keyspaces";
   if (region.leaderPeerId === 0 || isJoint(region) || context.isBusy(regionId) || context.isHeldBack(regionId, "split"))
     return "it is busy";
 

@@ -6,6 +6,7 @@ import {
   isJoint,
   isolationRefusal,
   isVoter,
+  keyspaceClaim,
   peerOnStore,
   type RegionPeer,
   type RegionView,
@@ -49,6 +50,8 @@ export function planRequestedMerge(source: RegionView, target: RegionView | unde
 
 function planMergeInto(source: RegionView, target: RegionView, context: ScheduleContext): MovePlan {
   const { view, nowMs } = context;
+  const claim = keyspaceClaim(source, view.settings, nowMs) ?? keyspaceClaim(target, view.settings, nowMs);
+  if (claim !== undefined) return none(claim);
   const { regionMaxBytes, regionMaxKeys } = view.settings;
   const [bytes, keys] = [
     source.approximateSize + target.approximateSize,

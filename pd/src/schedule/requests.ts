@@ -3,8 +3,10 @@ import { RheaError } from "@rhea/common";
 import { SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
+  isAmongKeyspaces,
   isolationRefusal,
   isVoter,
+  keyspaceOf,
   LEARNERS_LEVEL,
   peerById,
   peerOnStore,
@@ -275,6 +277,8 @@ const splitKeysOf = ({ splitKey, furtherSplitKeys = [] }: OperationRequest): str
   [...new Set([splitKey, ...furtherSplitKeys])].sort();
 
 function planSplit(request: OperationRequest, region: RegionView, { view }: ScheduleContext): RequestOutcome {
+  const keyspace = keyspaceOf(region);
+  if (keyspace !== undefined) refuse(region, `it belongs to keyspace ${keyspace}, and a keyspace is never split`);
   if (request.splitKey === "") return propose(request, [splitStep([])], "splitting near the middle");
   // After a split, the parent may be reported before its children.
   const keys = splitKeysOf(request).filter((key) => region.endKey !== key && view.regions.find(key)?.startKey !== key);
@@ -283,6 +287,11 @@ function planSplit(request: OperationRequest, region: RegionView, { view }: Sche
     const message = `${describeRegion(region)} does not hold the split key: choose a key in it, or name no region in rheactl split`;
     throw new RheaError("KEY_NOT_IN_REGION", message, { details: { regionId: region.regionId } });
   }
+  if (keys.some(isAmongKeyspaces))
+    refuse(
+      region,
+      "keys that begin with \\xff\\xffetcd/ are where keyspaces lie, and only PD splits there: choose another key",
+    );
   if (keys.length > 1 && view.featureLevel < SEVERAL_CHILDREN_LEVEL)
     refuse(region, "cannot split at several keys until all stores and PD members are upgraded: give one key at a time");
   return propose(

@@ -7,6 +7,18 @@ import { acceptsLeaders } from "./placement.js";
 /** `lead`: the reads and writes of the regions that a store leads. `write`: the writes of all its peers. */
 export type LoadKind = "lead" | "write";
 
+/** The store that leads the region, and those that have its peers, once these steps are done. */
+export function placesAfter(region: RegionView, steps: readonly Step[]) {
+  let leaderId = region.leaderStoreId;
+  const storeIds = new Set(region.peers.map(({ storeId }) => storeId));
+  for (const step of steps) {
+    if (step.kind === "transferLeader") leaderId = step.storeId;
+    else if (step.kind === "addLearner") storeIds.add(step.storeId);
+    else if (step.kind === "removePeer") storeIds.delete(step.storeId);
+  }
+  return { leaderId, storeIds };
+}
+
 /** Made for one look of one scheduler, which books its own moves in it. */
 export class StoreLoads {
   readonly #context: ScheduleContext;
@@ -64,13 +76,7 @@ export class StoreLoads {
   }
 
   #count(region: RegionView, steps: readonly Step[]): void {
-    let leaderId = region.leaderStoreId;
-    const storeIds = new Set(region.peers.map(({ storeId }) => storeId));
-    for (const step of steps) {
-      if (step.kind === "transferLeader") leaderId = step.storeId;
-      else if (step.kind === "addLearner") storeIds.add(step.storeId);
-      else if (step.kind === "removePeer") storeIds.delete(step.storeId);
-    }
+    const { leaderId, storeIds } = placesAfter(region, steps);
     this.#add("lead", leaderId, this.ofRegion("lead", region));
     const write = this.ofRegion("write", region);
     for (const storeId of storeIds) this.#add("write", storeId, write);

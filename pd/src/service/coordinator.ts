@@ -33,6 +33,7 @@ import { TimestampOracle } from "../timestamps/index.js";
 import { FeatureLevel } from "./feature-level.js";
 import { HeldPeerClaims } from "./held-peer-claims.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
+import { KeyspacePlacer } from "./keyspace-placer.js";
 import { takeBack } from "./left-behind.js";
 import { Planner } from "./planner.js";
 import { RecordsLoss } from "./records-loss.js";
@@ -86,6 +87,7 @@ export class Coordinator {
   readonly operations: OperationTable;
   readonly sessions: SessionTable;
   readonly planner: Planner;
+  readonly keyspaces: KeyspacePlacer;
   readonly plugins: PluginRunner;
   readonly pipeline: HeartbeatPipeline;
   readonly ids: IdSource;
@@ -161,6 +163,7 @@ export class Coordinator {
       () => this.featureLevel(),
       (storeId) => this.#learnersOf(storeId),
     );
+    this.keyspaces = new KeyspacePlacer(this, scheduler);
     this.plugins = new PluginRunner(options.plugins, this.clusterId, heard);
     this.planner = new Planner({
       plugins: this.plugins,
@@ -278,6 +281,7 @@ export class Coordinator {
     for (const stats of message.regions) this.onRegionReport(storeId, stats, nowMs);
     for (const result of message.stepResults) this.operations.onStepResult(result, nowMs);
     for (const hot of message.hotRanges) this.planner.splitHot(hot, storeId, nowMs);
+    if (message.regions.length > 0) this.keyspaces.wake();
     if (message.fullRound) this.#noteHeldPeers(storeId, message);
     if (message.stats === null) return;
     if (!hadStats) this.requestPlanning();
@@ -448,6 +452,7 @@ export class Coordinator {
     this.#timer?.cancel();
     this.writeBehind.close();
     this.timestamps.close();
+    this.keyspaces.close();
     if (this.#options.hostMembers === undefined) this.members.close();
     this.sessions.closeAll(error);
     this.loss.testimonies.closeAll(error);
@@ -549,6 +554,7 @@ export class Coordinator {
   tick(): void {
     const nowMs = this.nowMs();
     this.members.step();
+    this.keyspaces.wake();
     if (this.loss.isOpen) return;
     this.loss.noteProgress();
     this.operations.tick(nowMs);

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { FEATURE_LEVEL, PeerRole, RegionStats, StepKind, StoreToPd, type AddOperationRequestInit } from "@rhea/proto";
+import { MERGE_LEVEL, PeerRole, RegionStats, StepKind, StoreToPd, type AddOperationRequestInit } from "@rhea/proto";
 import { DEFAULT_SETTINGS, type ClusterSettings } from "../cluster/index.js";
 import { header, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
@@ -127,7 +127,7 @@ describe("merges that someone asks for", () => {
 
   it("wait for the feature level", async () => {
     const world = new VirtualCluster({ mergeAfterMs: 1000, replicas: 1 });
-    await world.bootstrap(await world.addStore({}, FEATURE_LEVEL - 1));
+    await world.bootstrap(await world.addStore({}, MERGE_LEVEL - 1));
     await world.presplit(2, 0);
     await world.time.advance(MINUTE);
     await assert.rejects(merge(world, inOrder(world)[0]!), /need feature level 6, the cluster is at 5/);

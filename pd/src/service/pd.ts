@@ -23,7 +23,7 @@ import { serveHeartbeats } from "./heartbeats.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
 import { rebuildRecords } from "./rebuild-api.js";
-import { getRegion, scanRegions } from "./regions-api.js";
+import { getRegion, placeKeyspace, scanRegions } from "./regions-api.js";
 import {
   cancelDrain,
   drainStore,
@@ -204,6 +204,7 @@ class PdMember implements Pd {
     );
     server.unary(m.GetRegion, (request) => this.#answer(request, (pd) => getRegion(pd, request)));
     server.unary(m.ScanRegions, (request) => this.#answer(request, (pd) => scanRegions(pd, request)));
+    server.unary(m.PlaceKeyspace, (request) => this.#answer(request, (pd) => placeKeyspace(pd, request)));
     server.unary(m.GetStores, (request) => this.#answerAlways(request, (pd) => getStores(pd, request)));
     server.unary(m.DrainStore, (request) => this.#answer(request, (pd) => drainStore(pd, request)));
     server.unary(m.CancelDrain, (request) => this.#answer(request, (pd) => cancelDrain(pd, request)));

@@ -3,6 +3,8 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import type {
   GetRegionRequest,
   GetRegionResponseInit,
+  PlaceKeyspaceRequest,
+  PlaceKeyspaceResponseInit,
   RegionRouteInit,
   ScanRegionsRequest,
   ScanRegionsResponseInit,
@@ -43,6 +45,15 @@ export function scanRegions(coordinator: Coordinator, request: ScanRegionsReques
   const nowMs = coordinator.nowMs();
   const health = request.withHealth ? regions.map((region) => regionHealth(region, coordinator.cluster, nowMs)) : [];
   return { ...answer(regions, coordinator), health };
+}
+
+/** Has a keyspace's range split off, and names its region once there is one. */
+export async function placeKeyspace(
+  coordinator: Coordinator,
+  { name }: PlaceKeyspaceRequest,
+): Promise<PlaceKeyspaceResponseInit> {
+  requireBootstrapped(coordinator);
+  return { regionId: await coordinator.keyspaces.place(name) };
 }
 
 export function requireBootstrapped({ isBootstrapped, clusterId }: Coordinator): void {

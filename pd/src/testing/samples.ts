@@ -26,7 +26,7 @@ export function sampleCluster(count: number, settings: Partial<ClusterSettings> 
 export function sampleIdentity(storeId: number, more: Partial<StoreIdentity> = {}): StoreIdentity {
   const place = { storeId, name: `s${storeId}`, address: `s${storeId}:1`, statusAddress: "", raftAddress: "" };
   const process = { uuid: `u${storeId}`, incarnation: 1, bootNonce: "", version: "", featureLevel: 1 };
-  return { ...place, ...process, labels: {}, ...more };
+  return { ...place, ...process, etcdUrl: "", labels: {}, ...more };
 }
 
 /** Adds a live store. `stats` overrides what it reports. */

@@ -88,6 +88,7 @@ function wireOf({ storeId, name = `s${storeId}`, incarnation, labels, featureLev
     name,
     address: `${name}:1`,
     statusAddress: "",
+    etcdUrl: `http://${name}:2`,
     raftAddress: "",
     uuid: Buffer.alloc(16, storeId),
     incarnation,

@@ -99,6 +99,8 @@ export interface StoreEngineOptions {
    * none, and a removed peer ends at once.
    */
   readonly storeBook?: () => readonly StoreInit[];
+  /** Asks PD to make the region of a keyspace; true when it is there. Default: keyspaces cannot be created. */
+  readonly placeKeyspace?: ((name: string) => Promise<boolean>) | undefined;
   /** What a caller of role `client` may reach; undefined, the default: nothing. Asked for each message, so that changes act on open streams. */
   readonly reachOf?: (user: string) => Reach | undefined;
   /** Told when this store's peer of a region becomes leader (in `term`) or ceases to be. */

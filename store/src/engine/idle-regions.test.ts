@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { CommandKind } from "@rhea/proto";
+import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
+import { DATA } from "../format/keys.js";
 import { RegionReports } from "../pd-client/region-reports.js";
 import { createFakeKv } from "../testing/fake-kv.js";
-import { bytes } from "../testing/test-engine.js";
+import { bytes, openAtLevel, put, settled, type Subject } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { openEngine } from "./open-engine.js";
 
@@ -23,7 +24,35 @@ function watch(target: object, names: readonly string[], onUse: () => void): voi
   }
 }
 
+/** Splits the region at "m". Gives the walks of the engine that follow, and the keys that each part is then said to hold. */
+async function afterSplit({ env, kv, engine, region }: Subject): Promise<{ walks: number; keys: number[] }> {
+  const iterate = kv.iterate.bind(kv);
+  let walks = 0;
+  kv.iterate = (range) => {
+    if (range.start.startsWith(DATA)) walks++;
+    return iterate(range);
+  };
+  const childPeerIds = region.descriptor.peers.map((_, i) => 901 + i);
+  await settled(env, region.split(bytes("m"), 900, childPeerIds));
+  await env.time.advance(5_000);
+  return { walks, keys: [...engine.internals()].map(({ load }) => load.approximateKeys) };
+}
+
 describe("a store with idle regions", () => {
+  it("does not walk the parts of a region that was empty when it split", async () => {
+    assert.deepEqual(await afterSplit(await openAtLevel(FEATURE_LEVEL)), { walks: 0, keys: [0, 0] });
+  });
+
+  it("walks the parts of a region with rows, measured or not", async () => {
+    for (const waitMs of [0, 2_000]) {
+      const subject = await openAtLevel(FEATURE_LEVEL);
+      await put(subject, "x", "1");
+      await subject.env.time.advance(waitMs);
+      assert.equal(subject.internal.load.approximateKeys, waitMs === 0 ? 0 : 1);
+      assert.deepEqual(await afterSplit(subject), { walks: 2, keys: [0, 1] });
+    }
+  });
+
   it("does not visit them every second: neither its raft host, nor its chores, nor its rounds of reports", async () => {
     const env = createVirtualEnv();
     const keyOf = (i: number) => bytes(i % COUNT === 0 ? "" : String(i).padStart(5, "0"));

@@ -1,4 +1,5 @@
 /** The ranges that this store's regions hold or claim, by key. Invariant: no two overlap. */
+import { firstWhere } from "@rhea/common";
 import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 
 /** Something with a range: a region. */
@@ -11,6 +12,8 @@ export interface RangeHolder {
 export class RangeIndex<T extends RangeHolder> {
   readonly #holders = new Set<T>();
   #sorted: T[] | undefined;
+  /** For each place in that order, the furthest end up to there. After a crash, claims overlap until they are released. */
+  #reach: string[] = [];
 
   add(holder: T): void {
     this.#holders.add(holder);
@@ -31,28 +34,27 @@ export class RangeIndex<T extends RangeHolder> {
     return leaving;
   }
 
-  /** Says that a holder's range changed. */
+  /** Says that a holder's range changed, or what it has reserved. */
   touch(): void {
     this.#sorted = undefined;
   }
 
   /** All holders by start key. */
   sorted(): readonly T[] {
-    this.#sorted ??= [...this.#holders].sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
+    if (this.#sorted !== undefined) return this.#sorted;
+    this.#sorted = [...this.#holders].sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
+    let reach: string | undefined;
+    this.#reach = this.#sorted.map(({ descriptor: { end } }) => {
+      if (reach === undefined || (reach !== "" && (end === "" || end > reach))) reach = end;
+      return reach;
+    });
     return this.#sorted;
   }
 
   /** The holder of a key (Latin-1). */
   find(key: string): T | undefined {
     const sorted = this.sorted();
-    let low = 0;
-    let high = sorted.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((sorted[middle]?.descriptor.start ?? "") <= key) low = middle + 1;
-      else high = middle;
-    }
-    const holder = sorted[low - 1];
+    const holder = sorted[firstWhere(sorted, ({ descriptor }) => descriptor.start > key) - 1];
     if (holder === undefined) return undefined;
     const { end } = holder.descriptor;
     return end === "" || key < end ? holder : undefined;
@@ -60,6 +62,9 @@ export class RangeIndex<T extends RangeHolder> {
 
   /** All holders that share a key with the range. */
   overlapping(range: KeyRange): T[] {
-    return this.sorted().filter((holder) => overlaps(holder.descriptor, range));
+    const sorted = this.sorted();
+    const from = firstWhere(this.#reach, (end) => end === "" || end > range.start);
+    const to = firstWhere(sorted, ({ descriptor }) => range.end !== "" && descriptor.start >= range.end);
+    return sorted.slice(from, to).filter((holder) => overlaps(holder.descriptor, range));
   }
 }

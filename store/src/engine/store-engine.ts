@@ -9,6 +9,7 @@ import { regionKey } from "../format/keys.js";
 import { GivenUp } from "../kept/given-up.js";
 import type { KeptData } from "../kept/kept-data.js";
 import { addKeptService } from "../kept/kept-service.js";
+import { HostedKeyspaces } from "../keyspaces/hosted-keyspaces.js";
 import { holdersAndHeirs } from "../merge/claims.js";
 import { Merges } from "../merge/merges.js";
 import type { Overlay } from "../overlay/overlay.js";
@@ -37,7 +38,8 @@ import { RangeIndex } from "./range-index.js";
 import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
-import { BUSY_REASONS, NO_LOAD, listHeldPeers, sumLoads, type BusyReason, type HeldPeer } from "./summaries.js";
+import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, sumLoads } from "./summaries.js";
+import type { BusyReason, HeldPeer } from "./summaries.js";
 import type { TurnQueue } from "./turn-queue.js";
 import { Waves } from "../region/waves.js";
 
@@ -82,6 +84,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #fixedStates: FixedStates;
   readonly comparisons: Comparisons;
   readonly merges: Merges;
+  readonly keyspaces: HostedKeyspaces;
   readonly #addKvService: (server: RpcServer) => void;
   readonly #context: RegionContext;
   /** The first frame that this incarnation writes: its disk was that new when it started. */
@@ -140,6 +143,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#sweeper = new Sweeper(options.env);
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
+    this.keyspaces = new HostedKeyspaces(options, this.#ranges);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({
       env: options.env,
@@ -274,16 +278,13 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   #forget(regionId: number): void {
+    this.keyspaces.forget(this.#regions.get(regionId));
     this.#formerLoad = sumLoads(this.#formerLoad, [this.#regions.get(regionId)]);
     this.#regions.delete(regionId);
   }
 
   faults(): RegionFault[] {
-    const faults: RegionFault[] = [...this.#orphans.values()];
-    for (const { regionId, peerId, fault, state } of this.#regions.values()) {
-      if (fault !== undefined && state !== "destroyed") faults.push({ regionId, peerId, error: fault });
-    }
-    return faults;
+    return listFaults(this.#regions.values(), this.#orphans.values());
   }
 
   #faultyRegions(): number[] {
@@ -300,6 +301,7 @@ export class StoreEngineCore implements StoreEngine {
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);
+    this.keyspaces.all.addService(server);
     this.#context.procedures.addService(server);
   }
 
@@ -355,6 +357,7 @@ export class StoreEngineCore implements StoreEngine {
     if (this.#isClosing) return;
     this.#isClosing = true;
     this.meter.close();
+    this.keyspaces.close();
     await this.#givenUp.close();
     this.comparisons.close();
     await this.#fixedStates.close();
@@ -500,6 +503,7 @@ export class StoreEngineCore implements StoreEngine {
       changeLogs: this.changeLogs,
       hotRanges: this.hotRanges,
       merges: this.merges,
+      keyspaces: this.keyspaces,
       largeResults: new LargeResults(options.env.clock),
       rangeDeletions: new RangeDeletions(),
       procedures: new Procedures(options),
@@ -533,6 +537,7 @@ export class StoreEngineCore implements StoreEngine {
       onChanged: (region) => {
         this.#chores.add(region);
         void this.merges.look(region);
+        this.keyspaces.look(region);
         options.onRegionChanged?.(region.regionId);
       },
       onStored: (region) => {

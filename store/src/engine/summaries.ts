@@ -38,3 +38,11 @@ export function listHeldPeers(regions: Iterable<Region>, orphans: Iterable<Regio
   }
   return held;
 }
+
+/** The peers that do not run. `orphans`: those without records. */
+export function listFaults(regions: Iterable<Region>, orphans: Iterable<RegionFault>): RegionFault[] {
+  const faults = [...orphans];
+  for (const { regionId, peerId, fault, state } of regions)
+    if (fault !== undefined && state !== "destroyed") faults.push({ regionId, peerId, error: fault });
+  return faults;
+}

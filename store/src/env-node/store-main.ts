@@ -1,5 +1,5 @@
 /** The store process on Node: configuration, status pages, signals. */
-import { RheaError, type LogLevel } from "@rhea/common";
+import { RheaError, tlsFiles, type LogLevel, type Logger } from "@rhea/common";
 import {
   createLogger,
   memberNet,
@@ -12,10 +12,12 @@ import {
   startStatusServer,
   type MainContext,
 } from "@rhea/common/env-node";
+import { openEtcdPort } from "@rhea/etcd/env-node";
 import type { Procedure } from "../procedures/compile.js";
 import { Ballast } from "../process/ballast.js";
 import { beginAnew } from "../process/begin-anew.js";
 import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
+import type { OpenEtcdPort } from "../process/etcd-port.js";
 import { parseFakePd } from "../process/fake-pd.js";
 import { startStore, type RunningStore } from "../process/start-store.js";
 import { watchLoopLag } from "../status/loop-lag.js";
@@ -67,6 +69,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
       fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readConfigFile(config.fakePd)),
       statusAddress: status.address,
       openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),
+      openEtcdPort: etcdPortOf(config, logger),
       onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
       onPhase,
       onFatal: (error) => {
@@ -106,6 +109,11 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   await ballast.close();
   await status.close();
   lag.close();
+}
+
+function etcdPortOf(config: StoreConfig, logger: Logger): OpenEtcdPort {
+  const [caFile, certFile, keyFile] = [config["tls.caFile"], config["tls.certFile"], config["tls.keyFile"]];
+  return (address, door) => openEtcdPort({ address, door, logger, tls: tlsFiles({ caFile, certFile, keyFile }) });
 }
 
 function cpuSeconds(): number {

@@ -10,8 +10,10 @@ const LOCAL = "L";
 export const DATA = "d";
 export const LOCKS = "k";
 export const SEQUENCES = "s";
+/** The rows of etcd keyspaces, each under the start of its region's range. No user's command reaches them. */
+export const KEYSPACES = "e";
 /** The namespaces that hold a region's replicated state by user key. */
-export const USER_NAMESPACES = [DATA, LOCKS, SEQUENCES] as const;
+export const USER_NAMESPACES = [DATA, KEYSPACES, LOCKS, SEQUENCES] as const;
 
 const REGION = `${LOCAL}r`;
 const APPLY_STATE = `${LOCAL}a`;

@@ -5,6 +5,7 @@ import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied } from "../format/command-result.js";
 import type { MergeAttempt } from "../format/merge-bond.js";
 import { attemptFromProto } from "../format/merge-record.js";
+import { whyWhole } from "../keyspaces/hold.js";
 import type { Region } from "../region/region.js";
 import type { PendingCommand } from "../region/reply-sink.js";
 import { absorb } from "./absorb.js";
@@ -20,10 +21,10 @@ interface Application {
 
 const DECIDED = "that attempt is over";
 
-function whyNotFree({ bond, descriptor }: Region, asked: MergeAttempt["source"]): string | undefined {
+function whyNotFree({ bond, descriptor, context }: Region, asked: MergeAttempt["source"]): string | undefined {
   if (bond !== undefined) return `it is merging with region ${partnerOf(bond)}`;
   const isAsAsked = descriptor.regionId === asked.regionId && isSameEpoch(descriptor.epoch, asked.epoch);
-  return isAsAsked ? undefined : "its range or members have changed";
+  return isAsAsked ? whyWhole(descriptor, context.overlay) : "its range or members have changed";
 }
 
 const reserve: Effect = (region, { target, source }, index) => {

@@ -52,7 +52,12 @@ interface Claim extends KeyRange {
 const STORE = { kind: "store" } as const;
 const STRAY = { kind: "stray" } as const;
 const ALL = { start: "", end: "" } as const;
-const ROW_NAMES = { [keys.DATA]: "value", [keys.LOCKS]: "lock", [keys.SEQUENCES]: "sequence" } as const;
+const ROW_NAMES = {
+  [keys.DATA]: "value",
+  [keys.KEYSPACES]: "keyspace's row",
+  [keys.LOCKS]: "lock",
+  [keys.SEQUENCES]: "sequence",
+} as const;
 
 /** Checks everything. Throws VERSION_UNSUPPORTED where a newer build has written the data: what is unknown here would be no damage. */
 export async function checkData(options: DataCheckOptions): Promise<DataCheck> {

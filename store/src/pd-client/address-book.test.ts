@@ -13,8 +13,13 @@ describe("the store's address book", () => {
     const env = createVirtualEnv();
     const book = new AddressBook(env.disk, "d", silentLogger);
     book.update([store(2, "a", "a:1"), store(3, "b", "b:1")]);
-    book.hear([store(2, "new", "new:1"), { ...store(3, "b", "b:2"), incarnation: 9 }, store(9, "c", "c:1")]);
+    book.hear([
+      store(2, "new", "new:1"),
+      { ...store(3, "b", "b:2"), incarnation: 9, etcdUrl: "http://b:3" },
+      store(9, "c", "c:1"),
+    ]);
     assert.equal(book.all()[1]?.incarnation, 0, "nobody has judged that life");
+    assert.equal(book.all()[1]?.etcdUrl, "http://b:3");
     assert.deepEqual(
       [2, 3, 9].map((id) => book.resolve(id)),
       ["a:1", "b:2", "c:1"],

@@ -60,10 +60,10 @@ export class AddressBook {
    * time. So it may say where a known store is, and never who it is, nor in which life.
    */
   hear(stores: readonly Store[]): void {
-    const known = stores.flatMap(({ storeId, uuid, address, raftAddress, statusAddress }) => {
+    const known = stores.flatMap(({ storeId, uuid, address, raftAddress, statusAddress, etcdUrl }) => {
       const before = this.#stores.get(storeId);
       const isKnown = before !== undefined && Buffer.compare(before.uuid, uuid) === 0;
-      return isKnown ? [{ ...before, address, raftAddress, statusAddress }] : [];
+      return isKnown ? [{ ...before, address, raftAddress, statusAddress, etcdUrl }] : [];
     });
     for (const store of stores) if (!this.#stores.has(store.storeId)) this.#rumours.set(store.storeId, store);
     this.update(known);

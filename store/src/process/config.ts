@@ -32,6 +32,11 @@ export const STORE_CONFIG = {
     format: "address",
     doc: "host:port of health, metrics and debug pages over HTTP",
   },
+  "etcd.address": {
+    type: "string",
+    format: "address",
+    doc: "host:port to serve keyspaces on, by etcd's API; default: none",
+  },
   pd: { type: "strings", default: [], format: "address", doc: "host:port of PD's members" },
   fakePd: { type: "string", doc: "JSON file with fixed stores and regions, instead of PD" },
   dataDir: { type: "string", required: true, doc: "data directory" },

@@ -3,7 +3,7 @@
  * it. Closes in reverse order.
  */
 import { RheaError, openMemberPorts, seldomLogger, withClosers, type Disk } from "@rhea/common";
-import { FEATURE_LEVEL, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
+import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -34,6 +34,7 @@ import { UserBook } from "../pd-client/user-book.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
 import { deleteOlderLater, finishSettingAside, forgetNote } from "./older-data.js";
+import { serveEtcd, type OpenEtcdPort } from "./etcd-port.js";
 import type { FakePd } from "./fake-pd.js";
 import { startLevelSurvey } from "./level-survey.js";
 
@@ -42,6 +43,8 @@ export interface StoreDependencies {
   readonly env: StoreEnvironment;
   /** Opens the key-value engine in a directory; this also locks it. */
   readonly openKv: (directory: string) => Promise<KvEngine>;
+  /** Absent: `etcd.address` cannot be served. */
+  readonly openEtcdPort?: OpenEtcdPort;
   /** Set: no PD. */
   readonly fakePd: FakePd | undefined;
   /** The modules that the configuration names, compiled. */
@@ -81,6 +84,7 @@ export interface RunningStore {
 
 const VERSION = "0.1.0";
 const SERVER_GRACE_MS = 200;
+const PLACE_MS = 3_000;
 
 /** Starts a store and resolves once it serves (and, at its very first start, once PD has accepted it). */
 export async function startStore(config: StoreConfig, dependencies: StoreDependencies): Promise<RunningStore> {
@@ -109,12 +113,13 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       kv,
       isPdAway: () => client?.isHeard === false,
       onRegionChanged: (regionId) => client?.regionChanged(regionId),
+      placeKeyspace: pd && ((name) => placeKeyspace(pd, identity.clusterId, name)),
       onFatal: (error) => watch.fail(error),
     });
     closers.keep(engine);
     if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
-    const { ports, store } = await openPorts(config, dependencies, claimed, engine);
+    const { ports, etcd, store } = await openPorts(config, dependencies, claimed, engine);
     books.addresses.update([fullStore(store)]);
 
     onPhase?.("registering with PD");
@@ -127,6 +132,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const retention = { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
     closers.keep(await deleteOlderLater({ places, scheduler, logger, ...retention }));
     const stop = async (graceMs: number): Promise<void> => {
+      await etcd.close(graceMs > 0);
       client?.close();
       await ports.close(graceMs);
       await closers.close();
@@ -282,7 +288,7 @@ function engineOptions(
 /** Returns the ports, and who is to be found behind them. */
 async function openPorts(
   config: StoreConfig,
-  { env, fakePd, statusAddress }: StoreDependencies,
+  { env, fakePd, statusAddress, openEtcdPort }: StoreDependencies,
   { identity, bootNonce, isNew }: Claimed,
   engine: StoreEngineCore,
 ) {
@@ -298,11 +304,17 @@ async function openPorts(
       addTo: (server) => engine.addServices(server),
     },
   );
+  const door = { keyspaces: engine.keyspaces.all, scheduler: env.scheduler, open: openEtcdPort };
+  const etcd = await serveEtcd(config, ports.advertised.address, door).catch(async (error: unknown) => {
+    await ports.close(0);
+    throw error;
+  });
   const store: StoreInit = {
     storeId: identity.storeId,
     name: identity.name,
     ...ports.advertised,
     statusAddress,
+    etcdUrl: etcd.url,
     uuid: Buffer.from(identity.uuid, "hex"),
     incarnation: identity.incarnation,
     bootNonce,
@@ -310,7 +322,11 @@ async function openPorts(
     version: VERSION,
     featureLevel: FEATURE_LEVEL,
   };
-  return { ports, store };
+  return { ports, etcd, store };
+}
+
+async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Promise<boolean> {
+  return (await pd.call(PdMethods.PlaceKeyspace, { header: { clusterId }, name }, PLACE_MS)).regionId !== 0;
 }
 
 function createPdClient(

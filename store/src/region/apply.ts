@@ -19,7 +19,15 @@ import { encodeEnvelope } from "../format/value-envelope.js";
 import { APPLY_MERGE } from "../merge/apply-merge.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
 import { APPLIED, type Change, type Decision } from "./commands/decision.js";
-import { ROWS_EXPIRE, decide, requireDecidable, ruleOf, standsAlone, type AloneKind } from "./commands/table.js";
+import {
+  ROWS_EXPIRE,
+  decide,
+  isOfKeyspace,
+  requireDecidable,
+  ruleOf,
+  standsAlone,
+  type AloneKind,
+} from "./commands/table.js";
 import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, frozenError, keyError, mergingError } from "./epoch-errors.js";
@@ -117,6 +125,10 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   }
   if (proposed === undefined && first !== undefined && first.command.clientId.length > 0)
     region.context.onWriteElsewhere(first.user);
+  if (first !== undefined && isOfKeyspace(first.command) && epoch.version === region.descriptor.epoch.version) {
+    region.context.onApplied(applications.length);
+    return region.context.keyspaces.apply(region, entry, applications);
+  }
   if (
     first !== undefined &&
     (standsAlone(first.command) || (applications.length === 1 && takesLong(entry, first.command)))

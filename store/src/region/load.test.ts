@@ -59,4 +59,12 @@ describe("the size of a region", () => {
     assert.equal(take({ bytes: 9_900, keys: 990, rowBytes: 10 }), false);
     assert.deepEqual([load.approximateKeys, load.isDue], [1, true]);
   });
+
+  it("takes no walk from before a split, also if the region was empty at the walk before", () => {
+    const load = new RegionLoad({ approximateSize: 0, approximateKeys: 0, revision: 0 });
+    load.put(10);
+    const take = load.beginWalk();
+    load.divide(2);
+    assert.deepEqual([take({ bytes: 10, keys: 1, rowBytes: 10 }), load.isDue], [false, true]);
+  });
 });

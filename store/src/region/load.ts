@@ -130,13 +130,23 @@ export class RegionLoad {
     };
   }
 
+  /** Takes figures that need no walk: a keyspace counts its rows as it goes. */
+  know(size: Measurement): void {
+    this.beginWalk()(size);
+  }
+
   /** Says that the range or all its rows were replaced: the size is a guess until the next walk. */
   invalidate(): void {
     this.#isGuess = true;
     this.#generation++;
   }
 
-  /** Takes a guess: the figures of a snapshot, or a share of those of a region that split. */
+  /** Takes the size of one of `count` parts of a split. That is a guess, unless the whole is known to be empty. */
+  divide(count: number): void {
+    if (this.#keys > 0 || this.doubt?.rows !== 0) this.estimate(this.#bytes / count, this.#keys / count);
+  }
+
+  /** Takes a guess: the figures of a snapshot or a merge, or a share of those of a region that split. */
   estimate(size: number, keys: number): void {
     this.#bytes = size;
     this.#keys = keys;

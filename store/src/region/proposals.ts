@@ -5,7 +5,7 @@ import type { WaveTask } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
-import { checkCommand, levelOf, ruleOf, standsAlone } from "./commands/table.js";
+import { checkCommand, isOfKeyspace, levelOf, ruleOf, standsAlone } from "./commands/table.js";
 import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { refusalOfFuture } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
@@ -150,8 +150,8 @@ export class ProposalQueue implements WaveTask {
         user: pending[0]?.user,
         procedures: context.procedures,
       });
-      // A split's child needs its peers on the other stores at once.
-      const lazyCommit = !pending.some(({ command }) => standsAlone(command));
+      // A split's child needs its peers on the other stores at once, and a keyspace has watchers on all its replicas.
+      const lazyCommit = !pending.some(({ command }) => standsAlone(command) || isOfKeyspace(command));
       const node = region.requireNode();
       // The stamp is good for this term only.
       node.apply({ data, context, lazyCommit, expectedTerm: node.term });
@@ -236,13 +236,14 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   const entries: PendingCommand[][] = [];
   let keys = Infinity;
   let bytes = 0;
-  let user = 0;
+  let sender = 0;
   for (const pending of all.toSorted((a, b) => (a.user ?? 0) - (b.user ?? 0))) {
     const ownKeys = standsAlone(pending.command) ? Infinity : keysOf(pending.command);
-    if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || (pending.user ?? 0) !== user) {
+    const ownSender = isOfKeyspace(pending.command) ? -1 : (pending.user ?? 0);
+    if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || ownSender !== sender) {
       entries.push([]);
       keys = bytes = 0;
-      user = pending.user ?? 0;
+      sender = ownSender;
     }
     entries.at(-1)?.push(pending);
     keys += ownKeys;

@@ -1,7 +1,7 @@
 /** One region's peer on this store: its state in memory, its queues, and the records that ride with its writes. */
 import { InvariantError, type RheaError } from "@rhea/common";
-import { CommandKind } from "@rhea/proto";
-import type { ConfState, RaftHost, RaftNode } from "@rhea/raft";
+import { CommandKind, type Command } from "@rhea/proto";
+import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import type { ChangeLogs } from "../changelog/change-logs.js";
 import { RegionChanges } from "../changelog/region-changes.js";
 import { WatchWaits } from "../changelog/watch-waits.js";
@@ -26,6 +26,7 @@ import { OwnCommand } from "./own-command.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
+import type { PendingCommand } from "./reply-sink.js";
 import type { RegionView, StoreView } from "./view.js";
 
 /** What a region starts from: its stored records. */
@@ -54,6 +55,17 @@ export interface RegionMerges {
   makeWay(target: Region, incoming: RegionDescriptor): Promise<void>;
 }
 
+/** Of one entry, each with its caller if that is here. */
+export type KeyspaceCommands = readonly { readonly command: Command; readonly pending: PendingCommand | undefined }[];
+
+/** The store's keyspaces as its regions see them. */
+export interface RegionKeyspaces {
+  /** Applies an entry of a keyspace's commands, and sets the applied index. */
+  apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined;
+  /** Its rows are about to be replaced. */
+  forget(region: Region): void;
+}
+
 /** The store as its regions see it. The store engine provides it, and is called back through it. */
 export interface RegionContext extends StoreView {
   readonly kv: KvEngine;
@@ -62,6 +74,7 @@ export interface RegionContext extends StoreView {
   readonly host: RaftHost;
   readonly changeLogs: ChangeLogs;
   readonly merges: RegionMerges;
+  readonly keyspaces: RegionKeyspaces;
   /** What was fixed for comparisons of replicas. */
   readonly fixedStates: FixedStates;
   /** An applied entry was made for this level: its proposer knew it to be in force. */
@@ -264,6 +277,7 @@ export class Region implements RegionView, OverlayParticipant {
   /** Stored with the next batch. */
   setBond(bond: MergeBond | undefined): void {
     this.#bond = bond;
+    this.context.ranges.touch();
     this.markRecordDirty();
   }
 

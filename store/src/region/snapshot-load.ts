@@ -144,6 +144,7 @@ async function ingest(
   await context.vacate(manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   region.unfinished = "snapshot";
+  context.keyspaces.forget(region);
   for (const namespace of USER_NAMESPACES) {
     const { start, end } = manifest.descriptor;
     await overlay.clearRange(regionId, namespaceRange(namespace, start, end));

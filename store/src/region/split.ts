@@ -3,6 +3,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
+import { whyWhole } from "../keyspaces/hold.js";
 import { Region, type StoredRegion } from "./region.js";
 import type { PendingCommand } from "./reply-sink.js";
 
@@ -27,10 +28,9 @@ export async function applySplit(
     return;
   }
   const { context, load } = parent;
-  const count = parts.children.length + 1;
   parent.watchWaits.dismiss();
   parent.setDescriptor(parts.parent);
-  load.estimate(load.approximateSize / count, load.approximateKeys / count);
+  load.divide(parts.children.length + 1);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
   parent.advance(entry.index, entry.term);
   await context.overlay.flush();
@@ -84,6 +84,8 @@ function planSplit(
     });
   const { split } = command;
   if (split === null) return refuse("the command has no parameters");
+  const whole = whyWhole(descriptor, parent.context.overlay);
+  if (whole !== undefined) return refuse(whole);
   const wanted = [split, ...split.furtherChildren];
   if (wanted.length > MAX_SPLIT_CHILDREN) return refuse(`${wanted.length} children, ${MAX_SPLIT_CHILDREN} are allowed`);
   const keys = wanted.map(({ splitKey }) => toLatin1(splitKey));

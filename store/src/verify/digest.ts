@@ -29,10 +29,13 @@ export interface RegionDigest {
   readonly damage: string | undefined;
 }
 
-const PART_OF = { d: "values", s: "sequences", k: "locks", sessions: "sessions" } as const satisfies Record<
-  RowPlace,
-  Part
->;
+const PART_OF = {
+  d: "values",
+  e: "values",
+  s: "sequences",
+  k: "locks",
+  sessions: "sessions",
+} as const satisfies Record<RowPlace, Part>;
 /** Small rows are gathered up to so many bytes: a call of the hash costs more than they do. */
 const GATHER_BYTES = 64 << 10;
 

@@ -1,6 +1,6 @@
 /** Splits regions that grew above the limits. The store finds the keys. */
 import { SEVERAL_CHILDREN_LEVEL, childrenFor } from "@rhea/proto";
-import { describeRegion, isJoint } from "../../cluster/index.js";
+import { describeRegion, isJoint, keyspaceOf } from "../../cluster/index.js";
 import { PRIORITY, splitStep } from "../../operations/index.js";
 import type { Checker } from "../context.js";
 import { mebibytes } from "../placement.js";
@@ -9,6 +9,7 @@ export const splitSizeChecker: Checker = (region, { view }) => {
   const { regionMaxBytes, regionMaxKeys } = view.settings;
   const isLarge = region.approximateSize > regionMaxBytes;
   if ((!isLarge && region.approximateKeys <= regionMaxKeys) || isJoint(region)) return undefined;
+  if (keyspaceOf(region) !== undefined) return undefined;
   const size = isLarge
     ? `${mebibytes(region.approximateSize)}, ${mebibytes(regionMaxBytes)} allowed`
     : `${region.approximateKeys} keys, ${regionMaxKeys} allowed`;

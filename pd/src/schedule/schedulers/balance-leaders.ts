@@ -2,17 +2,27 @@
  * Evens out the number of leaders until no store can hand one, directly or through others, to a store with two fewer. Every transfer lessens the
  * sum of the squared counts, or shortens the shortest chain that does: it ends.
  */
-import { describeRegion, type RegionPeer, type RegionView } from "../../cluster/index.js";
-import { leaderRefusal, PRIORITY } from "../../operations/index.js";
+import { describeRegion, keyspaceOf, type RegionPeer, type RegionView } from "../../cluster/index.js";
+import { leaderRefusal, PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import { addTo, isFree, leaderCount, scattering, transferStep } from "../free-moves.js";
 import { acceptsLeaders } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
-/** A transfer must leave the source with at least as many leaders as the target has then: no swing back. */
-const MIN_DIFFERENCE = 2;
+/** A move must leave the source with at least as many as the target has then: no swing back. */
+export const MIN_DIFFERENCE = 2;
+
+/** What a scheduler counts, and what it moves to even that out. No region is moved by two. */
+interface Pool {
+  readonly kind: SchedulerKind;
+  /** What is counted, in the plural. */
+  readonly noun: string;
+  readonly countOn: (storeId: number) => number;
+  readonly mayMove: (region: RegionView) => boolean;
+}
 
 interface Look {
+  readonly pool: Pool;
   readonly context: ScheduleContext;
   /** Leaders by store, of the stores that may lead. */
   readonly counts: Map<number, number>;
@@ -29,24 +39,32 @@ export const balanceLeadersScheduler: ClusterScheduler = {
   kind: "balance-leader",
   canWait: true,
   limit: (settings) => settings.leaderBalanceLimit,
-  *propose(context) {
-    const counts = new Map<number, number>();
-    for (const store of context.view.stores.all()) {
-      if (acceptsLeaders(store, context)) counts.set(store.storeId, leaderCount(store.storeId, context));
-    }
-    const look = { context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
-    for (;;) {
-      const byCount = [...counts].sort((a, b) => b[1] - a[1]);
-      const chain = findDirect(byCount, look) ?? findChain(byCount, look);
-      if (chain === undefined) return;
-      yield* book(chain, look);
-    }
+  propose(context) {
+    const countOn = (storeId: number) => leaderCount(storeId, context);
+    const mayMove = (region: RegionView) => keyspaceOf(region) === undefined;
+    return evenLeaders({ kind: "balance-leader", noun: "regions", countOn, mayMove }, context);
   },
 };
 
-function mayTransfer(region: RegionView, heir: RegionPeer, { context, loads, isScattering }: Look): boolean {
+/** Yields the transfers that even out a pool's leaders. */
+export function* evenLeaders(pool: Pool, context: ScheduleContext): Generator<Move> {
+  const counts = new Map<number, number>();
+  for (const store of context.view.stores.all()) {
+    if (acceptsLeaders(store, context)) counts.set(store.storeId, pool.countOn(store.storeId));
+  }
+  const look = { pool, context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
+  for (;;) {
+    const byCount = [...counts].sort((a, b) => b[1] - a[1]);
+    const chain = findDirect(byCount, look) ?? findChain(byCount, look);
+    if (chain === undefined) return;
+    yield* book(chain, look);
+  }
+}
+
+function mayTransfer(region: RegionView, heir: RegionPeer, { pool, context, loads, isScattering }: Look): boolean {
   return (
-    isFree(region, "balance-leader", context) &&
+    pool.mayMove(region) &&
+    isFree(region, pool.kind, context) &&
     leaderRefusal(region, heir, context.view, context.nowMs) === undefined &&
     loads.allows("lead", region, region.leaderStoreId, heir.storeId) &&
     !isScattering(region)
@@ -64,7 +82,7 @@ function findDirect(byCount: readonly (readonly [number, number])[], look: Look)
     const { leaderRegionIds } = regions.usage(sourceId);
     let best: Transfer | undefined;
     let below = Math.min(mean, count - MIN_DIFFERENCE + 1);
-    for (const regionId of context.someOf(`leaders/${sourceId}`, leaderRegionIds)) {
+    for (const regionId of context.someOf(`${look.pool.kind}/${sourceId}`, leaderRegionIds)) {
       const region = regions.get(regionId);
       for (const heir of region?.peers ?? []) {
         const heirCount = counts.get(heir.storeId) ?? Infinity;
@@ -110,9 +128,9 @@ function chainTo(storeId: number, reached: ReadonlyMap<number, Transfer | undefi
   return last === undefined ? [] : [...chainTo(last.region.leaderStoreId, reached), last];
 }
 
-function book(chain: readonly Transfer[], { counts, loads }: Look): readonly Move[] {
+function book(chain: readonly Transfer[], { pool, counts, loads }: Look): readonly Move[] {
   const [fromId, toId] = [chain[0]?.region.leaderStoreId ?? 0, chain.at(-1)?.heir.storeId ?? 0];
-  const uneven = `store ${fromId} leads ${counts.get(fromId) ?? 0} regions, store ${toId} ${counts.get(toId) ?? 0}`;
+  const uneven = `store ${fromId} leads ${counts.get(fromId) ?? 0} ${pool.noun}, store ${toId} ${counts.get(toId) ?? 0}`;
   addTo(counts, fromId, -1);
   addTo(counts, toId, 1);
   return chain.map(({ region, heir }, at) => {

@@ -13,6 +13,7 @@ import {
   addTo,
   CLEARLY_RATIO,
   isFree,
+  isSmallKeyspace,
   mayGoTo,
   movablePeer,
   movePeerSteps,
@@ -118,7 +119,7 @@ function level(look: Look): Found | undefined {
     for (const target of targets) {
       const difference = scoreOf(source) - scoreOf(target);
       if (difference <= scoreOf(source) * TOLERANCE_RATIO) break;
-      candidates ??= candidatesOn(source, context);
+      candidates ??= candidatesOn(source, context).filter(({ region }) => !isSmallKeyspace(region));
       const found = candidates.find((one) => regionScore(one.region) * 2 <= difference && mayMove(one, target, look));
       if (found === undefined) continue;
       const why = `store ${source.storeId} has ${mebibytes(scoreOf(source))}, store ${target.storeId} ${mebibytes(scoreOf(target))}`;

@@ -1,5 +1,6 @@
 /** The schedulers, in the order in which they get room. */
 import type { ClusterScheduler } from "../context.js";
+import { keyspaceLeadersScheduler, keyspacePeersScheduler } from "./balance-keyspaces.js";
 import { balanceLeadersScheduler } from "./balance-leaders.js";
 import { balanceRegionsScheduler } from "./balance-regions.js";
 import { evictLeadersScheduler } from "./evict-leaders.js";
@@ -11,6 +12,8 @@ export const SCHEDULERS: readonly ClusterScheduler[] = [
   hotWriteScheduler,
   hotReadScheduler,
   scatterScheduler,
+  keyspaceLeadersScheduler,
+  keyspacePeersScheduler,
   balanceLeadersScheduler,
   balanceRegionsScheduler,
 ];

@@ -2,6 +2,7 @@
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import {
   CommandKind,
+  KEYSPACES_LEVEL,
   LIMITS,
   MERGE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
@@ -52,8 +53,8 @@ export interface CommandRule {
   readonly views: (command: Command) => readonly string[];
   /** It reads them in key order, and stops once it has more bytes than this. Default: than its entry has. */
   readonly viewedBytes?: number;
-  /** Its result and changes. `alone`: it takes long or ends the epoch, so it gets an entry of its own, and `apply.ts` carries it out. */
-  readonly decide: ((view: View, command: Command, moment: Moment) => Decision) | "alone";
+  /** Its result and changes. `alone`: it takes long or ends the epoch, so it gets an entry of its own, and `apply.ts` carries it out. `keyspace`: the region's keyspace does. */
+  readonly decide: ((view: View, command: Command, moment: Moment) => Decision) | "alone" | "keyspace";
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -223,6 +224,7 @@ const RULES = {
   [CommandKind.CMD_SWEEP]: { ...OWN, level: ROWS_EXPIRE, check: nothing },
   [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: 5, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
+  [CommandKind.CMD_KEYSPACE]: { ...OWN, level: KEYSPACES_LEVEL, check: nothing, decide: "keyspace" },
   [CommandKind.CMD_MERGE_RESERVE]: MERGES,
   [CommandKind.CMD_MERGE_PREPARE]: MERGES,
   [CommandKind.CMD_MERGE_COMMIT]: MERGES,
@@ -251,6 +253,9 @@ export function standsAlone(command: Command): command is Command & { readonly k
   return ruleOf(command).decide === "alone";
 }
 
+/** Such commands share an entry with no other kind. */
+export const isOfKeyspace = ({ kind }: Command): boolean => kind === CommandKind.CMD_KEYSPACE;
+
 /** Checks kind, sizes and session fields of a command of `bytes` encoded bytes. Throws the caller's error. */
 export function checkCommand(command: Command, bytes: number): void {
   if (bytes > LIMITS.commandBytes) {
@@ -277,11 +282,11 @@ export function checkCommand(command: Command, bytes: number): void {
 
 /** Throws VERSION_UNSUPPORTED where {@link decide} would. */
 export function requireDecidable(command: Command): void {
-  if (ruleOf(command) === RESERVED || standsAlone(command)) refuseKind(command);
+  if (ruleOf(command) === RESERVED || typeof ruleOf(command).decide === "string") refuseKind(command);
 }
 
 /** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that stands alone. */
 export function decide(view: View, command: Command, moment: Moment): Decision {
   const rule = ruleOf(command);
-  return rule.decide === "alone" ? refuseKind(command) : rule.decide(view, command, moment);
+  return typeof rule.decide === "string" ? refuseKind(command) : rule.decide(view, command, moment);
 }

@@ -1,0 +1,17 @@
+import type { Server } from "node:net";
+import { RheaError } from "../errors.js";
+
+/** Listens on host:port, and returns that with the port that was bound. Throws UNAVAILABLE, with `what` as the subject of its message. */
+export async function listenOn(server: Server, address: string, what: string): Promise<string> {
+  const split = address.lastIndexOf(":");
+  const host = address.slice(0, split);
+  await new Promise<void>((resolve, reject) => {
+    server.on("error", (cause) => {
+      const message = `${what} cannot listen on ${address}: ${cause.message}: choose another address`;
+      reject(new RheaError("UNAVAILABLE", message, { cause }));
+    });
+    server.listen(Number(address.slice(split + 1)), host.replace(/^\[|\]$/g, ""), resolve);
+  });
+  const bound = server.address();
+  return `${host}:${typeof bound === "object" && bound !== null ? bound.port : 0}`;
+}

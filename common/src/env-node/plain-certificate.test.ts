@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { X509Certificate, generateKeyPairSync } from "node:crypto";
+import { checkPlainChain } from "./plain-certificate.js";
+import { certificate, holder } from "./testing/certificates.js";
+
+describe("plain certificates", () => {
+  const root = holder("root");
+  const der = (subject = root, extensions?: Buffer) => new X509Certificate(certificate(subject, root, extensions)).raw;
+  const keyed = (keys: typeof root.keys) => [der({ name: "a", keys })];
+
+  it("have usual keys", () => {
+    for (const namedCurve of ["P-256", "P-384", "P-521"])
+      checkPlainChain(keyed(generateKeyPairSync("ec", { namedCurve })));
+    checkPlainChain(keyed(generateKeyPairSync("rsa", { modulusLength: 1_024 })));
+    assert.throws(
+      () => checkPlainChain(keyed(generateKeyPairSync("ec", { namedCurve: "secp256k1" }))),
+      /key is none of/,
+    );
+  });
+
+  it("are few, with short names and extensions", () => {
+    const extension = Buffer.from(
+      `a3820411 3082040d 30820409 0603551d1f 04820400${"00".repeat(1_024)}`.replaceAll(" ", ""),
+      "hex",
+    );
+    checkPlainChain([der(), der(), der()]);
+    assert.throws(() => checkPlainChain([der(), der(), der(), der()]), /over 3/);
+    assert.throws(() => checkPlainChain([der(holder("x".repeat(600)))]), /name has/);
+    assert.throws(() => checkPlainChain([der(root, extension)]), /extension has/);
+  });
+});

@@ -1,0 +1,10 @@
+/** The first place in `items` from which on `isReached` holds; their length if nowhere. */
+export function firstWhere<T>(items: readonly T[], isReached: (item: T) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isReached(items[middle] as T)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

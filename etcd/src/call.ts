@@ -1,0 +1,75 @@
+/** The border between a port and what serves it: one gRPC call as bytes. HTTP/2 streams are calls, and so are those that another store hands over. */
+
+/** How a call ends: gRPC's code, 0 for success, and its text. */
+export interface Status {
+  readonly code: number;
+  readonly message: string;
+}
+
+/** Requests may be so long. etcd reads half a MiB more than it takes, so that it can say what is wrong. */
+export const MAX_MESSAGE_BYTES = 2 << 20;
+
+/** The server's end of a call. */
+export interface Call {
+  /** Such as `/etcdserverpb.KV/Put`. */
+  readonly path: string;
+  /** The header `token`, else `authorization`; empty without both. */
+  readonly token: string;
+  /** The header `hasleader` is `true`. */
+  readonly requiresLeader: boolean;
+  /** From `grpc-timeout`; Infinity without it. The server keeps to it, the port does not. */
+  readonly timeoutMs: number;
+  /**
+   * Sends the next bytes of the answers, in which the writer has put gRPC's five bytes before each message. They must not be changed afterwards. False: enough
+   * is queued, wait for `onDrain`; they are taken all the same. Ignored once the call is over.
+   */
+  write(bytes: Uint8Array): boolean;
+  /** Ends the call after what was written, which may stop in the middle of a message unless it is a success (the default). Later calls are ignored. */
+  end(status?: Status): void;
+  /** While held, the caller gets no more room to send. Requests that are on their way still come. */
+  hold(isHeld: boolean): void;
+}
+
+/** What the server hears of a call: never from within `write` or `end`, and nothing after `end` or `onCancel`. */
+export interface CallListener {
+  /** One whole request, which may be kept. It shares little memory with anything else. */
+  onMessage(request: Uint8Array): void;
+  /** No more requests will come. */
+  onEnd(): void;
+  /** After `write` has returned false: there is room again. */
+  onDrain(): void;
+  /** The caller is gone. */
+  onCancel(): void;
+}
+
+/** A keyspace's part of the event loop's time. */
+export interface Share {
+  /** Calls `step` until it returns false: at once as long as the keyspace has time left, else in later turns. A step takes well under 0.2 ms and never throws. */
+  run(step: () => boolean): void;
+}
+
+/** A client's certificate. The client has proven that it has the key; nothing else was checked but that it is valid at this time. */
+export interface ClientCertificate {
+  /** Its issuer's common name. */
+  readonly issuer: string;
+  readonly commonName: string;
+  /** Whether the CA with this certificate, in DER, has signed it, and is valid at this time. */
+  isSignedBy(authority: Uint8Array): boolean;
+}
+
+/** One connection's way into its keyspace. */
+export interface Entrance {
+  readonly keyspace: string;
+  /** All that the port does for the connection runs on it. */
+  readonly share: Share;
+  /** Takes a call whose headers have come. May end it at once. Never throws. */
+  serve(call: Call): CallListener;
+}
+
+/** What a port serves. */
+export interface Door {
+  /** For a connection with TLS. Rejects with the reason for which it is to be closed. */
+  admit(certificate: ClientCertificate): Promise<Entrance>;
+  /** For one without. Throws INVALID_ARGUMENT for what is no keyspace's name. */
+  enter(keyspace: string): Entrance;
+}

@@ -1,0 +1,171 @@
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { execFileSync, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect } from "node:net";
+import { connect as connectTls, createSecureContext } from "node:tls";
+import * as grpc from "@grpc/grpc-js";
+import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
+import { VirtualTime, folderPerTest } from "@rhea/testkit";
+import type { Call, Door, Entrance } from "../call.js";
+import { message } from "../http2/testing/peer.js";
+import { openEtcdPort, type EtcdPort } from "./port.js";
+
+const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
+
+describe("the etcd port", () => {
+  const path = folderPerTest();
+  let port: EtcdPort | undefined;
+  let client: grpc.Client | undefined;
+  let last: Call;
+  let waiting = deferred();
+  const entrance: Entrance = {
+    keyspace: "a",
+    share: {
+      run: (step) => {
+        while (step());
+      },
+    },
+    serve: (call) => ({
+      onMessage: (request) => {
+        last = call;
+        if (call.path === "/t/Wait") waiting.resolve();
+        else if (call.path === "/t/Fail") call.end({ code: 11, message: String(request) });
+        else {
+          call.write(message(Buffer.from(request)));
+          call.end();
+        }
+      },
+      onEnd: () => undefined,
+      onDrain: () => undefined,
+      onCancel: () => undefined,
+    }),
+  };
+  async function open(tls?: TlsFiles, admit: Door["admit"] = async () => entrance): Promise<string> {
+    port = await openEtcdPort({
+      address: "127.0.0.1:0",
+      tls,
+      door: { admit, enter: () => entrance },
+      logger: silentLogger,
+    });
+    if (tls === undefined) client = new grpc.Client(port.address, grpc.credentials.createInsecure());
+    return port.address;
+  }
+  const same = (bytes: Buffer) => bytes;
+  const ask = (method: string, request: Buffer) =>
+    new Promise((resolve) =>
+      client!.makeUnaryRequest(`/t/${method}`, same, same, request, (error, answer) =>
+        resolve(error === null ? answer : `${error.code} ${error.details}`),
+      ),
+    );
+  afterEach(async () => {
+    client?.close();
+    await port?.close(0);
+  });
+
+  it("serves more long requests at once than it has room for", async () => {
+    await open();
+    const requests = Array.from({ length: 12 }, (_, i) => Buffer.alloc(3 << 19, `request ${i}`));
+    assert.deepEqual(await Promise.all(requests.map((request) => ask("Echo", request))), requests);
+  });
+
+  it("tells statuses to the letter", async () => {
+    await open();
+    const text = "100% ünsicher\n".repeat(20);
+    assert.equal(await ask("Fail", Buffer.from(text)), `11 ${text}`);
+    assert.equal(
+      await ask("Echo", Buffer.alloc(3e6)),
+      "8 grpc: received message larger than max (3000000 vs. 2097152)",
+    );
+  });
+
+  it("ends calls that outlast its closing", async () => {
+    await open();
+    waiting = deferred();
+    const answer = ask("Wait", Buffer.of(1));
+    await waiting.promise;
+    await port!.close(0);
+    assert.equal(await answer, "14 etcdserver: server stopped");
+  });
+
+  it("tells HTTP/1.1 that it speaks gRPC, also after a keyspace's name", async () => {
+    const socket = connect(Number((await open()).split(":")[1]), "127.0.0.1");
+    socket.write("KEYSPACE b\nGET /health HTTP/1.1\r\n\r\n");
+    assert.match(String((await once(socket, "data"))[0]), /^HTTP\/1.1 505 .*gRPC only/s);
+    socket.destroy();
+  });
+
+  it("tells the server of token, leader and timeout, and refuses what is compressed", async () => {
+    await open();
+    const metadata = grpc.Metadata.fromHttp2Headers({ authorization: "b", token: "a", hasleader: "true" });
+    await new Promise((done) =>
+      client!.makeUnaryRequest("/t/Echo", same, same, Buffer.of(1), metadata, { deadline: Date.now() + 1e6 }, done),
+    );
+    assert.deepEqual([last.token, last.requiresLeader, Math.round(last.timeoutMs / 1e5)], ["a", true, 10]);
+    client!.close();
+    client = new grpc.Client(port!.address, grpc.credentials.createInsecure(), {
+      "grpc.default_compression_algorithm": grpc.compressionAlgorithms.gzip,
+    });
+    assert.equal(await ask("Echo", Buffer.alloc(999)), "12 requests must not be compressed");
+  });
+
+  it("ends a connection whose certificate has expired, and one that stays a stranger (needs openssl)", async function () {
+    if (!hasOpenssl) this.skip();
+    const args = "req -x509 -nodes -newkey ed25519 -days 1 -subj /CN=a -keyout key -out crt";
+    execFileSync("openssl", args.split(" "), { cwd: path(), stdio: "ignore" });
+    const own = { cert: readFileSync(path("crt")), key: readFileSync(path("key")), rejectUnauthorized: false };
+    const time = new VirtualTime();
+    time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validTo) - 30_000;
+    const tls = { caFile: path("crt"), certFile: path("crt"), keyFile: path("key") };
+    const door = { admit: async () => entrance, enter: () => entrance };
+    port = await openEtcdPort({ address: "127.0.0.1:0", tls, door, logger: silentLogger }, time);
+    const dial = () => connectTls(Number(port!.address.split(":")[1]), "127.0.0.1", own).on("error", () => undefined);
+    const stranger = dial().resume();
+    await once(stranger, "secureConnect");
+    const known = dial();
+    known.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    await once(known, "data");
+    for (const [socket, ms] of [
+      [stranger, 10_000],
+      [known, 30_000],
+    ] as const) {
+      assert.ok(!socket.destroyed);
+      await Promise.all([new Promise((done) => socket.once("close", done)), time.advance(ms)]);
+    }
+  });
+
+  (hasOpenssl ? it : it.skip)(
+    "admits by certificate under TLS 1.2 and 1.3, but no unusual key (needs openssl)",
+    async () => {
+      const issue = (name: string, curve: string, ...more: string[]) => {
+        const args = `req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:${curve} -subj /CN=${name} -keyout ${name}.key -out ${name}.crt`;
+        execFileSync("openssl", [...args.split(" "), ...more], { cwd: path(), stdio: "ignore" });
+        return { cert: readFileSync(path(`${name}.crt`)), key: readFileSync(path(`${name}.key`)) };
+      };
+      const [ca, server] = [issue("ca", "P-256"), issue("server", "P-256", "-addext", "subjectAltName=DNS:server")];
+      const signed = ["-CA", "ca.crt", "-CAkey", "ca.key"];
+      const owners = [issue("ada", "P-256", ...signed), issue("ca", "P-256"), issue("odd", "secp256k1", ...signed), {}];
+      const seen: string[] = [];
+      const files = { caFile: path("server.crt"), certFile: path("server.crt"), keyFile: path("server.key") };
+      const address = await open(files, async (certificate) => {
+        seen.push(`${certificate.commonName} of ${certificate.issuer}`);
+        assert.ok(certificate.isSignedBy(new X509Certificate(ca.cert).raw));
+        return entrance;
+      });
+      for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+        const served: boolean[] = [];
+        for (const own of owners) {
+          const credentials = grpc.credentials.createFromSecureContext(
+            createSecureContext({ ...own, ca: server.cert, maxVersion }),
+          );
+          client = new grpc.Client(address, credentials, { "grpc.ssl_target_name_override": "server" });
+          served.push(Buffer.isBuffer(await ask("Echo", Buffer.alloc(200_000))));
+          client.close();
+        }
+        assert.deepEqual(served, [true, false, false, false]);
+      }
+      assert.deepEqual([...new Set(seen)], ["ada of ca", "ca of ca"]);
+    },
+  );
+});

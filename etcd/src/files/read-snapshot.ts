@@ -1,0 +1,138 @@
+/** The present keys and leases of a snapshot file, or of a member's database, of etcd 3.4 or later. */
+import { createHash } from "node:crypto";
+import { RheaError, toLatin1 } from "@rhea/common";
+import { KeyValue, StoredLease } from "@rhea/proto/etcd";
+import type { ImageLease } from "../image.js";
+import { BoltReader, damaged, type FileBytes } from "./bolt-reader.js";
+import { parseRevisionKey } from "./revision-key.js";
+
+export interface Snapshot {
+  readonly revision: number;
+  /** Whether it ends with a hash, which then is right. Without one, a damaged value goes unnoticed. */
+  readonly hasHash: boolean;
+  readonly isAuthEnabled: boolean;
+  /** With the time that etcd would give them at its start. */
+  readonly leases: readonly ImageLease[];
+  readonly keyCount: number;
+  /** Reads the file again. The newest version of each key that is not deleted, in the order of their revisions. */
+  keys(): Iterable<KeyValue>;
+}
+
+const HASH_BYTES = 32;
+const SECTOR_BYTES = 512;
+const READ_BYTES = 1 << 20;
+/** Of keys, and of leases. Each takes about 100 bytes of the heap. */
+const MAX_ROWS = 10_000_000;
+
+/** Checks all of the file that is needed. Throws INVALID_ARGUMENT for another kind of file or too many keys, and CORRUPTION for a damaged one. */
+export function readSnapshot(file: FileBytes): Snapshot {
+  const bolt = new BoltReader(file);
+  const hasHash = checkHash(file);
+  let revision = compactedRevision(file, bolt);
+  // For each key, which row of the bucket has its value.
+  const newest = new Map<string, number>();
+  let rows = 0;
+  for (const row of versionRows(file, bolt)) {
+    const version = parseVersion(file, row);
+    revision = Math.max(revision, version.revision);
+    const { key } = version.keyValue;
+    // A row with the empty key only holds a revision.
+    if (version.isDeletion || key.length === 0) newest.delete(shortName(key));
+    else checkCount(file, newest.set(shortName(key), rows).size, "keys");
+    rows++;
+  }
+  const present = Float64Array.from(newest.values()).sort();
+  newest.clear();
+  return {
+    revision,
+    hasHash,
+    isAuthEnabled: isAuthEnabled(bolt),
+    leases: readLeases(file, bolt),
+    keyCount: present.length,
+    *keys() {
+      let [index, found] = [0, 0];
+      for (const row of versionRows(file, bolt)) {
+        if (index++ !== present[found]) continue;
+        found++;
+        yield parseVersion(file, row).keyValue;
+      }
+      if (index !== rows) throw damaged(file, "it has changed while it was read");
+    },
+  };
+}
+
+function checkHash(file: FileBytes): boolean {
+  const extra = file.size % SECTOR_BYTES;
+  if (extra === 0) return false;
+  if (extra !== HASH_BYTES) throw damaged(file, `its ${file.size} bytes end neither with a page nor with a hash`);
+  const end = file.size - HASH_BYTES;
+  const hash = createHash("sha256");
+  for (let at = 0; at < end; at += READ_BYTES) hash.update(file.read(at, Math.min(READ_BYTES, end - at)));
+  if (!hash.digest().equals(file.read(end, HASH_BYTES))) throw damaged(file, "its SHA-256 is not the one at its end");
+  return true;
+}
+
+/** Compaction may have taken the newest versions. At least 1. */
+function compactedRevision(file: FileBytes, bolt: BoltReader): number {
+  let revision = 1;
+  for (const { key, value } of bolt.bucket("meta") ?? []) {
+    if (!["finishedCompactRev", "scheduledCompactRev"].includes(toLatin1(key))) continue;
+    const place = parseRevisionKey(value);
+    if (place === undefined) throw damaged(file, `its ${toLatin1(key)} is no revision`);
+    revision = Math.max(revision, place.revision);
+  }
+  return revision;
+}
+
+function isAuthEnabled(bolt: BoltReader): boolean {
+  for (const { key, value } of bolt.bucket("auth") ?? []) if (toLatin1(key) === "authEnabled") return value[0] === 1;
+  return false;
+}
+
+function versionRows(file: FileBytes, bolt: BoltReader) {
+  const rows = bolt.bucket("key");
+  if (rows !== undefined) return rows;
+  throw new RheaError("INVALID_ARGUMENT", `${file.name} is a bbolt file, but not etcd's: it has no bucket "key"`);
+}
+
+function parseVersion(file: FileBytes, row: { readonly key: Buffer; readonly value: Buffer }) {
+  const place = parseRevisionKey(row.key);
+  if (place === undefined) throw damaged(file, `0x${row.key.toString("hex", 0, 32)} is no revision below 2^53`);
+  const { revision, isDeletion } = place;
+  const keyValue = decode(file, KeyValue, row.value, "a key");
+  const { key, createRevision, modRevision, version } = keyValue;
+  const isSound = modRevision === revision && createRevision >= 1 && createRevision <= revision && version >= 1;
+  if (!isSound && !isDeletion && row.value.length > 0)
+    throw damaged(file, `a key of revision ${revision} has revisions or a version that cannot be`);
+  if (key.length === 0 && row.value.length > 0) throw damaged(file, `revision ${revision} has no key`);
+  return { revision, isDeletion, keyValue };
+}
+
+function readLeases(file: FileBytes, bolt: BoltReader): ImageLease[] {
+  const leases: ImageLease[] = [];
+  for (const { key, value } of bolt.bucket("lease") ?? []) {
+    const { id, ttl, remainingTtl } = decode(file, StoredLease, value, "a lease");
+    if (key.length !== 8 || key.readBigInt64BE() !== id || id === 0n)
+      throw damaged(file, `lease ${id.toString(16)} stands under another id`);
+    checkCount(file, leases.push({ id, ttlSeconds: Math.max(1, remainingTtl > 0 ? remainingTtl : ttl) }), "leases");
+  }
+  return leases;
+}
+
+function decode<T>(file: FileBytes, codec: { decode(bytes: Uint8Array): T }, bytes: Buffer, what: string): T {
+  try {
+    return codec.decode(bytes);
+  } catch (thrown) {
+    throw damaged(file, `${what} cannot be read (${RheaError.from(thrown).message})`);
+  }
+}
+
+/** Tells keys apart in bounded memory: a digest is longer than any key that stands for itself. */
+function shortName(key: Uint8Array): string {
+  return toLatin1(key.length < HASH_BYTES ? key : createHash("sha256").update(key).digest());
+}
+
+function checkCount(file: FileBytes, count: number, what: string): void {
+  if (count <= MAX_ROWS) return;
+  throw new RheaError("INVALID_ARGUMENT", `${file.name} has over ${MAX_ROWS} ${what}: too many for one keyspace`);
+}

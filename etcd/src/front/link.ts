@@ -1,0 +1,140 @@
+/** This store's way to another one, for calls that a replica there is to serve. */
+import type { RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
+import { KeyspaceMethods, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
+import type { CallListener } from "../call.js";
+import { DEAF, outcomeOf, type Handed } from "../handed.js";
+import type { Host } from "../host.js";
+import { ERRORS } from "../status.js";
+import { FrameSender, Pipe } from "./pipe.js";
+
+const HELLO_MS = 1_000;
+/** After a failure a store is left alone for so long. */
+const REST_MS = 50;
+/** With so much unsent, new calls wait where they are. */
+const QUEUED_BYTES = 32 << 20;
+const CANCELLED = outcomeOf({ code: 1, message: "" });
+
+/** No call is sent before the other store has answered: if it is gone, it is certain that nothing was done. */
+class Link {
+  readonly channel: RpcChannel;
+  /** Resolves when it takes calls, or never will. */
+  readonly opening: Promise<void>;
+  state: "opening" | "open" | "leaving" | "closed" = "opening";
+  readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
+  readonly #sender: FrameSender;
+  readonly #calls = new Map<number, { readonly call: Handed; readonly pipe: Pipe }>();
+  readonly #timer: TimerHandle;
+  readonly #onUseless: () => void;
+  #onOpened: () => void = () => undefined;
+  #lastCall = 0;
+
+  constructor(host: Host, address: string, onUseless: () => void) {
+    this.channel = host.net.connect(address);
+    this.opening = new Promise((resolve) => (this.#onOpened = resolve));
+    this.#onUseless = onUseless;
+    this.#stream = this.channel.stream(KeyspaceMethods.Relay);
+    this.#sender = new FrameSender(this.#stream, host.scheduler);
+    this.#timer = host.scheduler.setTimer(HELLO_MS, () => this.close());
+    this.#stream.listen({ onMessage: (message) => this.#take(message), onClose: () => this.close() });
+    this.#stream.send({ clusterId: host.clusterId });
+  }
+
+  serve(call: Handed): CallListener {
+    if (this.state !== "open" || this.#stream.queuedBytes > QUEUED_BYTES) {
+      call.end(outcomeOf(ERRORS.misdirected));
+      return DEAF;
+    }
+    const pipe = new Pipe(++this.#lastCall, this.#sender);
+    const { keyspace, path, caller, requiresLeader } = call;
+    this.#calls.set(pipe.call, { call, pipe });
+    this.#sender.frameFor(pipe.call).open = { keyspace, path, caller, requiresLeader };
+    return {
+      onMessage: (request) => void (pipe.send(request) || call.hold(true)),
+      onEnd: DEAF.onEnd,
+      onDrain: () => pipe.pause(false),
+      onCancel: () => {
+        this.#sender.frameFor(pipe.call).end = CANCELLED;
+        this.#forget(pipe.call);
+      },
+    };
+  }
+
+  close(): void {
+    if (this.state === "closed") return;
+    if (this.state !== "leaving") this.#onUseless();
+    this.state = "closed";
+    this.#timer.cancel();
+    this.#onOpened();
+    this.#stream.close();
+    this.channel.close();
+    const calls = [...this.#calls.values()];
+    this.#calls.clear();
+    for (const { call } of calls) call.end(outcomeOf(ERRORS.connectionLost));
+  }
+
+  #take({ frames, isLeaving }: RelayFrames): void {
+    if (this.state === "opening") {
+      this.state = "open";
+      this.#timer.cancel();
+      this.#onOpened();
+    }
+    if (isLeaving && this.state === "open") {
+      this.state = "leaving";
+      this.#onUseless();
+      this.#forget(0);
+    }
+    for (const frame of frames) this.#takeFrame(frame);
+  }
+
+  #takeFrame({ call: id, data, end, taken }: RelayFrame): void {
+    const found = this.#calls.get(id);
+    if (found === undefined) return;
+    const { call, pipe } = found;
+    if (taken > 0 && pipe.onTaken(taken)) call.hold(false);
+    if (data !== null) {
+      // A copy, or one small answer that is not read would keep the whole message in memory.
+      if (!call.write(end === null ? Buffer.from(data) : data)) pipe.pause(true);
+      pipe.onData(data);
+    }
+    if (end === null) return;
+    this.#forget(id);
+    call.end(end);
+  }
+
+  #forget(id: number): void {
+    this.#calls.delete(id);
+    if (this.state === "leaving" && this.#calls.size === 0) this.close();
+  }
+}
+
+export class Links {
+  readonly #host: Host;
+  readonly #links = new Map<number, Link>();
+  readonly #failedAtMs = new Map<number, number>();
+  #isClosed = false;
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
+
+  /** Undefined: not now. */
+  to(storeId: number): Link | undefined {
+    const known = this.#links.get(storeId);
+    if (known !== undefined || this.#isClosed) return known;
+    const { clock } = this.#host;
+    const address = this.#host.stores().find((store) => store.storeId === storeId)?.address;
+    if (address === undefined || clock.monotonicMs() - (this.#failedAtMs.get(storeId) ?? -Infinity) < REST_MS)
+      return undefined;
+    const link = new Link(this.#host, address, () => {
+      this.#links.delete(storeId);
+      this.#failedAtMs.set(storeId, clock.monotonicMs());
+    });
+    this.#links.set(storeId, link);
+    return link;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const link of [...this.#links.values()]) link.close();
+  }
+}

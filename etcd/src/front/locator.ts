@@ -1,0 +1,69 @@
+/** Finds the store that leads a keyspace by asking the stores, so it works while PD is away. What it remembers is a hint: the replica has the last word. */
+import { KeyspaceMethods, type LocateKeyspaceResponseInit } from "@rhea/proto";
+import type { Host } from "../host.js";
+import type { Links } from "./link.js";
+
+/** A store's id; or that the keyspace has no region, for certain; or that nobody knows. */
+export type Whereabouts = number | "absent" | "unknown";
+
+const ASK_MS = 500;
+const KEPT_HINTS = 65_536;
+
+export class Locator {
+  readonly #host: Host;
+  readonly #links: Links;
+  readonly #askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
+  readonly #hints = new Map<string, number>();
+  readonly #searches = new Map<string, Promise<Whereabouts>>();
+
+  constructor(host: Host, links: Links, askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
+    this.#host = host;
+    this.#links = links;
+    this.#askHere = askHere;
+  }
+
+  /** 0: none. */
+  hint(keyspace: string): number {
+    return this.#hints.get(keyspace) ?? 0;
+  }
+
+  /** 0 forgets. */
+  note(keyspace: string, storeId: number): void {
+    if (this.#hints.size >= KEPT_HINTS) this.#hints.clear();
+    if (storeId === 0) this.#hints.delete(keyspace);
+    else this.#hints.set(keyspace, storeId);
+  }
+
+  /** Never rejects. A search that is under way may have begun before the keyspace was created: only one's own can prove it absent. */
+  async search(keyspace: string): Promise<Whereabouts> {
+    const earlier = this.#searches.get(keyspace);
+    const found = earlier === undefined ? "absent" : await earlier;
+    if (found !== "absent") return found;
+    let search = this.#searches.get(keyspace);
+    if (search === undefined) {
+      search = this.#askAll(keyspace).finally(() => this.#searches.delete(keyspace));
+      this.#searches.set(keyspace, search);
+    }
+    return search;
+  }
+
+  #askAll(keyspace: string): Promise<Whereabouts> {
+    return new Promise((resolve) => {
+      let best: Whereabouts = "unknown";
+      const answers = this.#host.stores().map(async ({ storeId }) => {
+        const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#ask(storeId, keyspace);
+        if (isAbsent === true) resolve("absent");
+        else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
+        else if (hasReplica === true) best = storeId;
+      });
+      void Promise.allSettled(answers).then(() => resolve(best));
+    });
+  }
+
+  async #ask(storeId: number, name: string): Promise<LocateKeyspaceResponseInit> {
+    const { clusterId, storeId: own } = this.#host;
+    if (storeId === own) return this.#askHere(name);
+    const channel = this.#links.to(storeId)?.channel;
+    return (await channel?.unary(KeyspaceMethods.Locate, { clusterId, name }, { timeoutMs: ASK_MS })) ?? {};
+  }
+}

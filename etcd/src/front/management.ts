@@ -1,0 +1,101 @@
+/** What administrators ask of keyspaces at this store, and what it has to know of a keyspace before it lets a certificate in. */
+import { RheaError, drawClusterId, sleep, type ErrorCode } from "@rhea/common";
+import {
+  DEFAULT_KEYSPACE,
+  KeyspaceAction,
+  KeyspaceInfo,
+  KeyspaceMethods,
+  ManageKeyspaceRequest,
+  flawOfKeyspaceName,
+  toBytes,
+  type ManageKeyspaceRequestInit,
+} from "@rhea/proto";
+import type { Host } from "../host.js";
+import { checkManagement } from "../state/manage.js";
+import { CODE, ERRORS, EtcdError } from "../status.js";
+import { askOnce, type Route } from "./own-calls.js";
+
+const PLACING = { limitMs: 20_000, pauseMs: 50 } as const;
+/** Strangers can name any keyspace. So many are looked up at a time, each once in that time. */
+const LOOKUPS = { atOnce: 1_024, keptMs: 500 } as const;
+
+const RHEA_CODES: Readonly<Record<number, ErrorCode>> = {
+  [CODE.invalidArgument]: "INVALID_ARGUMENT",
+  [CODE.internal]: "INVALID_ARGUMENT",
+  [CODE.notFound]: "NOT_FOUND",
+  [CODE.alreadyExists]: "ALREADY_EXISTS",
+  [CODE.failedPrecondition]: "OPERATION_REFUSED",
+};
+
+export class Management {
+  readonly #host: Host;
+  readonly #routeTo: (keyspace: string) => Route;
+  readonly #lookups = new Map<string, Promise<KeyspaceInfo>>();
+  #creatingDefault: Promise<void> | undefined;
+
+  constructor(host: Host, routeTo: (keyspace: string) => Route) {
+    this.#host = host;
+    this.#routeTo = routeTo;
+  }
+
+  /** Rejects with a RheaError. */
+  async manage(init: ManageKeyspaceRequestInit): Promise<KeyspaceInfo> {
+    const bytes = toBytes(ManageKeyspaceRequest, init);
+    const request = ManageKeyspaceRequest.decode(bytes);
+    const { name, action } = request;
+    const flaw = flawOfKeyspaceName(name);
+    if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+    try {
+      checkManagement(request);
+      if (action === KeyspaceAction.KEYSPACE_CREATE) await this.#place(name);
+      return KeyspaceInfo.decode(await askOnce(this.#routeTo(name), KeyspaceMethods.Manage.path, bytes));
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      const code = RHEA_CODES[error.code];
+      if (error.message !== ERRORS.absent.message)
+        throw new RheaError(code ?? "UNAVAILABLE", code ? error.message : `keyspace ${name}: ${error.message}; retry`);
+      if (action === KeyspaceAction.KEYSPACE_DESCRIBE || action === KeyspaceAction.KEYSPACE_DELETE)
+        return KeyspaceInfo.decode(toBytes(KeyspaceInfo, { name }));
+      if (action === KeyspaceAction.KEYSPACE_CREATE)
+        throw new RheaError("UNAVAILABLE", `keyspace ${name}: its region has gone again; retry`);
+      throw new RheaError("NOT_FOUND", `keyspace ${name} does not exist`);
+    }
+  }
+
+  /** The client CAs that the keyspace had a moment ago. */
+  async authoritiesOf(name: string): Promise<readonly Uint8Array[]> {
+    let lookup = this.#lookups.get(name);
+    if (lookup === undefined) {
+      if (this.#lookups.size >= LOOKUPS.atOnce) throw new RheaError("SERVER_BUSY", "too many keyspaces are looked up");
+      this.#lookups.set(name, (lookup = this.manage({ name })));
+      const forget = () => this.#host.scheduler.setTimer(LOOKUPS.keptMs, () => this.#lookups.delete(name));
+      lookup.then(forget, forget);
+    }
+    return (await lookup).settings?.clientCas?.certificates ?? [];
+  }
+
+  /** Rejects with an EtcdError. */
+  createDefault(): Promise<void> {
+    const action = KeyspaceAction.KEYSPACE_CREATE;
+    return (this.#creatingDefault ??= this.manage({ name: DEFAULT_KEYSPACE, action, id: drawClusterId(this.#host.rng) })
+      .then(
+        () => undefined,
+        (thrown: unknown) => {
+          const { code, message } = RheaError.from(thrown);
+          if (code === "ALREADY_EXISTS") return;
+          throw new EtcdError(CODE.unavailable, `rhea: the keyspace ${DEFAULT_KEYSPACE} cannot be created: ${message}`);
+        },
+      )
+      .finally(() => (this.#creatingDefault = undefined)));
+  }
+
+  async #place(name: string): Promise<void> {
+    const { clock, scheduler } = this.#host;
+    const endMs = clock.monotonicMs() + PLACING.limitMs;
+    while (!(await this.#host.place(name))) {
+      if (clock.monotonicMs() > endMs)
+        throw new RheaError("UNAVAILABLE", `keyspace ${name}: PD has not made its region yet: see rheactl operations`);
+      await sleep(scheduler, PLACING.pauseMs);
+    }
+  }
+}

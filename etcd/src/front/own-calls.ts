@@ -1,0 +1,102 @@
+/** Calls that a store makes itself: for administrators, and for each request of a stream of lease renewals. */
+import type { Call, CallListener, Status } from "../call.js";
+import { SUCCESS } from "../handed.js";
+import { EtcdError } from "../status.js";
+import { Queue } from "../work.js";
+
+const PREFIX_BYTES = 5;
+/** Renewals of one stream that are under way or not read yet; above it the stream is held. */
+const RENEWALS = 1_024;
+
+/** Begins a call. */
+export type Route = (call: Call) => CallListener;
+
+/** Resolves to the response, as gRPC frames it. Rejects with an EtcdError. */
+function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => {
+    const pieces: Uint8Array[] = [];
+    const listener = route({
+      path,
+      token: "",
+      requiresLeader: false,
+      timeoutMs: Infinity,
+      write: (bytes) => pieces.push(bytes) > 0,
+      hold: () => undefined,
+      end: ({ code, message } = SUCCESS) =>
+        code === 0 ? resolve(Buffer.concat(pieces)) : reject(new EtcdError(code, message)),
+    });
+    listener.onMessage(request);
+  });
+}
+
+/** The same without gRPC's prefix. */
+export async function askOnce(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
+  return (await ask(route, path, request)).subarray(PREFIX_BYTES);
+}
+
+/** A LeaseKeepAlive stream. Each renewal finds the leader by itself, so the stream outlives leaders. Answers keep the order of the requests. */
+export class Renewals implements CallListener {
+  readonly #call: Call;
+  readonly #route: Route;
+  readonly #onOver: () => void;
+  readonly #waiting = new Queue<Uint8Array>();
+  /** Resolves when all that were begun are answered. */
+  #answered: Promise<void> = Promise.resolve();
+  #underWay = 0;
+  #isBlocked = false;
+  #state: "open" | "ending" | "over" = "open";
+
+  constructor(call: Call, route: Route, onOver: () => void) {
+    this.#call = call;
+    this.#route = route;
+    this.#onOver = onOver;
+  }
+
+  onMessage(request: Uint8Array): void {
+    this.#waiting.push(request);
+    this.#goOn();
+  }
+
+  onEnd(): void {
+    if (this.#state === "open") this.#state = "ending";
+    this.#goOn();
+  }
+
+  onDrain(): void {
+    this.#isBlocked = false;
+    this.#goOn();
+  }
+
+  onCancel(): void {
+    this.#state = "over";
+    this.#onOver();
+  }
+
+  end(status: Status): void {
+    if (this.#state === "over") return;
+    this.onCancel();
+    this.#call.end(status);
+  }
+
+  #goOn(): void {
+    if (this.#state === "over") return;
+    for (let request; !this.#isBlocked && this.#underWay < RENEWALS && (request = this.#waiting.shift());)
+      this.#renew(request);
+    this.#call.hold(this.#waiting.length > 0);
+    if (this.#state === "ending" && this.#underWay + this.#waiting.length === 0) this.end(SUCCESS);
+  }
+
+  #renew(request: Uint8Array): void {
+    this.#underWay++;
+    // A request has 22 bytes at most; the rest of a longer one would only be kept.
+    const answer = ask(this.#route, this.#call.path, request.length > 64 ? Uint8Array.of(0xff) : request);
+    this.#answered = Promise.all([answer, this.#answered]).then(
+      ([response]) => {
+        this.#underWay--;
+        if (!this.#call.write(response)) this.#isBlocked = true;
+        this.#goOn();
+      },
+      (error: unknown) => this.end(error as Status),
+    );
+  }
+}

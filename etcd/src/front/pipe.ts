@@ -1,0 +1,81 @@
+/** The frames of one stream between two stores. Each call has a window of its own in both directions, so a caller who does not read holds up nobody else. */
+import type { RpcStream, Scheduler } from "@rhea/common";
+import type { RelayFrame, RelayFrames, RelayFramesInit } from "@rhea/proto";
+
+const WINDOW_BYTES = 128 << 10;
+/** A frame counts as so many more. */
+const FRAME_BYTES = 64;
+const MESSAGE_BYTES = 1 << 20;
+
+type Frame = { -readonly [Field in keyof RelayFrame]?: RelayFrame[Field] };
+
+/** Sends the frames of a turn as one message. */
+export class FrameSender {
+  readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
+  readonly #scheduler: Scheduler;
+  #frames: Frame[] = [];
+  #bytes = 0;
+
+  constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, scheduler: Scheduler) {
+    this.#stream = stream;
+    this.#scheduler = scheduler;
+  }
+
+  /** The frame in which the next word of a call goes. The receiver takes `open`, `data` and `end` in this order. */
+  frameFor(call: number, data?: Uint8Array): Frame {
+    if (this.#bytes >= MESSAGE_BYTES) this.flush();
+    let frame = this.#frames.at(-1);
+    if (frame === undefined) this.#scheduler.nextTurn(this.flush);
+    if (frame?.call !== call || (data !== undefined && frame.data !== null))
+      this.#frames.push((frame = { call, open: null, data: null, end: null, taken: 0 }));
+    if (data !== undefined) frame.data = data;
+    this.#bytes += FRAME_BYTES + (data?.length ?? 0);
+    return frame;
+  }
+
+  readonly flush = (): void => {
+    const frames = this.#frames;
+    [this.#frames, this.#bytes] = [[], 0];
+    if (frames.length > 0) this.#stream.send({ frames });
+  };
+}
+
+/** One end of one call. */
+export class Pipe {
+  readonly call: number;
+  readonly #sender: FrameSender;
+  #unconfirmed = 0;
+  #owed = 0;
+  #isPaused = false;
+
+  constructor(call: number, sender: FrameSender) {
+    this.call = call;
+    this.#sender = sender;
+  }
+
+  /** False: wait for {@link Pipe.onTaken} to say that there is room. */
+  send(data: Uint8Array): boolean {
+    this.#sender.frameFor(this.call, data);
+    return (this.#unconfirmed += FRAME_BYTES + data.length) < WINDOW_BYTES;
+  }
+
+  /** Whether there is room now, and was none. */
+  onTaken(bytes: number): boolean {
+    const wasFull = this.#unconfirmed >= WINDOW_BYTES;
+    return (this.#unconfirmed -= bytes) < WINDOW_BYTES && wasFull;
+  }
+
+  /** Data have come, and were passed on. */
+  onData({ length }: Uint8Array): void {
+    this.#owed += FRAME_BYTES + length;
+    this.pause(this.#isPaused);
+  }
+
+  /** While paused, the other end gets no more room. */
+  pause(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    if (isPaused || this.#owed < WINDOW_BYTES / 2) return;
+    const frame = this.#sender.frameFor(this.call);
+    [frame.taken, this.#owed] = [(frame.taken ?? 0) + this.#owed, 0];
+  }
+}

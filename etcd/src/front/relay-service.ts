@@ -1,0 +1,76 @@
+/** The other end of a link: calls that another store hands to this one's replicas. */
+import { RheaError, type RpcStream, type StreamListener } from "@rhea/common";
+import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
+import type { CallListener } from "../call.js";
+import type { Handed } from "../handed.js";
+import type { Host } from "../host.js";
+import { FrameSender, Pipe } from "./pipe.js";
+
+interface Means {
+  readonly host: Host;
+  readonly serve: (call: Handed) => CallListener;
+  readonly onClose: () => void;
+}
+
+export class RelayService implements StreamListener<RelayFrames> {
+  readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
+  readonly #means: Means;
+  readonly #sender: FrameSender;
+  readonly #calls = new Map<number, { readonly pipe: Pipe; listener?: CallListener }>();
+  #isGreeted = false;
+
+  constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, means: Means) {
+    this.#stream = stream;
+    this.#means = means;
+    this.#sender = new FrameSender(stream, means.host.scheduler);
+  }
+
+  onMessage({ clusterId, frames }: RelayFrames): void {
+    if (this.#isGreeted) for (const frame of frames) this.#take(frame);
+    else if (clusterId === this.#means.host.clusterId) {
+      this.#isGreeted = true;
+      this.#stream.send({ clusterId });
+    } else this.#stream.close(new RheaError("CLUSTER_MISMATCH", `this store is not of cluster ${clusterId}`));
+  }
+
+  onClose(): void {
+    const calls = [...this.#calls.values()];
+    this.#calls.clear();
+    for (const { listener } of calls) listener?.onCancel();
+    this.#means.onClose();
+  }
+
+  /** Asks the other store to send no new calls, and to close the stream after its last. */
+  leave(): void {
+    this.#stream.send({ isLeaving: true });
+  }
+
+  #take({ call: id, open, data, end, taken }: RelayFrame): void {
+    if (open !== null && !this.#calls.has(id)) this.#open(id, open);
+    const call = this.#calls.get(id);
+    if (call === undefined) return;
+    if (taken > 0 && call.pipe.onTaken(taken)) call.listener?.onDrain();
+    if (data !== null && this.#calls.has(id)) {
+      call.listener?.onMessage(Buffer.from(data));
+      if (this.#calls.has(id)) call.pipe.onData(data);
+    }
+    if (end !== null && this.#calls.delete(id)) call.listener?.onCancel();
+  }
+
+  #open(id: number, { keyspace, path, caller, requiresLeader }: RelayOpen): void {
+    const pipe = new Pipe(id, this.#sender);
+    const call: { readonly pipe: Pipe; listener?: CallListener } = { pipe };
+    this.#calls.set(id, call);
+    call.listener = this.#means.serve({
+      keyspace,
+      path,
+      caller,
+      requiresLeader,
+      write: (bytes) => pipe.send(bytes),
+      hold: (isHeld) => pipe.pause(isHeld),
+      end: (outcome) => {
+        if (this.#calls.delete(id)) this.#sender.frameFor(id).end = outcome;
+      },
+    });
+  }
+}

@@ -1,0 +1,131 @@
+import assert from "node:assert/strict";
+import { eventsOf } from "../testing/caller.js";
+import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+
+const versionOf = async (rig: Rig, storeId = 1) =>
+  (await rig.at(storeId).must("Range", { key: "k" })).kvs?.[0]?.version;
+
+describe("a call at a store that does not lead", () => {
+  it("follows the leader, and waits while there is none", async () => {
+    const rig = await Rig.start();
+    for (const leader of [2, 3, 1]) {
+      rig.log.elect(0);
+      const calls = [1, 2, 3, 4].map((storeId) => rig.at(storeId).begin("Put", { key: "k" }));
+      await rig.time.advance(2_000);
+      rig.log.elect(leader);
+      for (const call of calls) assert.equal((await call.answer()).error, undefined);
+    }
+    assert.equal(await versionOf(rig, 4), 12);
+  });
+
+  it("gives up after seven seconds without a leader, or at its deadline, unless it is serializable", async () => {
+    const rig = await Rig.start();
+    await rig.rest();
+    rig.log.elect(0);
+    await rig.at(4).must("Range", { key: "k", serializable: true });
+    assert.match((await rig.at(2).ask("Put", { key: "k" }, { timeoutMs: 500 })).error ?? "", /^4 /);
+    const beganMs = rig.time.nowMs;
+    for (const call of [rig.at(2).begin("Put", { key: "k" }), rig.at(4).begin("Range", { key: "k" })])
+      assert.equal((await call.answer()).error, "14 etcdserver: no leader");
+    assert.ok(rig.time.nowMs - beganMs >= 7_000 && rig.time.nowMs - beganMs < 8_500);
+  });
+
+  for (const [what, fault, isApplied] of [
+    ["its link breaks", (rig: Rig) => rig.net.heal(), true],
+    ["the leader's replica is replaced", (rig: Rig) => rig.rebuild(1), true],
+    ["the log takes too long", () => undefined, true],
+    ["the leader changes", (rig: Rig) => rig.log.elect(2), false],
+  ] as const) {
+    it(`is never sent twice if it writes and ${what}`, async () => {
+      const rig = await Rig.start();
+      rig.log.isHeld = true;
+      const call = rig.at(4).begin("Put", { key: "k" });
+      await rig.time.until("the proposal", () => rig.log.proposed.length > 0);
+      fault(rig);
+      assert.match((await call.answer()).error ?? "", /^14 /);
+      await rig.time.advance(1_000);
+      rig.log.commit();
+      assert.equal(await versionOf(rig), isApplied ? 1 : undefined);
+    });
+  }
+
+  it("goes on to another replica if it reads and its store dies", async () => {
+    const rig = await Rig.start();
+    await rig.at(4).must("Put", { key: "k" });
+    const call = rig.at(4).begin("Range", { key: "k" });
+    await rig.time.advance(0.6);
+    rig.net.kill("s1");
+    rig.log.elect(2);
+    assert.equal((await call.answer()).count, 1);
+  });
+
+  it("goes on to another replica if its own lags, or has lost a row", async () => {
+    const rig = await Rig.start();
+    await rig.rest();
+    rig.peer(2).isStalled = true;
+    await rig.at(1).must("Put", { key: "k" });
+    assert.equal(await versionOf(rig, 2), 1);
+    const { published } = rig.peer(3);
+    for (const key of published.keys()) if (key.startsWith("v")) published.delete(key);
+    assert.equal(await versionOf(rig, 3), 1);
+    assert.equal(rig.peer(3).isServing, false);
+  });
+
+  it("gets only a window of an answer that it does not read, and is not begun anew once it has a part", async () => {
+    const rig = await Rig.start();
+    await rig.at(4).fill(keysUpTo(200), "v".repeat(10_000));
+    const [resumed, broken] = [0, 1].map(() => rig.at(4).begin("Range", ALL, { readMs: Infinity }));
+    await rig.time.advance(100);
+    assert.ok(resumed!.receivedBytes > 0 && resumed!.receivedBytes < 200_000);
+    await rig.at(4).must("Put", { key: "z" });
+    resumed!.readOn();
+    assert.equal((await resumed!.answer()).kvs?.length, 200);
+    rig.net.heal();
+    assert.match((await broken!.answer()).error ?? "", /^14 .*connection lost/);
+    await rig.time.advance(100);
+    assert.equal(rig.peer(1).replica.calls.size, 0);
+  });
+
+  it("is held while it sends requests and reads no answers, and loses none", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(4).watch({ key: "k" }, { readMs: Infinity });
+    for (let puts = 0; puts < 3; puts++) await rig.at(1).must("Put", { key: "k", value: "v".repeat(600_000) });
+    let sent = 0;
+    for (; !call.isHeld; sent++) {
+      assert.ok(sent < 1_000);
+      call.send({ createRequest: { key: "w".repeat(10_000) } });
+      await rig.time.advance(2);
+    }
+    call.readOn();
+    await rig.time.advance(1_000);
+    assert.deepEqual(
+      [call.isHeld, call.responses.filter(({ created }) => created).length, eventsOf(call).length],
+      [false, sent + 1, 3],
+    );
+  });
+});
+
+describe("a store that leaves", () => {
+  it("ends its streams, finishes the writes that it has, and is sent no more", async () => {
+    const rig = await Rig.start();
+    const streams = [
+      await rig.at(1).watch(ALL),
+      await rig.at(4).watch(ALL),
+      rig.at(1).begin("LeaseKeepAlive", { id: 1n }),
+    ];
+    await rig.time.advance(10);
+    rig.log.isHeld = true;
+    const early = rig.at(4).begin("Put", { key: "k" });
+    await rig.time.until("the proposal", () => rig.log.proposed.length > 0);
+    const left = rig.store(1).leave();
+    const late = rig.at(4).begin("Put", { key: "k" });
+    for (const stream of streams) assert.equal((await stream.answer()).error, "14 etcdserver: server stopped");
+    await rig.time.advance(100);
+    assert.equal(rig.log.proposed.length, 1);
+    rig.log.isHeld = false;
+    rig.log.commit();
+    await rig.time.finish(left!);
+    rig.log.elect(2);
+    assert.deepEqual([(await early.answer()).header, (await late.answer()).header], [{ revision: 2 }, { revision: 3 }]);
+  });
+});

@@ -1,0 +1,226 @@
+/**
+ * One call, at the store that has its connection. It is handed to one replica after the other until one serves it. A write goes on only from a replica
+ * that says that it has done nothing; once anything was answered, no call goes on.
+ */
+import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
+import type { Call, CallListener, Status } from "../call.js";
+import type { Handed, Outcome } from "../handed.js";
+import type { Host } from "../host.js";
+import type { Method } from "../serve/methods.js";
+import type { Replica } from "../serve/replica.js";
+import { CODE, ERRORS } from "../status.js";
+import type { Links } from "./link.js";
+import type { Locator } from "./locator.js";
+
+/** etcd's time for a request. */
+const LIMIT_MS = 7_000;
+const PAUSE_MS = { first: 2, most: 100 } as const;
+/** A stream that has sent more without an answer stays where it is. */
+const KEPT_BYTES = 4 << 20;
+
+/** The store, as its calls see it. */
+export interface Front {
+  readonly host: Host;
+  readonly links: Links;
+  readonly locator: Locator;
+  replicaOf(keyspace: string): Replica | undefined;
+  serveHere(call: Handed): CallListener;
+  /** Resolves when it exists; rejects with a Status. */
+  createDefault(): Promise<void>;
+  track(call: Routed): void;
+  forget(call: Routed): void;
+}
+
+/** Whose a call is. */
+export interface Origin {
+  readonly keyspace: string;
+  readonly caller: KeyspaceCaller | null;
+}
+
+/** The call at one replica. What is said of it after it was given up is not heard. */
+class Attempt implements Handed {
+  readonly keyspace: string;
+  readonly caller: KeyspaceCaller | null;
+  readonly path: string;
+  readonly requiresLeader: boolean;
+  readonly storeId: number;
+  listener: CallListener | undefined;
+  routed: Routed | undefined;
+
+  constructor(routed: Routed, storeId: number) {
+    ({ keyspace: this.keyspace, caller: this.caller } = routed.origin);
+    ({ path: this.path, requiresLeader: this.requiresLeader } = routed.call);
+    this.storeId = storeId;
+    this.routed = routed;
+  }
+
+  write(bytes: Uint8Array): boolean {
+    return this.routed?.answer(bytes) ?? true;
+  }
+
+  hold(isHeld: boolean): void {
+    this.routed?.call.hold(isHeld);
+  }
+
+  end(outcome: Outcome): void {
+    const { routed } = this;
+    this.routed = undefined;
+    routed?.onOutcome(this.storeId, outcome);
+  }
+}
+
+export class Routed implements CallListener {
+  readonly call: Call;
+  readonly origin: Origin;
+  readonly method: Method;
+  readonly #front: Front;
+  /** For the next attempt; undefined once there can be none. */
+  #requests: Uint8Array[] | undefined = [];
+  #requestBytes = 0;
+  #attempt: Attempt | undefined;
+  #attempts = 0;
+  #beganMs: number | undefined;
+  #isOver = false;
+
+  constructor(front: Front, call: Call, origin: Origin, method: Method) {
+    this.#front = front;
+    this.call = call;
+    this.origin = origin;
+    this.method = method;
+  }
+
+  onMessage(request: Uint8Array): void {
+    const isFirst = this.#beganMs === undefined;
+    if (this.#isOver || (!isFirst && this.method.service !== undefined)) return;
+    this.#requests?.push(request);
+    const isTooMuch = this.#requests !== undefined && (this.#requestBytes += request.length + 64) > KEPT_BYTES;
+    if (isTooMuch && this.#attempt === undefined) this.call.hold(true);
+    else if (isTooMuch) this.#requests = undefined;
+    this.#attempt?.listener?.onMessage(request);
+    if (!isFirst) return;
+    this.#beganMs = this.#front.host.clock.monotonicMs();
+    this.#front.track(this);
+    this.#try();
+  }
+
+  onEnd(): void {
+    if (this.#beganMs === undefined) this.end(ERRORS.malformed);
+  }
+
+  onDrain(): void {
+    this.#attempt?.listener?.onDrain();
+  }
+
+  onCancel(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#front.forget(this);
+    const attempt = this.#attempt;
+    this.#attempt = undefined;
+    if (attempt === undefined) return;
+    attempt.routed = undefined;
+    attempt.listener?.onCancel();
+  }
+
+  end(status: Status): void {
+    if (this.#isOver) return;
+    this.onCancel();
+    this.call.end(status);
+  }
+
+  tick(nowMs: number): void {
+    const ageMs = nowMs - (this.#beganMs ?? nowMs);
+    if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
+    else if (ageMs < LIMIT_MS || this.#requests === undefined) return;
+    else if (this.#attempt === undefined) this.end(this.#withoutLeader());
+    else if (!this.method.isPatient) {
+      this.#front.locator.note(this.origin.keyspace, 0);
+      this.end(ERRORS.timeout);
+    }
+  }
+
+  answer(bytes: Uint8Array): boolean {
+    this.#requests = undefined;
+    return this.call.write(bytes);
+  }
+
+  onOutcome(storeId: number, outcome: Outcome): void {
+    const { locator, host } = this.#front;
+    const { keyspace } = this.origin;
+    const { code, isMisdirected, isAbsent, leaderStoreId } = outcome;
+    this.#attempt = undefined;
+    if (storeId !== host.storeId) {
+      if (leaderStoreId !== storeId || isMisdirected)
+        locator.note(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
+      if (this.method.needsLeader) this.#front.replicaOf(keyspace)?.noteWriteElsewhere();
+    }
+    const mayGoOn = isMisdirected || (code === CODE.unavailable && this.method.isRepeatable);
+    if (this.#requests === undefined || !(mayGoOn || isAbsent)) this.end(outcome);
+    else if (isAbsent) this.#onAbsent();
+    else this.#tryLater();
+  }
+
+  /** Go's client gives its watchers up on "no leader", which only those have asked for who require one. */
+  #withoutLeader(): Status {
+    return this.method.service === undefined && !this.call.requiresLeader ? ERRORS.timeout : ERRORS.noLeader;
+  }
+
+  /** Every other attempt distrusts the replica here: it may be cut off, or no member any more. */
+  readonly #try = (): void => {
+    if (this.#isOver) return;
+    const { locator, host } = this.#front;
+    const { keyspace } = this.origin;
+    const replica = this.#attempts++ % 2 === 0 ? this.#front.replicaOf(keyspace) : undefined;
+    const isHere = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
+    const storeId = isHere ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
+    if (storeId !== 0) this.#handTo(storeId);
+    else
+      void locator.search(keyspace).then((found) => {
+        if (typeof found === "number") locator.note(keyspace, found);
+        if (found === "absent") this.#onAbsent();
+        else if (found === "unknown") this.#tryLater();
+        else this.#handTo(found);
+      });
+  };
+
+  #tryLater(): void {
+    if (this.#isOver) return;
+    const nowMs = this.#front.host.clock.monotonicMs();
+    if (nowMs - (this.#beganMs ?? nowMs) >= LIMIT_MS) this.end(this.#withoutLeader());
+    else
+      this.#front.host.scheduler.setTimer(
+        Math.min(PAUSE_MS.most, PAUSE_MS.first * 2 ** (this.#attempts - 1)),
+        this.#try,
+      );
+  }
+
+  #handTo(storeId: number): void {
+    if (this.#isOver) return;
+    const front = this.#front;
+    const link = storeId === front.host.storeId ? undefined : front.links.to(storeId);
+    if (link?.state === "opening") {
+      void link.opening.then(() => this.#handTo(storeId));
+      return;
+    }
+    if (link === undefined && (storeId !== front.host.storeId || front.replicaOf(this.origin.keyspace) === undefined)) {
+      front.locator.note(this.origin.keyspace, 0);
+      this.#tryLater();
+      return;
+    }
+    const attempt = (this.#attempt = new Attempt(this, storeId));
+    if (this.#attempts > 1 || this.#requestBytes > KEPT_BYTES) this.call.hold(false);
+    attempt.listener = link === undefined ? front.serveHere(attempt) : link.serve(attempt);
+    for (const request of this.#requests ?? []) if (this.#attempt === attempt) attempt.listener.onMessage(request);
+  }
+
+  /** Without TLS nobody has made the default keyspace for its first caller. */
+  #onAbsent(): void {
+    const { keyspace, caller } = this.origin;
+    if (keyspace !== DEFAULT_KEYSPACE || caller?.authority !== "") this.end(ERRORS.absent);
+    else
+      this.#front.createDefault().then(
+        () => this.#tryLater(),
+        (status: unknown) => this.end(status as Status),
+      );
+  }
+}

@@ -1,0 +1,91 @@
+/** What a store gives its keyspaces. */
+import type { Environment, RheaError } from "@rhea/common";
+
+/** Keys are Latin-1. */
+export interface Row {
+  readonly key: string;
+  readonly value: Buffer;
+}
+
+/** The rows of one moment. */
+export interface RowWalk {
+  /** The next few, in key order; none at the end. */
+  next(): Promise<readonly Row[]>;
+  close(): Promise<void>;
+}
+
+/** One keyspace's ordered map on one store. Reads throw CORRUPTION. */
+export interface Rows {
+  get(key: string): Buffer | undefined;
+  /** Only while an entry is applied. `get` shows it at once, a walk when the entry has been published. Undefined deletes. */
+  put(key: string, value: Uint8Array | undefined): void;
+  walk(prefix: string): RowWalk;
+}
+
+/** Who waits for a command on the leader's store. The first word counts. */
+export interface Proposer {
+  /** It is not applied here with this proposer. `isUnsure`: it may be applied all the same. */
+  onDropped(isUnsure: boolean): void;
+}
+
+/** A command of a committed entry. */
+export interface Committed {
+  readonly command: Uint8Array;
+  /** As it was given to {@link Group.propose}, if that was here. */
+  readonly proposer: Proposer | undefined;
+}
+
+/** A member of a group. */
+export interface GroupMember {
+  readonly storeId: number;
+  readonly isLearner: boolean;
+}
+
+/** This store's peer of a keyspace's raft group. */
+export interface Group {
+  readonly regionId: number;
+  readonly rows: Rows;
+  /** False once it has left the group or failed. It may still have entries to apply. */
+  readonly isServing: boolean;
+  readonly isLeader: boolean;
+  /** 0: none is known. */
+  readonly leaderStoreId: number;
+  readonly term: number;
+  readonly appliedIndex: number;
+  readonly members: readonly GroupMember[];
+  /** Whether the disks have no room for more. */
+  readonly isShortOfSpace: boolean;
+  /** The group's time, ms: it never runs faster than real time, and no wall clock moves it. */
+  now(): number;
+  propose(command: Uint8Array, proposer: Proposer): void;
+  /** Resolves when all that was committed before the call is applied here. */
+  readIndex(): Promise<void>;
+  /** Resolves when the peer on that store leads. */
+  transferTo(storeId: number): Promise<void>;
+  /** For the schedulers of PD. */
+  noteRead(bytes: number): void;
+  /** This peer cannot be trusted any more. */
+  fail(error: RheaError): void;
+}
+
+/** A store of the cluster. */
+export interface KnownStore {
+  readonly storeId: number;
+  readonly name: string;
+  /** `host:port` of its raft port. */
+  readonly address: string;
+  /** Empty: it has no port for etcd's clients. */
+  readonly etcdUrl: string;
+}
+
+/** The store around all its keyspaces. */
+export interface Host extends Omit<Environment, "disk"> {
+  readonly clusterId: number;
+  readonly storeId: number;
+  /** All that are known, this one too. */
+  stores(): readonly KnownStore[];
+  /** Resolves to true only if this store can prove that a keyspace has no region now. */
+  hasNoRegion(keyspace: string): Promise<boolean>;
+  /** Asks PD to make the keyspace's region; true when it is there. */
+  place(keyspace: string): Promise<boolean>;
+}

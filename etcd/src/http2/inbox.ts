@@ -1,0 +1,133 @@
+/**
+ * Puts the requests of one call together, and decides how much its caller may send. A request that fits the call's window just comes. A longer one gets
+ * room for all of its length at once, when the allowance has it: whoever has room can finish, however many others wait.
+ */
+import { EMPTY_BYTES } from "@rhea/common";
+import { MAX_MESSAGE_BYTES, type Status } from "../call.js";
+import type { Allowance } from "./allowance.js";
+import type { FrameReader } from "./frame-reader.js";
+import type { FrameWriter } from "./frame-writer.js";
+import { PER_CALL } from "./limits.js";
+import { GRPC, PREFIX_BYTES } from "./protocol.js";
+
+const WINDOW_BYTES = PER_CALL.windowBytes;
+
+export class Inbox {
+  /** What the caller may still send. Negative if it has sent more before it knew our settings. */
+  window: number = WINDOW_BYTES;
+  readonly #streamId: number;
+  readonly #frames: FrameWriter;
+  readonly #allowance: Allowance;
+  /** Of the next request: how much of its prefix has come, its length as far as that says, and its first bytes. */
+  #prefixBytes = 0;
+  #length = 0;
+  #gathered = EMPTY_BYTES;
+  #gatheredBytes = 0;
+  /** Set while the next request has room, or waits for it. */
+  #giveBack: (() => void) | undefined;
+  #hasRoom = false;
+  #stalledLooks = 0;
+  /** The last long request keeps its room until it is answered: the server still holds it. */
+  #giveBackLast: (() => void) | undefined;
+  #isHeld = false;
+
+  constructor(streamId: number, frames: FrameWriter, allowance: Allowance) {
+    this.#streamId = streamId;
+    this.#frames = frames;
+    this.#allowance = allowance;
+  }
+
+  get isInRequest(): boolean {
+    return this.#prefixBytes > 0;
+  }
+
+  /** Reads a frame up to the end of one request. Returns it if it is whole, or the status with which the call must end. */
+  read(frame: FrameReader): Buffer | Status | undefined {
+    while (this.#prefixBytes < PREFIX_BYTES) {
+      if (frame.at === frame.end) return undefined;
+      const byte = frame.bytes[frame.at++] ?? 0;
+      if (this.#prefixBytes++ > 0) this.#length = this.#length * 256 + byte;
+      else if (byte !== 0) return { code: GRPC.unimplemented, message: "requests must not be compressed" };
+    }
+    const length = this.#length;
+    if (length > MAX_MESSAGE_BYTES) {
+      const message = `grpc: received message larger than max (${length} vs. ${MAX_MESSAGE_BYTES})`;
+      return { code: GRPC.resourceExhausted, message };
+    }
+    const count = Math.min(frame.unreadBytes, length - this.#gatheredBytes);
+    this.#reserve(this.#gatheredBytes + count);
+    this.#gatheredBytes += frame.bytes.copy(this.#gathered, this.#gatheredBytes, frame.at, frame.at + count);
+    frame.at += count;
+    if (count > 0) this.#stalledLooks = 0;
+    if (this.#gatheredBytes < length) return undefined;
+    const request = this.#gathered;
+    if (this.#hasRoom) [this.#giveBackLast, this.#giveBack] = [this.#giveBack, undefined];
+    this.#forgetRequest();
+    return request;
+  }
+
+  /** Lets the caller send more, if it should. */
+  offerRoom(): void {
+    if (this.#isHeld) return;
+    if (this.#hasRoom || this.#prefixBytes < PREFIX_BYTES || this.#length <= WINDOW_BYTES) {
+      this.#widen();
+    } else if (this.#giveBack === undefined) {
+      this.onAnswer();
+      this.#giveBack = this.#allowance.claim(this.#length, () => {
+        this.#hasRoom = true;
+        this.#widen();
+      });
+    }
+  }
+
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld;
+    if (isHeld && !this.#hasRoom) this.#dropClaim();
+  }
+
+  onAnswer(): void {
+    this.#giveBackLast?.();
+    this.#giveBackLast = undefined;
+  }
+
+  /** Returns for how many looks a request has had room and not used it. */
+  look(): number {
+    return this.#hasRoom ? ++this.#stalledLooks : 0;
+  }
+
+  /** Gives back all that it holds. */
+  close(): void {
+    this.#forgetRequest();
+    this.onAnswer();
+  }
+
+  /** Always a copy: a view would keep the socket's whole chunk. */
+  #reserve(bytes: number): void {
+    if (bytes <= this.#gathered.length) return;
+    const size = this.#hasRoom
+      ? this.#length
+      : Math.min(this.#length, bytes <= WINDOW_BYTES ? WINDOW_BYTES : 2 * bytes);
+    const grown = Buffer.allocUnsafe(size);
+    if (this.#gatheredBytes > 0) this.#gathered.copy(grown, 0, 0, this.#gatheredBytes);
+    this.#gathered = grown;
+  }
+
+  #widen(): void {
+    const wanted = WINDOW_BYTES + (this.#hasRoom ? this.#length - this.#gatheredBytes : 0);
+    if (wanted - this.window < WINDOW_BYTES / 2) return;
+    this.#frames.windowUpdate(this.#streamId, wanted - this.window);
+    this.window = wanted;
+  }
+
+  #forgetRequest(): void {
+    this.#prefixBytes = this.#length = this.#gatheredBytes = this.#stalledLooks = 0;
+    this.#gathered = EMPTY_BYTES;
+    this.#hasRoom = false;
+    this.#dropClaim();
+  }
+
+  #dropClaim(): void {
+    this.#giveBack?.();
+    this.#giveBack = undefined;
+  }
+}

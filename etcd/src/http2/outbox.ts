@@ -1,0 +1,164 @@
+/** The answers of a connection's calls on their way into frames. Calls that have something to send take turns, one frame each. */
+import type { FrameWriter } from "./frame-writer.js";
+import {
+  FAULT,
+  FIRST_WINDOW_BYTES,
+  FRAME,
+  FRAME_HEADER_BYTES,
+  MAX_31_BITS,
+  MAX_PAYLOAD_BYTES,
+  PREFIX_BYTES,
+  Violation,
+} from "./protocol.js";
+
+/** About what a queued piece takes beside its bytes. */
+const PIECE_BYTES = 128;
+
+/** Throws a Violation if the window would become too large. */
+export function widened(window: number, bytes: number): number {
+  if (window + bytes > MAX_31_BITS) throw new Violation(FAULT.flowControl, "a window of over 2^31-1 bytes");
+  return window + bytes;
+}
+
+/** What the outboxes of one connection share. */
+export class Sender {
+  readonly frames: FrameWriter;
+  /** What the peer takes on the connection, and on a new call. */
+  window = FIRST_WINDOW_BYTES;
+  firstCallWindow = FIRST_WINDOW_BYTES;
+  /** Invariant: the sum over the outboxes. */
+  queuedBytes = 0;
+  /** Set whenever a part of an answer is framed. */
+  hasMoved = false;
+  /** The outboxes that have bytes and a window of their own, the next one first. */
+  readonly line = new Set<{ sendFrame(): void }>();
+  readonly #writeBytes: number;
+
+  constructor(frames: FrameWriter, writeBytes: number) {
+    this.frames = frames;
+    this.#writeBytes = writeBytes;
+  }
+
+  /** The longest payload that may be framed now. Nothing is framed ahead of the next write: a small answer would have to wait behind it. */
+  get room(): number {
+    return Math.min(this.window, MAX_PAYLOAD_BYTES, this.#writeBytes - this.frames.length - FRAME_HEADER_BYTES);
+  }
+
+  /** Fills the next write. */
+  fill(): void {
+    for (const outbox of this.line) {
+      if (this.room <= 0) return;
+      this.line.delete(outbox);
+      outbox.sendFrame();
+    }
+  }
+}
+
+/** The answers of one call. */
+export class Outbox {
+  hasHead = false;
+  readonly #streamId: number;
+  readonly #sender: Sender;
+  readonly #owner: { onSent(): void };
+  #window: number;
+  readonly #pieces: Uint8Array[] = [];
+  /** Of the pieces, and what is sent of the first. */
+  #bytes = 0;
+  #offset = 0;
+  /** Of the last message that was pushed: how much of its prefix has come, and how much is missing of the rest. */
+  #prefixBytes = 0;
+  #missingBytes = 0;
+
+  /** `owner` hears when queued bytes have been framed. */
+  constructor(streamId: number, sender: Sender, owner: { onSent(): void }) {
+    this.#streamId = streamId;
+    this.#sender = sender;
+    this.#owner = owner;
+    this.#window = sender.firstCallWindow;
+  }
+
+  /** The memory that it holds. */
+  get queuedBytes(): number {
+    return this.#bytes + PIECE_BYTES * this.#pieces.length;
+  }
+
+  /** Whether what was pushed stops in the middle of a message. */
+  get isInMessage(): boolean {
+    return this.#prefixBytes > 0;
+  }
+
+  push(bytes: Uint8Array): void {
+    if (bytes.length === 0) return;
+    this.#followMessages(bytes);
+    const sender = this.#sender;
+    if (this.#bytes === 0 && sender.line.size === 0 && bytes.length <= Math.min(sender.room, this.#window)) {
+      this.#beginFrame(bytes.length);
+      sender.frames.append(bytes);
+      return;
+    }
+    this.#pieces.push(bytes);
+    this.#bytes += bytes.length;
+    sender.queuedBytes += bytes.length + PIECE_BYTES;
+    this.#lineUp();
+  }
+
+  /** `bytes` is negative where the peer's settings take room away. */
+  widen(bytes: number): void {
+    this.#window = widened(this.#window, bytes);
+    if (this.#window <= 0) this.#sender.line.delete(this);
+    this.#lineUp();
+  }
+
+  /** Its turn has come. */
+  sendFrame(): void {
+    const before = this.queuedBytes;
+    let left = Math.min(this.#bytes, this.#window, this.#sender.room);
+    this.#beginFrame(left);
+    this.#bytes -= left;
+    for (let piece = this.#pieces[0]; piece !== undefined && left > 0; piece = this.#pieces[0]) {
+      const part = piece.subarray(this.#offset, this.#offset + left);
+      this.#sender.frames.append(part);
+      left -= part.length;
+      this.#offset = (this.#offset + part.length) % piece.length;
+      if (this.#offset === 0) this.#pieces.shift();
+    }
+    this.#sender.queuedBytes -= before - this.queuedBytes;
+    this.#lineUp();
+    this.#owner.onSent();
+  }
+
+  /** Drops what is queued. */
+  close(): void {
+    if (this.#bytes === 0) return;
+    this.#sender.queuedBytes -= this.queuedBytes;
+    this.#sender.line.delete(this);
+    this.#pieces.length = this.#bytes = 0;
+  }
+
+  #lineUp(): void {
+    if (this.#bytes > 0 && this.#window > 0) this.#sender.line.add(this);
+  }
+
+  #beginFrame(bytes: number): void {
+    const sender = this.#sender;
+    if (!this.hasHead) sender.frames.head(this.#streamId);
+    this.hasHead = sender.hasMoved = true;
+    this.#window -= bytes;
+    sender.window -= bytes;
+    sender.frames.begin(FRAME.data, 0, this.#streamId, bytes);
+  }
+
+  #followMessages(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length;) {
+      if (this.#prefixBytes < PREFIX_BYTES) {
+        if (this.#prefixBytes++ > 0) this.#missingBytes = this.#missingBytes * 256 + (bytes[at] ?? 0);
+        at++;
+      } else {
+        const count = Math.min(this.#missingBytes, bytes.length - at);
+        this.#missingBytes -= count;
+        at += count;
+      }
+      if (this.#prefixBytes === PREFIX_BYTES && this.#missingBytes === 0) this.#prefixBytes = 0;
+    }
+  }
+}

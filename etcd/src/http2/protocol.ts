@@ -1,0 +1,47 @@
+/** The numbers of HTTP/2 (RFC 9113) and of gRPC. */
+
+export const FRAME = {
+  data: 0,
+  headers: 1,
+  priority: 2,
+  reset: 3,
+  settings: 4,
+  pushPromise: 5,
+  ping: 6,
+  goAway: 7,
+  windowUpdate: 8,
+  continuation: 9,
+} as const;
+export const FLAG = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 0x20 } as const;
+export const SETTING = { push: 2, streams: 3, window: 4, frameBytes: 5, headerBytes: 6 } as const;
+export const FAULT = {
+  none: 0,
+  protocol: 1,
+  internal: 2,
+  flowControl: 3,
+  streamClosed: 5,
+  frameSize: 6,
+  refusedStream: 7,
+  compression: 9,
+  excess: 11,
+} as const;
+export const GRPC = { ok: 0, resourceExhausted: 8, unimplemented: 12, internal: 13, unavailable: 14 } as const;
+
+export const FRAME_HEADER_BYTES = 9;
+/** Every peer must take so much, and neither side is offered more. */
+export const MAX_PAYLOAD_BYTES = 16_384;
+export const FIRST_WINDOW_BYTES = 65_535;
+/** The largest window, and the highest stream id. */
+export const MAX_31_BITS = 2 ** 31 - 1;
+/** Before each gRPC message: whether it is compressed, and its length. */
+export const PREFIX_BYTES = 5;
+
+/** The peer has broken the protocol or a bound. It ends the connection, and never leaves this folder. */
+export class Violation extends Error {
+  readonly fault: number;
+
+  constructor(fault: number, message: string) {
+    super(message);
+    this.fault = fault;
+  }
+}

@@ -1,0 +1,222 @@
+/** Acts on the frames of a client, one small step at a time (RFC 9113, section 6). Nearly every breach ends the connection: no gRPC client commits one. */
+import { EMPTY_BYTES } from "@rhea/common";
+import { FrameReader } from "./frame-reader.js";
+import { HeaderDecoder, type Field } from "./hpack.js";
+import { PER_CALL, PER_CONNECTION } from "./limits.js";
+import { widened, type Sender } from "./outbox.js";
+import {
+  FAULT,
+  FIRST_WINDOW_BYTES,
+  FLAG,
+  FRAME,
+  FRAME_HEADER_BYTES,
+  MAX_PAYLOAD_BYTES,
+  SETTING,
+  Violation,
+} from "./protocol.js";
+import type { Stream } from "./stream.js";
+
+interface ReceiverHost {
+  readonly sender: Sender;
+  readonly streams: ReadonlyMap<number, Stream>;
+  wake(): void;
+  /** `isLast`: no requests follow the headers. */
+  onRequest(streamId: number, fields: readonly Field[], isLast: boolean): void;
+  onPingAnswer(payload: Buffer): void;
+}
+
+/** Headers that go on in further frames. */
+interface OpenBlock {
+  readonly streamId: number;
+  readonly isLast: boolean;
+  readonly bytes: Buffer;
+  length: number;
+  /** With the frames' own headers, so that empty ones count. */
+  sentBytes: number;
+}
+
+const breach = (what: string): Violation => new Violation(FAULT.protocol, what);
+
+export class Receiver {
+  readonly frame = new FrameReader();
+  readonly #host: ReceiverHost;
+  readonly #decoder = new HeaderDecoder();
+  #highestId = 0;
+  #hasSettings = false;
+  /** Until then the peer may believe that calls have HTTP/2's first window. So the connection gets no more than that either. */
+  #knowsOurSettings = false;
+  #window = FIRST_WINDOW_BYTES;
+  #block: OpenBlock | undefined;
+  /** The stream of the present frame, while that has more requests. */
+  #reading: Stream | undefined;
+
+  /** Sends our settings. */
+  constructor(host: ReceiverHost) {
+    this.#host = host;
+    host.sender.frames.settings([
+      [SETTING.streams, PER_CONNECTION.calls],
+      [SETTING.window, PER_CALL.windowBytes],
+      [SETTING.headerBytes, PER_CALL.headerBytes],
+    ]);
+  }
+
+  /** Handles one frame, or one request of a frame. False: more bytes are needed. Throws a Violation. */
+  step(): boolean {
+    if (this.#reading !== undefined) this.#readOn(this.#reading);
+    else if (this.frame.next()) this.#onFrame(this.frame);
+    else return false;
+    return true;
+  }
+
+  #onFrame(frame: FrameReader): void {
+    const { type } = frame;
+    if (!this.#hasSettings && type !== FRAME.settings) throw breach("the first frame is not SETTINGS");
+    if (this.#block !== undefined) this.#onContinuation(frame, this.#block);
+    else if (type === FRAME.data) this.#onData(frame);
+    else if (type === FRAME.headers) this.#onHeaders(frame);
+    else if (type === FRAME.windowUpdate) this.#onWindowUpdate(frame);
+    else if (type === FRAME.reset) this.#onReset(frame);
+    else if (type === FRAME.priority) this.#onPriority(frame);
+    else if (type === FRAME.pushPromise || type === FRAME.continuation) throw breach(`a stray frame of type ${type}`);
+    else if (type === FRAME.ping || type === FRAME.settings || type === FRAME.goAway) {
+      if (frame.streamId !== 0) throw breach(`a frame of type ${type} on stream ${frame.streamId}`);
+      if (type === FRAME.ping) this.#onPing(frame);
+      if (type === FRAME.settings) this.#onSettings(frame);
+    }
+  }
+
+  /** Undefined for one that is closed: the peer may not have known that yet. */
+  #streamOf({ type, streamId }: FrameReader): Stream | undefined {
+    if (streamId % 2 === 0 || streamId > this.#highestId)
+      throw breach(`a frame of type ${type} on stream ${streamId}, which was never opened`);
+    return this.#host.streams.get(streamId);
+  }
+
+  #onData(frame: FrameReader): void {
+    const stream = this.#streamOf(frame);
+    const bytes = frame.unreadBytes;
+    frame.unpad();
+    this.#window -= bytes;
+    if (this.#window < 0) throw new Violation(FAULT.flowControl, "more data than the connection has room for");
+    this.#offerRoom();
+    if (stream === undefined) return;
+    if (stream.hasAllRequests) throw new Violation(FAULT.streamClosed, `data after the end of stream ${stream.id}`);
+    stream.inbox.window -= bytes;
+    if (bytes > 0 && stream.inbox.window < 0 && this.#knowsOurSettings)
+      throw new Violation(FAULT.flowControl, `more data than stream ${stream.id} has room for`);
+    stream.hasAllRequests = frame.has(FLAG.endStream);
+    this.#readOn(stream);
+  }
+
+  #readOn(stream: Stream): void {
+    stream.read(this.frame);
+    this.#reading = this.frame.unreadBytes > 0 ? stream : undefined;
+    if (this.#reading === undefined) stream.afterFrame();
+  }
+
+  #offerRoom(): void {
+    if (!this.#knowsOurSettings || this.#window > PER_CONNECTION.windowBytes / 2) return;
+    this.#host.sender.frames.windowUpdate(0, PER_CONNECTION.windowBytes - this.#window);
+    this.#window = PER_CONNECTION.windowBytes;
+  }
+
+  #onHeaders(frame: FrameReader): void {
+    const { streamId } = frame;
+    if (streamId % 2 === 0) throw breach(`headers on stream ${streamId}`);
+    frame.unpad();
+    if (frame.has(FLAG.priority)) this.#skipPriority(frame);
+    const isLast = frame.has(FLAG.endStream);
+    if (frame.has(FLAG.endHeaders)) {
+      this.#onFields(streamId, this.#decoder.decode(frame.bytes, frame.at, frame.end), isLast);
+      return;
+    }
+    const bytes = Buffer.allocUnsafe(Math.max(PER_CALL.headerBytes, frame.unreadBytes));
+    const length = frame.bytes.copy(bytes, 0, frame.at, frame.end);
+    this.#block = { streamId, isLast, bytes, length, sentBytes: length };
+  }
+
+  #onContinuation(frame: FrameReader, block: OpenBlock): void {
+    if (frame.type !== FRAME.continuation || frame.streamId !== block.streamId)
+      throw breach(`a frame of type ${frame.type} in the middle of headers`);
+    block.sentBytes += FRAME_HEADER_BYTES + frame.unreadBytes;
+    if (block.sentBytes > PER_CALL.headerBytes)
+      throw new Violation(FAULT.excess, `headers of over ${PER_CALL.headerBytes} bytes`);
+    block.length += frame.bytes.copy(block.bytes, block.length, frame.at, frame.end);
+    if (!frame.has(FLAG.endHeaders)) return;
+    this.#block = undefined;
+    this.#onFields(block.streamId, this.#decoder.decode(block.bytes, 0, block.length), block.isLast);
+  }
+
+  #onFields(streamId: number, fields: readonly Field[], isLast: boolean): void {
+    if (streamId > this.#highestId) {
+      this.#highestId = streamId;
+      this.#host.onRequest(streamId, fields, isLast);
+      return;
+    }
+    const stream = this.#host.streams.get(streamId);
+    if (stream?.hasAllRequests === true)
+      throw new Violation(FAULT.streamClosed, `headers after the end of stream ${streamId}`);
+    const areTrailers = isLast && !fields.some(({ name }) => name.startsWith(":"));
+    if (!areTrailers) throw breach(`a request on stream ${streamId} after one on ${this.#highestId}`);
+    if (stream === undefined) return;
+    stream.hasAllRequests = true;
+    stream.afterFrame();
+  }
+
+  #onPriority(frame: FrameReader): void {
+    if (frame.streamId === 0) throw breach("a priority for stream 0");
+    frame.requireLength(5);
+    this.#skipPriority(frame);
+  }
+
+  #skipPriority(frame: FrameReader): void {
+    if (frame.read31Bits() === frame.streamId) throw breach(`stream ${frame.streamId} depends on itself`);
+    if (++frame.at > frame.end) throw new Violation(FAULT.frameSize, "a priority without a weight");
+  }
+
+  #onReset(frame: FrameReader): void {
+    frame.requireLength(4);
+    this.#streamOf(frame)?.cancel();
+  }
+
+  #onWindowUpdate(frame: FrameReader): void {
+    frame.requireLength(4);
+    const bytes = frame.read31Bits();
+    if (bytes === 0) throw breach("a window that grows by 0");
+    const { sender } = this.#host;
+    if (frame.streamId === 0) sender.window = widened(sender.window, bytes);
+    else this.#streamOf(frame)?.outbox.widen(bytes);
+    if (sender.line.size > 0) this.#host.wake();
+  }
+
+  #onPing(frame: FrameReader): void {
+    frame.requireLength(8);
+    const payload = frame.bytes.subarray(frame.at, frame.end);
+    if (frame.has(FLAG.ack)) this.#host.onPingAnswer(payload);
+    else this.#host.sender.frames.frame(FRAME.ping, FLAG.ack, 0, payload);
+  }
+
+  #onSettings(frame: FrameReader): void {
+    if (frame.has(FLAG.ack)) {
+      frame.requireLength(0);
+      this.#knowsOurSettings = true;
+      this.#offerRoom();
+      return;
+    }
+    frame.requireLength(frame.unreadBytes - (frame.unreadBytes % 6));
+    const { sender, streams } = this.#host;
+    let window = sender.firstCallWindow;
+    for (let at = frame.at; at < frame.end; at += 6) {
+      const setting = frame.bytes.readUInt16BE(at);
+      const value = frame.bytes.readUInt32BE(at + 2);
+      if (setting === SETTING.window) window = widened(0, value);
+      const isWrongSize = setting === SETTING.frameBytes && (value < MAX_PAYLOAD_BYTES || value >= 2 ** 24);
+      if (isWrongSize || (setting === SETTING.push && value > 1)) throw breach(`setting ${setting} is ${value}`);
+    }
+    const added = window - sender.firstCallWindow;
+    sender.firstCallWindow = window;
+    if (added !== 0) for (const stream of streams.values()) stream.outbox.widen(added);
+    this.#hasSettings = true;
+    sender.frames.frame(FRAME.settings, FLAG.ack, 0, EMPTY_BYTES);
+  }
+}

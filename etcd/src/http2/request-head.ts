@@ -1,0 +1,94 @@
+/** What the headers of a request say. */
+import type { Call, Status } from "../call.js";
+import type { Field } from "./hpack.js";
+import { PER_CALL } from "./limits.js";
+import { GRPC } from "./protocol.js";
+
+export type RequestHead = Pick<Call, "path" | "token" | "requiresLeader" | "timeoutMs">;
+
+/** A request that is good HTTP/2, and no call that could be served. */
+export interface Refusal extends Status {
+  readonly httpStatus: number;
+}
+
+export const GRPC_ONLY = "this port speaks gRPC only: use etcdctl or another client of etcd's API v3";
+
+/** Each must come exactly once. */
+const REQUIRED = { method: 1, scheme: 2, path: 4, all: 7 } as const;
+const AUTHORITY = 8;
+const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
+
+/** RFC 9113, sections 8.2 and 8.3. Returns literals, which are compared faster than decoded names. */
+function meaningOf({ name, value }: Field): string {
+  switch (name) {
+    case "grpc-timeout":
+      return "timeout";
+    case ":method":
+      return value === "POST" ? "post" : "method";
+    case ":scheme":
+      return "scheme";
+    case ":path":
+      return value === "" ? "malformed" : "path";
+    case ":authority":
+      return "authority";
+    case "content-type":
+      return /^application\/grpc(?:$|[+;])/.test(value) ? "grpc" : "other";
+    case "token":
+      return "token";
+    case "authorization":
+      return "authorization";
+    case "hasleader":
+      return value === "true" ? "leader" : "other";
+    case "te":
+      return value === "trailers" ? "other" : "malformed";
+    case "connection":
+      return "malformed";
+    default:
+      return /^[!-9;-@[-~]+$/.test(name) ? "other" : "malformed";
+  }
+}
+
+function pseudoBitOf(meaning: string): number {
+  if (meaning === "post" || meaning === "method") return REQUIRED.method;
+  if (meaning === "scheme") return REQUIRED.scheme;
+  if (meaning === "path") return REQUIRED.path;
+  return meaning === "authority" ? AUTHORITY : 0;
+}
+
+/** NaN if it is malformed. */
+function timeoutMsOf(text: string): number {
+  return /^\d{1,8}.$/.test(text) ? parseInt(text, 10) * (UNIT_MS[text.charAt(text.length - 1)] ?? NaN) : NaN;
+}
+
+/** Undefined: HTTP/2 calls the request malformed. */
+export function readHead(fields: readonly Field[]): RequestHead | Refusal | undefined {
+  const head = { path: "", token: "", requiresLeader: false, timeoutMs: Infinity };
+  let authorization = "";
+  let pseudoBits = 0;
+  let isPastPseudo = false;
+  let isPost = false;
+  let isGrpc = false;
+  for (const field of fields) {
+    const meaning = (field.note ??= meaningOf(field));
+    const bit = pseudoBitOf(meaning);
+    if (bit === 0) isPastPseudo = true;
+    else if (isPastPseudo || (pseudoBits & bit) !== 0) return undefined;
+    pseudoBits |= bit;
+    if (meaning === "path") head.path = field.value;
+    else if (meaning === "post") isPost = true;
+    else if (meaning === "grpc") isGrpc = true;
+    else if (meaning === "timeout") head.timeoutMs = timeoutMsOf(field.value);
+    else if (meaning === "leader") head.requiresLeader = true;
+    else if (meaning === "token") head.token ||= field.value;
+    else if (meaning === "authorization") authorization ||= field.value;
+    else if (meaning === "malformed") return undefined;
+  }
+  head.token ||= authorization;
+  if ((pseudoBits & REQUIRED.all) !== REQUIRED.all) return undefined;
+  if (!isGrpc || !isPost) return { httpStatus: isGrpc ? 405 : 415, code: GRPC.internal, message: GRPC_ONLY };
+  if (Number.isNaN(head.timeoutMs)) return { httpStatus: 400, code: GRPC.internal, message: "malformed grpc-timeout" };
+  const keptBytes = head.path.length + head.token.length;
+  if (keptBytes <= PER_CALL.keptHeaderBytes) return head;
+  const message = `path and token have ${keptBytes} bytes; at most ${PER_CALL.keptHeaderBytes} are allowed`;
+  return { httpStatus: 200, code: GRPC.resourceExhausted, message };
+}

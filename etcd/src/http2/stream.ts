@@ -1,0 +1,173 @@
+/** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
+import type { Call, CallListener, Entrance, Status } from "../call.js";
+import type { Allowance } from "./allowance.js";
+import type { FrameReader } from "./frame-reader.js";
+import { Inbox } from "./inbox.js";
+import { PER_CALL } from "./limits.js";
+import { Outbox, type Sender } from "./outbox.js";
+import { FAULT, GRPC } from "./protocol.js";
+import type { RequestHead } from "./request-head.js";
+
+const SUCCESS: Status = { code: GRPC.ok, message: "" };
+const CUT_REQUEST: Status = { code: GRPC.internal, message: "the request ends in the middle of a message" };
+const CUT_ANSWER: Status = { code: GRPC.internal, message: "the answer ends in the middle of a message" };
+/** Calls that do no harm when they are made twice. */
+const REPEATABLE = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases)$/;
+
+/** A stream's connection. None of these calls a listener before it returns. */
+export interface StreamHost {
+  readonly sender: Sender;
+  readonly allowance: Allowance;
+  isBackedUp(): boolean;
+  /** There is something to send. */
+  wake(): void;
+  /** Asks for `tellDrain`, once the socket is not backed up. */
+  onRoom(stream: Stream): void;
+  /** Asks for `tellCancel`. */
+  onCancel(stream: Stream): void;
+  /** Nothing more is sent or read on the stream. */
+  onClose(stream: Stream): void;
+  /** Ends the whole connection. */
+  breakOff(why: string): void;
+}
+
+export class Stream implements Call {
+  readonly id: number;
+  readonly path: string;
+  readonly token: string;
+  readonly requiresLeader: boolean;
+  readonly timeoutMs: number;
+  readonly inbox: Inbox;
+  readonly outbox: Outbox;
+  /** The caller has sent all. */
+  hasAllRequests = false;
+  readonly #host: StreamHost;
+  /** `ending`: its status waits behind queued answers. */
+  #state: "open" | "ending" | "closed" = "open";
+  #status = SUCCESS;
+  #listener: CallListener | undefined;
+  /** False once the server has ended the call, or was told that it is cancelled. */
+  #isServed = true;
+  #owesDrain = false;
+
+  constructor(id: number, head: RequestHead, host: StreamHost) {
+    this.id = id;
+    this.path = head.path;
+    this.token = head.token;
+    this.requiresLeader = head.requiresLeader;
+    this.timeoutMs = head.timeoutMs;
+    this.#host = host;
+    this.inbox = new Inbox(id, host.sender.frames, host.allowance);
+    this.outbox = new Outbox(id, host.sender, this);
+  }
+
+  write(bytes: Uint8Array): boolean {
+    if (this.#state !== "open") return false;
+    this.inbox.onAnswer();
+    this.outbox.push(bytes);
+    this.#host.wake();
+    if (this.#hasRoom() && !this.#host.isBackedUp()) return true;
+    this.#owesDrain = true;
+    if (this.#hasRoom()) this.#host.onRoom(this);
+    return false;
+  }
+
+  end(status = SUCCESS): void {
+    this.#isServed = false;
+    this.#endWith(status);
+  }
+
+  hold(isHeld: boolean): void {
+    if (this.#state !== "open" || this.hasAllRequests) return;
+    this.inbox.hold(isHeld);
+    this.inbox.offerRoom();
+  }
+
+  serveAt(entrance: Entrance): void {
+    this.#listener = entrance.serve(this);
+  }
+
+  /** Hands on one request of a frame at most. */
+  read(frame: FrameReader): void {
+    if (this.#state !== "open") {
+      frame.at = frame.end;
+      return;
+    }
+    const request = this.inbox.read(frame);
+    if (request instanceof Uint8Array) this.#listener?.onMessage(request);
+    else if (request !== undefined) this.fail(request);
+  }
+
+  /** A frame of the caller has been read to its end. */
+  afterFrame(): void {
+    if (this.#state !== "open") return;
+    if (!this.hasAllRequests) this.inbox.offerRoom();
+    else if (this.inbox.isInRequest) this.fail(CUT_REQUEST);
+    else this.#listener?.onEnd();
+  }
+
+  /** The port ends the call. To the server it is cancelled. */
+  fail(status: Status): void {
+    if (this.#state !== "open") return;
+    this.#host.onCancel(this);
+    this.#endWith(status);
+  }
+
+  /** The caller has reset the stream, or the connection is gone. */
+  cancel(): void {
+    if (this.#state === "open") this.#host.onCancel(this);
+    this.#close();
+  }
+
+  onSent(): void {
+    if (this.#state === "ending" && this.outbox.queuedBytes === 0) this.#sendStatus();
+    else if (this.#owesDrain && this.#hasRoom()) this.#host.onRoom(this);
+  }
+
+  tellDrain(): void {
+    if (this.#state !== "open" || !this.#hasRoom()) return;
+    this.#owesDrain = false;
+    this.#listener?.onDrain();
+  }
+
+  tellCancel(): void {
+    if (!this.#isServed) return;
+    this.#isServed = false;
+    this.#listener?.onCancel();
+  }
+
+  #hasRoom(): boolean {
+    return this.outbox.queuedBytes < PER_CALL.unsentBytes;
+  }
+
+  #endWith(status: Status): void {
+    if (this.#state !== "open") return;
+    this.#state = "ending";
+    this.#status = status.code === GRPC.ok && this.outbox.isInMessage ? CUT_ANSWER : status;
+    this.inbox.close();
+    if (this.outbox.queuedBytes === 0) this.#sendStatus();
+  }
+
+  #sendStatus(): void {
+    const { frames } = this.#host.sender;
+    if (this.outbox.isInMessage && this.#status.code === GRPC.unavailable) {
+      // Go's client takes trailers in the middle of a message for INTERNAL, whatever they say. Only two things are UNAVAILABLE to it: a lost connection,
+      // and a refused stream, which it believes to have had no effect and may send again by itself.
+      if (REPEATABLE.test(this.path)) frames.reset(this.id, FAULT.refusedStream);
+      else this.#host.breakOff(`an answer was cut short: ${this.#status.message.slice(0, 200)}`);
+    } else {
+      if (this.outbox.hasHead) frames.trailers(this.id, this.#status);
+      else frames.trailersOnly(this.id, this.#status);
+      if (!this.hasAllRequests) frames.reset(this.id, FAULT.none);
+    }
+    this.#close();
+  }
+
+  #close(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    this.inbox.close();
+    this.outbox.close();
+    this.#host.onClose(this);
+  }
+}

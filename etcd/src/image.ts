@@ -1,0 +1,25 @@
+/** All that a keyspace holds at one revision, as etcd's snapshot files have it. */
+
+/** One put or deletion. */
+export interface ImageVersion {
+  readonly revision: number;
+  /** Its place among those of its revision. */
+  readonly sub: number;
+  readonly isDeletion: boolean;
+  /** An encoded `KeyValue`. That of a deletion has the key and `modRevision`. */
+  readonly keyValue: Uint8Array;
+}
+
+export interface ImageLease {
+  readonly id: bigint;
+  readonly ttlSeconds: number;
+}
+
+export interface Image {
+  readonly revision: number;
+  /** 0: nothing was ever compacted. Versions that this has made obsolete may still be among `versions`. */
+  readonly compactedRevision: number;
+  readonly leases: readonly ImageLease[];
+  /** In slices, by revision and sub. May be called twice, and gives the same both times. */
+  versions(): AsyncIterable<readonly ImageVersion[]>;
+}

@@ -1,0 +1,198 @@
+/** All that one store does for keyspaces: its replicas, its callers' way in, and its part in other stores' calls. */
+import { RheaError, deferred, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
+import {
+  KeyspaceMethods,
+  flawOfKeyspaceName,
+  type KeyspaceInfoInit,
+  type LocateKeyspaceResponseInit,
+} from "@rhea/proto";
+import type { Call, CallListener, ClientCertificate, Door, Entrance } from "./call.js";
+import { Links } from "./front/link.js";
+import { Locator } from "./front/locator.js";
+import { Management } from "./front/management.js";
+import { Renewals } from "./front/own-calls.js";
+import { RelayService } from "./front/relay-service.js";
+import { Routed, type Front } from "./front/routed.js";
+import { DEAF, outcomeOf, type Handed } from "./handed.js";
+import type { Group, Host } from "./host.js";
+import { KEEP_ALIVE_PATH, MANAGE, METHODS, WATCH_PATH, serveHere, unknownMethod } from "./serve/methods.js";
+import { Passwords } from "./serve/passwords.js";
+import { Replica } from "./serve/replica.js";
+import { digestOf } from "./state/keyspace-state.js";
+import { describe } from "./state/manage.js";
+import { ERRORS } from "./status.js";
+import { Turns } from "./turns.js";
+
+const TICK_MS = 250;
+
+export class Keyspaces implements Door, Front {
+  readonly host: Host;
+  readonly links: Links;
+  readonly locator: Locator;
+  readonly #turns: Turns;
+  readonly #passwords: Passwords;
+  readonly #management: Management;
+  readonly #replicas = new Map<string, Replica>();
+  readonly #calls = new Set<Routed>();
+  readonly #renewals = new Set<Renewals>();
+  readonly #relays = new Set<RelayService>();
+  /** Runs only while there is a replica or a call. */
+  #timer: TimerHandle | undefined;
+  /** Set once it takes no new streams; resolved when no other store has a call here. */
+  #left: Deferred | undefined;
+  #isClosed = false;
+
+  constructor(host: Host) {
+    this.host = host;
+    this.links = new Links(host);
+    this.locator = new Locator(host, this.links, (name) => this.#locate(name));
+    this.#turns = new Turns(host);
+    this.#passwords = new Passwords(host.rng);
+    this.#management = new Management(
+      host,
+      (keyspace) => (call) => new Routed(this, call, { keyspace, caller: null }, MANAGE),
+    );
+  }
+
+  /** Makes the replica for a peer whose range is a keyspace's. It reads its rows in the background. */
+  open(name: string, group: Group): Replica {
+    this.drop(name);
+    const means = { host: this.host, share: this.#turns.shareOf(name), passwords: this.#passwords };
+    const replica = new Replica(name, group, means);
+    this.#replicas.set(name, replica);
+    this.#tickSoon();
+    return replica;
+  }
+
+  /** Its rows are gone, or about to be replaced. */
+  drop(name: string): void {
+    const replica = this.#replicas.get(name);
+    this.#replicas.delete(name);
+    replica?.close();
+  }
+
+  /** The keyspaces with a replica here, as that has them. */
+  *hosted(): Iterable<KeyspaceInfoInit> {
+    for (const [name, { state, leaderStoreId, isServing }] of this.#replicas)
+      if (isServing && state.record.id !== 0) yield { ...describe(state), name, leaderStoreId };
+  }
+
+  addService(server: RpcServer): void {
+    server.unary(KeyspaceMethods.Manage, async (request) => this.#management.manage(this.#ofThisCluster(request)));
+    server.unary(KeyspaceMethods.Locate, async (request) => this.#locate(this.#ofThisCluster(request).name));
+    server.stream(KeyspaceMethods.Relay, (stream) => {
+      const onClose = (): void => {
+        if (this.#relays.delete(relay) && this.#relays.size === 0) this.#left?.resolve();
+      };
+      const relay = new RelayService(stream, { host: this.host, serve: (call) => this.#serveRelayed(call), onClose });
+      if (this.#left === undefined) {
+        this.#relays.add(relay);
+        stream.listen(relay);
+      } else stream.close(new RheaError("SHUTTING_DOWN", `store ${this.host.storeId} is shutting down`));
+    });
+  }
+
+  async admit(certificate: ClientCertificate): Promise<Entrance> {
+    const { issuer, commonName } = certificate;
+    const signerIn = (cas: readonly Uint8Array[] = []) => cas.find((ca) => certificate.isSignedBy(ca));
+    const signer =
+      signerIn(this.#replicas.get(issuer)?.state.record.settings?.clientCas?.certificates) ??
+      signerIn(await this.#management.authoritiesOf(issuer));
+    if (signer !== undefined) return this.#entrance(issuer, commonName, digestOf(signer));
+    throw new RheaError("PERMISSION_DENIED", `no client CA of a keyspace named ${issuer} has signed the certificate`);
+  }
+
+  enter(keyspace: string): Entrance {
+    const flaw = flawOfKeyspaceName(keyspace);
+    if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+    return this.#entrance(keyspace, "", "");
+  }
+
+  /** Ends the streams, whose clients go on elsewhere, and has other stores send no more calls. A promise stands for those that they still have. */
+  leave(): Promise<void> | undefined {
+    this.#left ??= deferred();
+    for (const call of this.#calls) if (call.call.path === WATCH_PATH) call.end(ERRORS.stopped);
+    for (const renewals of this.#renewals) renewals.end(ERRORS.stopped);
+    for (const relay of this.#relays) relay.leave();
+    for (const { streams } of this.#replicas.values()) for (const { outbox } of streams) outbox.fail(ERRORS.stopped);
+    return this.#relays.size === 0 ? undefined : this.#left.promise;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    for (const call of this.#calls) call.end(ERRORS.stopped);
+    for (const name of this.#replicas.keys()) this.drop(name);
+    this.links.close();
+  }
+
+  replicaOf(keyspace: string): Replica | undefined {
+    return this.#replicas.get(keyspace);
+  }
+
+  serveHere(call: Handed): CallListener {
+    return serveHere(this.#replicas.get(call.keyspace), call);
+  }
+
+  createDefault(): Promise<void> {
+    return this.#management.createDefault();
+  }
+
+  track(call: Routed): void {
+    this.#calls.add(call);
+    if (this.#isClosed) call.end(ERRORS.stopped);
+    else this.#tickSoon();
+  }
+
+  forget(call: Routed): void {
+    this.#calls.delete(call);
+  }
+
+  #entrance(keyspace: string, user: string, authority: string): Entrance {
+    const withoutToken = { keyspace, caller: { user, authority, token: "" } };
+    const serve = (call: Call): CallListener => {
+      const { path, token } = call;
+      const method = METHODS.get(path);
+      const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
+      if (method === undefined || (isStream && this.#left !== undefined)) {
+        call.end(method === undefined ? unknownMethod(path) : ERRORS.stopped);
+        return DEAF;
+      }
+      const origin = token === "" ? withoutToken : { keyspace, caller: { user, authority, token } };
+      if (path !== KEEP_ALIVE_PATH) return new Routed(this, call, origin, method);
+      const route = (one: Call) => new Routed(this, one, origin, method);
+      const renewals: Renewals = new Renewals(call, route, () => this.#renewals.delete(renewals));
+      this.#renewals.add(renewals);
+      return renewals;
+    };
+    return { keyspace, share: this.#turns.shareOf(keyspace), serve };
+  }
+
+  #serveRelayed(call: Handed): CallListener {
+    if (this.#left === undefined) return this.serveHere(call);
+    call.end(outcomeOf(ERRORS.misdirected));
+    return DEAF;
+  }
+
+  async #locate(name: string): Promise<LocateKeyspaceResponseInit> {
+    const replica = this.#replicas.get(name);
+    if (replica?.group.isServing === true) return { hasReplica: true, leaderStoreId: replica.leaderStoreId };
+    return { isAbsent: await this.host.hasNoRegion(name) };
+  }
+
+  #ofThisCluster<Request extends { readonly clusterId: number }>(request: Request): Request {
+    const { clusterId, storeId } = this.host;
+    if (request.clusterId === clusterId) return request;
+    throw new RheaError("CLUSTER_MISMATCH", `store ${storeId} is of cluster ${clusterId}, not ${request.clusterId}`);
+  }
+
+  #tickSoon(): void {
+    this.#timer ??= this.host.scheduler.setTimer(TICK_MS, () => {
+      const nowMs = this.host.clock.monotonicMs();
+      this.#timer = undefined;
+      for (const call of this.#calls) call.tick(nowMs);
+      for (const replica of this.#replicas.values()) replica.tick(nowMs);
+      if (this.#calls.size + this.#replicas.size > 0) this.#tickSoon();
+    });
+  }
+}

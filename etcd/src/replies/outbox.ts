@@ -1,0 +1,141 @@
+/** One call's answers, sent in order as fast as its caller reads and its keyspace has time. */
+import type { Share, Status } from "../call.js";
+import { SUCCESS, outcomeOf, type Handed } from "../handed.js";
+import type { Version } from "../state/key-index.js";
+import { ERRORS } from "../status.js";
+import { Queue } from "../work.js";
+import type { Backlog, Waiting } from "./backlog.js";
+import { ReplyReader, type Reply } from "./reply.js";
+
+/** The replica that answers. */
+export interface Sender {
+  readonly share: Share;
+  readonly backlog: Backlog;
+  /** Its calls that are not over. */
+  readonly calls: Set<Outbox>;
+  readonly read: (version: Version) => Uint8Array;
+  readonly leaderStoreId: number;
+  /** What a caller is told of something that was thrown. */
+  statusOf(error: unknown): Status;
+}
+
+export class Outbox implements Waiting {
+  readonly call: Handed;
+  /** Told whenever all that was queued has left, and once when the call is over. */
+  onNews: (() => void) | undefined;
+  readonly #sender: Sender;
+  readonly #replies = new Queue<Reply>();
+  #sending: { readonly reply: Reply; readonly reader: ReplyReader } | undefined;
+  #bytes = 0;
+  #weight = 0;
+  #state: "open" | "ending" | "over" = "open";
+  #isBlocked = false;
+  #isPumping = false;
+  #hasMoved = true;
+
+  constructor(call: Handed, sender: Sender) {
+    this.call = call;
+    this.#sender = sender;
+    sender.calls.add(this);
+  }
+
+  /** Of the answers that have not left whole. */
+  get queuedBytes(): number {
+    return this.#bytes;
+  }
+
+  get isOver(): boolean {
+    return this.#state === "over";
+  }
+
+  /** It may leave at once, and then `onNews` is told from within this call. */
+  send(reply: Reply): void {
+    this.queue(reply);
+    this.pump();
+  }
+
+  /** For answers between which nothing else may come. {@link Outbox.pump} has to follow. */
+  queue(reply: Reply): void {
+    if (this.#state !== "open") return;
+    if (reply.isTooLarge || !this.#sender.backlog.add(this, reply.weight)) {
+      this.fail(ERRORS.answerTooLarge);
+      return;
+    }
+    this.#replies.push(reply);
+    this.#bytes += reply.size;
+    this.#weight += reply.weight;
+  }
+
+  /** Ends the call well, after what is queued. */
+  finish(): void {
+    if (this.#state !== "open") return;
+    this.#state = "ending";
+    if (this.#weight === 0) this.fail(SUCCESS);
+  }
+
+  /** Ends the call at once. */
+  fail(status: Status): void {
+    if (this.isOver) return;
+    this.cancel();
+    this.call.end(outcomeOf(status, this.#sender.leaderStoreId));
+  }
+
+  /** The caller is gone. */
+  cancel(): void {
+    if (this.isOver) return;
+    this.#state = "over";
+    this.#sender.calls.delete(this);
+    if (this.#weight > 0) this.#sender.backlog.remove(this, this.#weight, true);
+    this.onNews?.();
+  }
+
+  onDrain(): void {
+    this.#isBlocked = false;
+    this.pump();
+  }
+
+  hasMoved(): boolean {
+    const hasMoved = this.#hasMoved || !this.#isBlocked;
+    this.#hasMoved = false;
+    return hasMoved;
+  }
+
+  giveUp(): void {
+    this.fail(ERRORS.unread);
+  }
+
+  pump(): void {
+    if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
+    this.#isPumping = true;
+    this.#sender.share.run(this.#step);
+  }
+
+  readonly #step = (): boolean => {
+    try {
+      if (!this.isOver) this.#sendPiece();
+    } catch (error) {
+      this.fail(this.#sender.statusOf(error));
+    }
+    this.#isPumping = !this.isOver && !this.#isBlocked && this.#weight > 0;
+    if (this.#isPumping) return true;
+    if (this.#weight === 0 && this.#state === "ending") this.fail(SUCCESS);
+    else if (this.#weight === 0 && this.#state === "open") this.onNews?.();
+    return false;
+  };
+
+  #sendPiece(): void {
+    if (this.#sending === undefined) {
+      const reply = this.#replies.shift();
+      if (reply === undefined) return;
+      this.#sending = { reply, reader: new ReplyReader(reply, this.#sender.read) };
+    }
+    const { reply, reader } = this.#sending;
+    this.#isBlocked = !this.call.write(reader.next());
+    this.#hasMoved = true;
+    if (!reader.isDone || this.isOver) return;
+    this.#sending = undefined;
+    this.#bytes -= reply.size;
+    this.#weight -= reply.weight;
+    this.#sender.backlog.remove(this, reply.weight, this.#weight === 0);
+  }
+}

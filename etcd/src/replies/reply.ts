@@ -1,0 +1,144 @@
+/** A protobuf message in parts. Versions stand in it by reference, so a list of a GiB takes a few bytes for each key until it is sent. */
+import { EMPTY_BYTES } from "@rhea/common";
+import type { Version } from "../state/key-index.js";
+
+/** A number stands for its varint. */
+type Part = number | Uint8Array | Version | Reply;
+
+/** Memory that one answer may take while it waits, and its length. */
+const MAX_WEIGHT = 128 << 20;
+const MAX_SIZE = 2 ** 31 - 1;
+const WEIGHT = { field: 32, object: 96 } as const;
+/** Of the pieces in which an answer leaves. A longer part is a piece of its own, and is not copied. */
+const PIECE = { bytes: 16 << 10, rows: 16 } as const;
+const PREFIX_BYTES = 5;
+
+function varintSize(value: number): number {
+  let size = 1;
+  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) size++;
+  return size;
+}
+
+export class Reply {
+  readonly parts: Part[] = [];
+  /** Encoded bytes. */
+  size = 0;
+  /** Memory, about. */
+  weight: number = WEIGHT.object;
+  /** It has stopped taking parts, and cannot be sent. */
+  isTooLarge = false;
+  readonly #room: number;
+
+  constructor(room = MAX_WEIGHT) {
+    this.#room = room;
+  }
+
+  /** A message that is to become one of its fields. */
+  inner(): Reply {
+    return new Reply(this.#room - this.weight);
+  }
+
+  /** A field that is not negative; left out if 0. */
+  number(field: number, value: number): this {
+    if (value !== 0 && this.#takes(varintSize(field * 8) + varintSize(value), 0)) this.parts.push(field * 8, value);
+    return this;
+  }
+
+  /** A field with a length. A reply must not change afterwards; many may hold it. */
+  field(field: number, value: Uint8Array | Version | Reply): this {
+    const size = value instanceof Uint8Array ? value.length : value.size;
+    if (this.#takes(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
+      this.parts.push(field * 8 + 2, size, value);
+    return this;
+  }
+
+  /** Whole fields. */
+  raw(fields: Uint8Array | Reply): this {
+    if (this.#takes(fields instanceof Reply ? fields.size : fields.length, weightOf(fields))) this.parts.push(fields);
+    return this;
+  }
+
+  #takes(size: number, weight: number): boolean {
+    this.isTooLarge ||= this.size + size > MAX_SIZE || this.weight + weight > this.#room;
+    if (this.isTooLarge) return false;
+    this.size += size;
+    this.weight += WEIGHT.field + weight;
+    return true;
+  }
+}
+
+function weightOf(value: Uint8Array | Version | Reply): number {
+  if (value instanceof Reply) return value.isTooLarge ? Infinity : value.weight;
+  return value instanceof Uint8Array ? WEIGHT.object + value.length : 0;
+}
+
+/** Gives a reply as a gRPC message, piece by piece. */
+export class ReplyReader {
+  readonly #read: (version: Version) => Uint8Array;
+  /** The replies that it is inside of, each with its next part. */
+  readonly #path: { readonly parts: readonly Part[]; at: number }[];
+  #left: number;
+  #isBegun = false;
+  /** Read, and too long for the piece before. */
+  #held: Uint8Array | undefined;
+
+  constructor(reply: Reply, read: (version: Version) => Uint8Array) {
+    this.#read = read;
+    this.#path = [{ parts: reply.parts, at: 0 }];
+    this.#left = PREFIX_BYTES + reply.size;
+  }
+
+  get isDone(): boolean {
+    return this.#left === 0;
+  }
+
+  /** Throws what `read` throws. */
+  next(): Uint8Array {
+    const piece = this.#held !== undefined && this.#held.length > PIECE.bytes / 2 ? this.#takeHeld() : this.#fill();
+    this.#left -= piece.length;
+    return piece;
+  }
+
+  #takeHeld(): Uint8Array {
+    const held = this.#held ?? EMPTY_BYTES;
+    this.#held = undefined;
+    return held;
+  }
+
+  #fill(): Uint8Array {
+    const piece = Buffer.allocUnsafe(Math.min(this.#left, PIECE.bytes));
+    let [end, rows] = [0, 0];
+    if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - PREFIX_BYTES, piece.writeUInt8(0));
+    this.#isBegun = true;
+    // The longest varint has 8 bytes.
+    while (end < piece.length && end + 8 <= PIECE.bytes && rows < PIECE.rows) {
+      const part = this.#held === undefined ? this.#nextPart() : this.#takeHeld();
+      if (typeof part === "number") {
+        let rest = part;
+        for (; rest >= 128; rest = Math.floor(rest / 128)) piece[end++] = (rest % 128) + 128;
+        piece[end++] = rest;
+        continue;
+      }
+      if (!(part instanceof Uint8Array)) rows++;
+      const bytes = part instanceof Uint8Array ? part : this.#read(part);
+      if (end + bytes.length > piece.length) {
+        this.#held = bytes;
+        break;
+      }
+      piece.set(bytes, end);
+      end += bytes.length;
+    }
+    // A short piece must not keep the whole buffer alive while it waits.
+    return end === piece.length ? piece : Buffer.from(piece.subarray(0, end));
+  }
+
+  #nextPart(): Exclude<Part, Reply> {
+    for (let place = this.#path.at(-1); place !== undefined; place = this.#path.at(-1)) {
+      const part = place.parts[place.at++];
+      if (part === undefined) this.#path.pop();
+      else if (part instanceof Reply) this.#path.push({ parts: part.parts, at: 0 });
+      else return part;
+    }
+    throw new RangeError("a reply is shorter than its size");
+  }
+}

@@ -1,0 +1,91 @@
+/** etcd's Auth service, as far as it is more than a command of the log. */
+import { EMPTY_BYTES } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import {
+  AuthNameRequest,
+  AuthNamesResponse,
+  AuthRoleGetResponse,
+  AuthStatusResponse,
+  AuthUserAddRequest,
+  AuthUserChangePasswordRequest,
+  AuthenticateRequest,
+  AuthenticateResponse,
+  PermissionType,
+} from "@rhea/proto/etcd";
+import type { Reply } from "../replies/reply.js";
+import { ROOT } from "../state/accounts.js";
+import { roleNamed, userNamed } from "../state/auth-commands.js";
+import { requireEntry, tokenFor } from "../state/rights.js";
+import { CODE, ERRORS, EtcdError, decode } from "../status.js";
+import { waitFor, type Work } from "../work.js";
+import type { Exchange, Service } from "./exchange.js";
+
+const FOREIGN_HASH = new EtcdError(CODE.invalidArgument, "rhea: a hashed password cannot be taken: send the password");
+const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
+const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
+
+export const enable: Service = (exchange) =>
+  exchange.write("enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));
+
+/** Nobody but root can make the store hash, unless it is to log in. */
+function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
+  const { passwords, name } = exchange.replica;
+  (yield* exchange.begin()).requireRoot();
+  if (given.hashedPassword !== "") throw FOREIGN_HASH;
+  return given.password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(name, given.password));
+}
+
+export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { name, options, ...given } = decode(AuthUserAddRequest, request);
+  const hash = yield* hashOf(exchange, given);
+  return yield* exchange.write("addUser", toBytes(AuthUserAddRequest, { name, options }), hash);
+}
+
+export function* changePassword(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { name, ...given } = decode(AuthUserChangePasswordRequest, request);
+  const hash = yield* hashOf(exchange, given);
+  return yield* exchange.write("changePassword", toBytes(AuthNameRequest, { name }), hash);
+}
+
+/** Looks at no token: the caller's may be an old one. */
+export function* authenticate(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { name, password } = decode(AuthenticateRequest, request);
+  const { replica, outbox } = exchange;
+  const { state } = replica;
+  yield* replica.catchUp();
+  requireEntry(state, outbox.call.caller);
+  if (!state.record.isAuthEnabled) throw ERRORS.authNotEnabled;
+  const user = state.accounts.users.get(name);
+  if (user?.refusesPassword === true) throw NO_PASSWORD;
+  const isRight = yield* waitFor(replica.passwords.matches(replica.name, password, user?.password ?? EMPTY_BYTES));
+  if (user === undefined || !isRight) throw ERRORS.authFailed;
+  // For the password that was checked: if it has changed meanwhile, the token is worth nothing.
+  return exchange.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
+}
+
+export function* status(exchange: Exchange): Work<Reply> {
+  (yield* exchange.begin()).requireRoot();
+  const { isAuthEnabled, authRevision } = exchange.replica.state.record;
+  return exchange.reply(AuthStatusResponse, { enabled: isAuthEnabled, authRevision });
+}
+
+export const list = (what: "users" | "roles"): Service =>
+  function* (exchange) {
+    (yield* exchange.begin()).requireRoot();
+    return exchange.reply(AuthNamesResponse, { names: [...exchange.replica.state.accounts[what].keys()].sort() });
+  };
+
+export function* getUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { name } = decode(AuthNameRequest, request);
+  const rights = yield* exchange.begin();
+  if (rights.name !== name) rights.requireRoot();
+  return exchange.reply(AuthNamesResponse, { names: userNamed(exchange.replica.state, name).roles });
+}
+
+export function* getRole(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { name } = decode(AuthNameRequest, request);
+  const rights = yield* exchange.begin();
+  if (!rights.hasRole(name)) rights.requireRoot();
+  const granted = roleNamed(exchange.replica.state, name);
+  return exchange.reply(AuthRoleGetResponse, { perm: name === ROOT ? [ALL_KEYS] : granted });
+}

@@ -1,0 +1,79 @@
+/** A call with one request, on the replica that serves it. */
+import { EMPTY_BYTES } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import type { MessageCodec } from "@rhea/proto/etcd";
+import type { CallListener } from "../call.js";
+import type { Handed } from "../handed.js";
+import { Outbox } from "../replies/outbox.js";
+import { Reply } from "../replies/reply.js";
+import { numberOf, type Action } from "../state/commands.js";
+import { Rights } from "../state/rights.js";
+import { ERRORS } from "../status.js";
+import { waitFor, type Work } from "../work.js";
+import type { Replica } from "./replica.js";
+
+/** etcd's limit for what enters the log. */
+const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
+
+/** Returns the last response. */
+export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
+
+export class Exchange implements CallListener {
+  readonly replica: Replica;
+  readonly outbox: Outbox;
+  #service: Service | undefined;
+
+  constructor(call: Handed, replica: Replica, service: Service) {
+    this.replica = replica;
+    this.outbox = new Outbox(call, replica);
+    this.#service = service;
+  }
+
+  onMessage(request: Uint8Array): void {
+    const { replica, outbox } = this;
+    if (this.#service === undefined) return;
+    const work = this.#serve(this.#service, request);
+    this.#service = undefined;
+    replica.share.perform(
+      work,
+      (error) => outbox.fail(replica.statusOf(error)),
+      () => !outbox.isOver,
+    );
+  }
+
+  onEnd(): void {
+    // The request came before.
+  }
+
+  onDrain(): void {
+    this.outbox.onDrain();
+  }
+
+  onCancel(): void {
+    this.outbox.cancel();
+  }
+
+  /** The caller's rights, in a state that has all that was acknowledged before the call; or, if `isLocal`, in what this replica has. */
+  *begin(isLocal = false): Work<Rights> {
+    if (isLocal) return yield* this.replica.admit(this.outbox.call);
+    yield* this.replica.catchUp();
+    return new Rights(this.replica.state, this.outbox.call.caller);
+  }
+
+  /** Has a command applied, and returns its response. */
+  write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES): Work<Reply> {
+    const { caller } = this.outbox.call;
+    if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
+    return waitFor(this.replica.proposals.submit({ action: numberOf(action), request, caller, secret }));
+  }
+
+  /** A response with the present header. */
+  reply<Init>(codec: MessageCodec<unknown, Init>, response: Init): Reply {
+    return new Reply().field(1, this.replica.header(this.replica.state.revision)).raw(toBytes(codec, response));
+  }
+
+  *#serve(service: Service, request: Uint8Array): Work<void> {
+    this.outbox.send(yield* service(this, request));
+    this.outbox.finish();
+  }
+}

@@ -1,0 +1,163 @@
+/** etcd's KV and Lease services. */
+import { fromLatin1 } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import {
+  CompactionRequest,
+  DeleteRangeRequest,
+  HeaderResponse,
+  LeaseGrantRequest,
+  LeaseRequest,
+  LeaseTimeToLiveResponse,
+  PutRequest,
+  RangeRequest,
+} from "@rhea/proto/etcd";
+import { Reply } from "../replies/reply.js";
+import { isThorough } from "../state/range.js";
+import {
+  checkDuplicates,
+  deleteOperation,
+  has,
+  putOperation,
+  rangeOperation,
+  readTransaction,
+  type Operation,
+} from "../state/requests.js";
+import { Rights } from "../state/rights.js";
+import { single } from "../state/span.js";
+import { beginRun, execute } from "../state/transaction.js";
+import { ERRORS, decode } from "../status.js";
+import { STEP_KEYS, type Work } from "../work.js";
+import type { Exchange, Service } from "./exchange.js";
+
+/** A list with a limit up to this waits for no other. */
+const SHORT_LIST = 100;
+
+function isLong(operation: Operation): boolean {
+  if (operation.kind === "txn") return operation.success.some(isLong) || operation.failure.some(isLong);
+  if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return false;
+  const { limit } = operation.request;
+  return limit <= 0 || limit > SHORT_LIST || isThorough(operation.request);
+}
+
+/** Only where the caller has said so: comparisons alone, or a nested transaction, are linearizable. */
+function isSerializable(operation: Operation): boolean {
+  const reads = operation.kind === "txn" ? [...operation.success, ...operation.failure] : [operation];
+  return reads.length > 0 && reads.every((one) => one.kind === "range" && one.request.serializable);
+}
+
+/** Does work that makes a large answer, when the keyspace has room for one. */
+function* asList<T>({ replica: { backlog } }: Exchange, work: Work<T>): Work<T> {
+  const turn = backlog.beginList();
+  try {
+    if (turn !== undefined) yield turn;
+    return yield* work;
+  } finally {
+    backlog.endList();
+  }
+}
+
+/** Reads at one revision while others write. It begins anew if a compaction has taken that away meanwhile. */
+function* readAtOneRevision({ replica, outbox }: Exchange, operation: Operation): Work<Reply> {
+  const { state } = replica;
+  for (;;) {
+    const [run, reply] = [beginRun(state, new Rights(state, outbox.call.caller)), new Reply()];
+    try {
+      yield* execute(run, operation, reply);
+      if (run.oldest >= state.record.compactedRevision) return reply.field(1, replica.header(run.revision));
+    } catch (error) {
+      if (error !== ERRORS.overtaken) throw error;
+    }
+  }
+}
+
+function* read(exchange: Exchange, operation: Operation): Work<Reply> {
+  yield* exchange.begin(isSerializable(operation));
+  const work = readAtOneRevision(exchange, operation);
+  return yield* isLong(operation) ? asList(exchange, work) : work;
+}
+
+function requireDisk({ replica }: Exchange): void {
+  if (replica.group.isShortOfSpace) throw ERRORS.noSpace;
+}
+
+export const range: Service = (exchange, request) => read(exchange, rangeOperation(decode(RangeRequest, request)));
+
+export const put: Service = (exchange, request) => {
+  putOperation(decode(PutRequest, request));
+  requireDisk(exchange);
+  return exchange.write("put", request);
+};
+
+export const deleteRange: Service = (exchange, request) => {
+  deleteOperation(decode(DeleteRangeRequest, request));
+  return exchange.write("deleteRange", request);
+};
+
+export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const transaction = readTransaction(request);
+  const puts = has(transaction, "put");
+  if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
+  if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
+    yield* checkDuplicates(transaction);
+  if (puts) requireDisk(exchange);
+  return yield* exchange.write("txn", request);
+}
+
+const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boolean =>
+  success[0]?.kind === "txn" || failure[0]?.kind === "txn";
+
+export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { physical } = decode(CompactionRequest, request);
+  const { replica } = exchange;
+  const reply = yield* exchange.write("compact", request);
+  while (physical && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
+  return reply;
+}
+
+export const grantLease: Service = (exchange, request) => {
+  decode(LeaseGrantRequest, request);
+  requireDisk(exchange);
+  return exchange.write("grantLease", request, exchange.replica.host.rng.bytes(8));
+};
+
+export const revokeLease: Service = (exchange, request) => exchange.write("revokeLease", request);
+
+export const renewLease: Service = (exchange, request) =>
+  exchange.write("renewLease", toBytes(LeaseRequest, { id: decode(LeaseRequest, request).id }));
+
+export function* timeToLive(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { id, keys } = decode(LeaseRequest, request);
+  const { state, group } = exchange.replica;
+  const rights = yield* exchange.begin();
+  rights.requireUser();
+  const lease = state.leases.get(id);
+  if (lease === undefined) return exchange.reply(LeaseTimeToLiveResponse, { id, ttl: -1 });
+  const ttl = Math.min(lease.ttlSeconds, Math.max(0, Math.floor((lease.endsAt - group.now()) / 1_000)));
+  const reply = exchange.reply(LeaseTimeToLiveResponse, { id, ttl, grantedTtl: lease.ttlSeconds });
+  if (!keys) return reply;
+  return yield* asList(exchange, withKeys(exchange, rights, id, reply));
+}
+
+function* withKeys({ replica: { state } }: Exchange, rights: Rights, id: bigint, reply: Reply): Work<Reply> {
+  const held = [...(state.leases.get(id)?.keys ?? [])];
+  for (const [at, { key }] of held.entries()) {
+    rights.requireRead(single(key));
+    reply.field(5, fromLatin1(key));
+    if (at % STEP_KEYS === 0) yield;
+  }
+  return reply;
+}
+
+export function* listLeases(exchange: Exchange): Work<Reply> {
+  (yield* exchange.begin()).requireRoot();
+  return yield* asList(exchange, allLeases(exchange));
+}
+
+function* allLeases(exchange: Exchange): Work<Reply> {
+  const reply = exchange.reply(HeaderResponse, {});
+  for (const [at, id] of [...exchange.replica.state.leases.keys()].entries()) {
+    reply.field(2, toBytes(LeaseRequest, { id }));
+    if (at % STEP_KEYS === 0) yield;
+  }
+  return reply;
+}

@@ -1,0 +1,174 @@
+/** etcd's Maintenance and Cluster services, and what administrators of the cluster ask of a keyspace. A member is a store with a replica. */
+import { fromLatin1 } from "@rhea/common";
+import { KeyspaceAction, KeyspaceInfo, ManageKeyspaceRequest, toBytes } from "@rhea/proto";
+import {
+  AlarmAction,
+  AlarmRequest,
+  AlarmResponse,
+  AlarmType,
+  HashKVRequest,
+  HashKVResponse,
+  HeaderResponse,
+  KeyValue,
+  MemberListResponse,
+  MoveLeaderRequest,
+  StatusResponse,
+} from "@rhea/proto/etcd";
+import { snapshotFile } from "../files/write-snapshot.js";
+import type { Row, RowWalk } from "../host.js";
+import type { Image, ImageVersion } from "../image.js";
+import { Reply } from "../replies/reply.js";
+import { hashUpTo } from "../state/compaction.js";
+import { checkManagement, describe } from "../state/manage.js";
+import { requireRevision } from "../state/range.js";
+import { ROW, subOfKey } from "../state/rows.js";
+import { CODE, ERRORS, EtcdError, decode } from "../status.js";
+import { waitFor, type Work } from "../work.js";
+import type { Exchange } from "./exchange.js";
+import type { Replica } from "./replica.js";
+
+/** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
+const VERSION = "3.6.0";
+/** While one is sent, the engine can give back no space of any keyspace. So they are few, and must flow. */
+const SNAPSHOT = { atOnce: 2, leastMs: 60_000, bytesPerMs: 1_000 } as const;
+const SLOW_SNAPSHOT = new EtcdError(
+  CODE.unavailable,
+  "rhea: the snapshot was read at under 1 MB/s: save it nearer to the cluster",
+);
+
+export function* status(exchange: Exchange): Work<Reply> {
+  (yield* exchange.begin(true)).requireUser();
+  const { state, group, host } = exchange.replica;
+  const { leaderStoreId: leader, appliedIndex } = group;
+  const alarms = state.record.isOutOfSpace ? [`memberID:${leader} alarm:NOSPACE `] : [];
+  return exchange.reply(StatusResponse, {
+    version: VERSION,
+    storageVersion: VERSION,
+    dbSize: state.bytes,
+    dbSizeInUse: state.bytes,
+    dbSizeQuota: state.quotaBytes,
+    leader,
+    raftIndex: appliedIndex,
+    raftAppliedIndex: appliedIndex,
+    raftTerm: group.term,
+    errors: leader === 0 ? [ERRORS.noLeader.message, ...alarms] : alarms,
+    isLearner: group.members.some(({ storeId, isLearner }) => storeId === host.storeId && isLearner),
+    downgradeInfo: {},
+  });
+}
+
+export function* alarm(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { action, alarm: type } = decode(AlarmRequest, request);
+  const { state, group } = exchange.replica;
+  const rights = yield* exchange.begin();
+  if (action === AlarmAction.GET) rights.requireUser();
+  else rights.requireRoot();
+  const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
+  const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
+  if (isAsked && action !== AlarmAction.GET) yield* exchange.write("setAlarm", request);
+  const alarms = isListed ? [{ memberId: group.leaderStoreId, alarm: AlarmType.NOSPACE }] : [];
+  return exchange.reply(AlarmResponse, { alarms });
+}
+
+export function* defragment(exchange: Exchange): Work<Reply> {
+  (yield* exchange.begin(true)).requireRoot();
+  const { host, name } = exchange.replica;
+  host.logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
+  return exchange.reply(HeaderResponse, {});
+}
+
+export function* hash(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const asked = decode(HashKVRequest, request).revision;
+  const { state } = exchange.replica;
+  (yield* exchange.begin()).requireRoot();
+  requireRevision(state, asked, state.revision);
+  const hashRevision = asked > 0 ? asked : state.revision;
+  const compactRevision = state.record.compactedRevision || -1;
+  return exchange.reply(HashKVResponse, { hash: yield* hashUpTo(state, hashRevision), hashRevision, compactRevision });
+}
+
+export function* moveLeader(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { targetId } = decode(MoveLeaderRequest, request);
+  const { group } = exchange.replica;
+  (yield* exchange.begin()).requireRoot();
+  if (!group.members.some(({ storeId, isLearner }) => storeId === targetId && !isLearner)) throw ERRORS.badTransferee;
+  try {
+    if (targetId !== group.leaderStoreId) yield group.transferTo(targetId);
+  } catch {
+    throw new EtcdError(CODE.unavailable, "etcdserver: request timed out, leader transfer took too long");
+  }
+  return exchange.reply(HeaderResponse, {});
+}
+
+export function* listMembers(exchange: Exchange): Work<Reply> {
+  (yield* exchange.begin(true)).requireUser();
+  const { group, host } = exchange.replica;
+  const stores = host.stores();
+  const members = group.members.map(({ storeId: id, isLearner }) => {
+    const { name = "", address = "", etcdUrl = "" } = stores.find(({ storeId }) => storeId === id) ?? {};
+    return { id, name, isLearner, peerUrls: [`rhea://${address}`], clientUrls: etcdUrl === "" ? [] : [etcdUrl] };
+  });
+  return exchange.reply(MemberListResponse, { members });
+}
+
+export function* snapshot(exchange: Exchange): Work<Reply> {
+  const { replica, outbox } = exchange;
+  (yield* exchange.begin()).requireRoot();
+  // Between two entries, the rows are what the state says.
+  while (!replica.hub.isIdle) yield;
+  if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
+  const walks = [replica.group.rows.walk(ROW.version), replica.group.rows.walk(ROW.version)];
+  const limitMs = SNAPSHOT.leastMs + replica.state.bytes / SNAPSHOT.bytesPerMs;
+  const timer = replica.host.scheduler.setTimer(limitMs, () => outbox.fail(SLOW_SNAPSHOT));
+  const pieces = snapshotFile(imageOf(replica, [...walks]), () => replica.nextSlice());
+  replica.snapshots++;
+  try {
+    let response: Reply | undefined;
+    for (let piece = yield* waitFor(pieces.next()); piece.done !== true; piece = yield* waitFor(pieces.next())) {
+      if (response !== undefined) outbox.send(response);
+      if (outbox.queuedBytes > 0 && !outbox.isOver) yield new Promise<void>((resolve) => (outbox.onNews = resolve));
+      const { blob, remainingBytes } = piece.value;
+      replica.share.charge(blob.length / 2 ** 18);
+      response = new Reply().number(2, remainingBytes).field(3, blob).field(4, fromLatin1(VERSION));
+    }
+    return response ?? new Reply();
+  } finally {
+    replica.snapshots--;
+    timer.cancel();
+    for (const walk of walks) walk.close().catch(() => undefined);
+  }
+}
+
+function imageOf(replica: Replica, walks: RowWalk[]): Image {
+  const { revision, record, leases } = replica.state;
+  return {
+    revision,
+    compactedRevision: record.compactedRevision,
+    leases: [...leases.values()],
+    async *versions() {
+      const walk = walks.pop();
+      if (walk === undefined) throw new RangeError("an image is read twice at most");
+      for (let rows = await replica.nextRows(walk); rows.length > 0; rows = await replica.nextRows(walk))
+        yield rows.map(versionOf);
+    },
+  };
+}
+
+function versionOf({ key, value }: Row): ImageVersion {
+  const { modRevision, version } = KeyValue.decode(value);
+  return { revision: modRevision, sub: subOfKey(key), isDeletion: version === 0, keyValue: value };
+}
+
+export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
+  const { replica, outbox } = exchange;
+  const { state, group, name } = replica;
+  const request = decode(ManageKeyspaceRequest, bytes);
+  if (outbox.call.caller !== null || request.name !== name) throw ERRORS.permissionDenied;
+  checkManagement(request);
+  if (request.action === KeyspaceAction.KEYSPACE_LOAD && group.isShortOfSpace)
+    throw new EtcdError(CODE.failedPrecondition, `keyspace ${name}: its stores have too little free disk space`);
+  if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.catchUp();
+  else yield* exchange.write("manage", bytes);
+  const { regionId, leaderStoreId } = group;
+  return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), name, regionId, leaderStoreId }));
+}

@@ -1,0 +1,100 @@
+/** Every call that a keyspace takes, with where it has to go and whether it may be sent twice. */
+import { KeyspaceMethods } from "@rhea/proto";
+import type { CallListener } from "../call.js";
+import { DEAF, outcomeOf, type Handed } from "../handed.js";
+import type { Action } from "../state/commands.js";
+import { CODE, ERRORS, EtcdError } from "../status.js";
+import { WatchStream } from "../watch/stream.js";
+import * as auth from "./auth-service.js";
+import { Exchange, type Service } from "./exchange.js";
+import * as kv from "./kv-service.js";
+import * as maintenance from "./maintenance-service.js";
+import type { Replica } from "./replica.js";
+
+export interface Method {
+  readonly needsLeader: boolean;
+  /** Another replica may be asked when one has failed without a word. */
+  readonly isRepeatable: boolean;
+  /** Once a replica has it, only the caller's own deadline counts. */
+  readonly isPatient: boolean;
+  /** Undefined: a watch stream. */
+  readonly service: Service | undefined;
+}
+
+const reads = (service: Service | undefined): Method => ({
+  needsLeader: false,
+  isRepeatable: true,
+  isPatient: true,
+  service,
+});
+const writes = (service: Service): Method => ({ needsLeader: true, isRepeatable: false, isPatient: false, service });
+const repeats = (service: Service): Method => ({ ...writes(service), isRepeatable: true });
+const logs = (action: Action): Method => writes((exchange, request) => exchange.write(action, request));
+
+export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
+/** The store that has the connection makes a call of each of its requests. */
+export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
+
+const OF_ETCD: Readonly<Record<string, Method>> = {
+  "KV/Range": reads(kv.range),
+  "KV/Put": writes(kv.put),
+  "KV/DeleteRange": writes(kv.deleteRange),
+  "KV/Txn": writes(kv.txn),
+  "KV/Compact": { ...writes(kv.compact), isPatient: true },
+  "Watch/Watch": reads(undefined),
+  "Lease/LeaseGrant": writes(kv.grantLease),
+  "Lease/LeaseRevoke": writes(kv.revokeLease),
+  "Lease/LeaseKeepAlive": repeats(kv.renewLease),
+  "Lease/LeaseTimeToLive": repeats(kv.timeToLive),
+  "Lease/LeaseLeases": reads(kv.listLeases),
+  "Cluster/MemberList": reads(maintenance.listMembers),
+  "Maintenance/Status": reads(maintenance.status),
+  "Maintenance/Alarm": repeats(maintenance.alarm),
+  "Maintenance/Defragment": reads(maintenance.defragment),
+  "Maintenance/Hash": reads(maintenance.hash),
+  "Maintenance/HashKV": reads(maintenance.hash),
+  "Maintenance/Snapshot": reads(maintenance.snapshot),
+  "Maintenance/MoveLeader": writes(maintenance.moveLeader),
+  "Auth/AuthEnable": writes(auth.enable),
+  "Auth/AuthDisable": logs("disableAuth"),
+  "Auth/AuthStatus": reads(auth.status),
+  "Auth/Authenticate": reads(auth.authenticate),
+  "Auth/UserAdd": writes(auth.addUser),
+  "Auth/UserGet": reads(auth.getUser),
+  "Auth/UserList": reads(auth.list("users")),
+  "Auth/UserDelete": logs("deleteUser"),
+  "Auth/UserChangePassword": writes(auth.changePassword),
+  "Auth/UserGrantRole": logs("grantRole"),
+  "Auth/UserRevokeRole": logs("revokeRole"),
+  "Auth/RoleAdd": logs("addRole"),
+  "Auth/RoleGet": reads(auth.getRole),
+  "Auth/RoleList": reads(auth.list("roles")),
+  "Auth/RoleDelete": logs("deleteRole"),
+  "Auth/RoleGrantPermission": logs("grantPermission"),
+  "Auth/RoleRevokePermission": logs("revokePermission"),
+};
+
+/** By path: what a keyspace's own clients may call. */
+export const METHODS: ReadonlyMap<string, Method> = new Map(
+  Object.entries(OF_ETCD).map(([name, method]) => [`/etcdserverpb.${name}`, method]),
+);
+
+/** For administrators of the cluster. */
+export const MANAGE = repeats(maintenance.manage);
+
+export function unknownMethod(path: string): EtcdError {
+  const isOfMembers = /^\/etcdserverpb\.(?:Cluster\/Member|Maintenance\/Downgrade)/.test(path);
+  const why = isOfMembers ? "the cluster places and upgrades a keyspace's replicas by itself" : "it is not served";
+  return new EtcdError(CODE.unimplemented, `rhea: unknown method ${path.slice(0, 100)}: ${why}`);
+}
+
+/** Lets this store's replica take a call, or says that it cannot. */
+export function serveHere(replica: Replica | undefined, call: Handed): CallListener {
+  const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
+  if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));
+  else if (replica?.isServing !== true || (method.needsLeader && !replica.group.isLeader))
+    call.end(outcomeOf(ERRORS.misdirected, replica?.leaderStoreId));
+  else
+    return method.service === undefined ? new WatchStream(call, replica) : new Exchange(call, replica, method.service);
+  return DEAF;
+}

@@ -1,0 +1,86 @@
+/** A keyspace's writes on their way into its log. So many are under way at a time; more wait here, where they are in nobody else's way. */
+import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";
+import type { Group, Proposer } from "../host.js";
+import type { Reply } from "../replies/reply.js";
+import { ERRORS, type EtcdError } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
+import { Queue } from "../work.js";
+
+const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
+const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
+/** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
+const COST_MS = { command: 0.01, byte: 10 / 2 ** 20 } as const;
+
+export class Proposal implements Proposer {
+  readonly command: Uint8Array;
+  #settle: ((answer: Reply | EtcdError) => void) | undefined;
+
+  constructor(command: Uint8Array, settle: (answer: Reply | EtcdError) => void) {
+    this.command = command;
+    this.#settle = settle;
+  }
+
+  answer(answer: Reply | EtcdError): void {
+    const settle = this.#settle;
+    this.#settle = undefined;
+    settle?.(answer);
+  }
+
+  onDropped(isUnsure: boolean): void {
+    this.answer(isUnsure ? ERRORS.leaderFailed : ERRORS.misdirected);
+  }
+}
+
+export class Proposals {
+  readonly #group: Group;
+  readonly #share: KeyspaceShare;
+  readonly #waiting = new Queue<Proposal>();
+  #waitingBytes = 0;
+  #underWay = 0;
+  #underWayBytes = 0;
+  #isFeeding = false;
+
+  constructor(group: Group, share: KeyspaceShare) {
+    this.#group = group;
+    this.#share = share;
+  }
+
+  /** Resolves to the command's response. Rejects with an EtcdError. */
+  submit(init: KeyspaceCommandInit): Promise<Reply> {
+    if (this.#waiting.length >= WAITING.commands || this.#waitingBytes >= WAITING.bytes)
+      return Promise.reject(ERRORS.tooManyRequests);
+    const command = toBytes(KeyspaceCommand, init);
+    return new Promise((resolve, reject) => {
+      const settle = (answer: Reply | EtcdError): void => {
+        this.#underWay--;
+        this.#underWayBytes -= command.length;
+        if (answer instanceof Error) reject(answer);
+        else resolve(answer);
+        this.#feed();
+      };
+      this.#waiting.push(new Proposal(command, settle));
+      this.#waitingBytes += command.length;
+      this.#feed();
+    });
+  }
+
+  #feed(): void {
+    if (this.#isFeeding || this.#waiting.length === 0) return;
+    this.#isFeeding = true;
+    this.#share.run(this.#step);
+  }
+
+  readonly #step = (): boolean => {
+    const hasRoom = this.#underWay < UNDER_WAY.commands && this.#underWayBytes < UNDER_WAY.bytes;
+    const proposal = hasRoom ? this.#waiting.shift() : undefined;
+    if (proposal !== undefined) {
+      const { length } = proposal.command;
+      this.#waitingBytes -= length;
+      this.#underWay++;
+      this.#underWayBytes += length;
+      this.#share.charge(COST_MS.command + length * COST_MS.byte);
+      this.#group.propose(proposal.command, proposal);
+    }
+    return (this.#isFeeding = proposal !== undefined && this.#waiting.length > 0);
+  };
+}

@@ -1,0 +1,255 @@
+/** One keyspace on one store. It is made anew whenever its rows are replaced, and holds nothing that they do not tell. */
+import { RheaError, deferred, type Deferred } from "@rhea/common";
+import { KeyspaceCommand } from "@rhea/proto";
+import type { Status } from "../call.js";
+import type { Handed } from "../handed.js";
+import type { Committed, Group, Host, Row, RowWalk } from "../host.js";
+import { Backlog } from "../replies/backlog.js";
+import type { Outbox } from "../replies/outbox.js";
+import { Reply } from "../replies/reply.js";
+import { applyCommand } from "../state/commands.js";
+import type { Version } from "../state/key-index.js";
+import { KeyspaceState } from "../state/keyspace-state.js";
+import { Rights, requireEntry } from "../state/rights.js";
+import { CODE, ERRORS, EtcdError } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
+import { WatchHub } from "../watch/hub.js";
+import type { WatchStream, Watched } from "../watch/stream.js";
+import type { Work } from "../work.js";
+import type { Passwords } from "./passwords.js";
+import { Proposal, Proposals } from "./proposals.js";
+import { Upkeep } from "./upkeep.js";
+
+/** Streams that asked for a leader end when there has been none for about three elections. */
+const LEADERLESS_MS = 3_000;
+/** What reading a slice of rows costs outside of the keyspace's steps. */
+const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
+
+export class Replica implements Watched {
+  readonly name: string;
+  readonly group: Group;
+  readonly host: Host;
+  readonly share: KeyspaceShare;
+  readonly passwords: Passwords;
+  readonly state: KeyspaceState;
+  readonly backlog = new Backlog();
+  readonly calls = new Set<Outbox>();
+  readonly streams = new Set<WatchStream>();
+  readonly hub: WatchHub;
+  readonly proposals: Proposals;
+  /** Snapshots that are being sent. */
+  snapshots = 0;
+  readonly #upkeep: Upkeep;
+  /** Undefined once the state is in memory. */
+  #loading: Promise<void> | undefined;
+  #isClosed = false;
+  /** Resolved when the next entry is applied, or the replica closed. */
+  #nextEntry: Deferred | undefined;
+  /** Since the last look at the leader, a write through this store was answered by another. */
+  #isBehindOwnWrites = false;
+  #catchingUp: Promise<void> | undefined;
+  #ledAtMs: number;
+
+  constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords">) {
+    this.name = name;
+    this.group = group;
+    ({ host: this.host, share: this.share, passwords: this.passwords } = means);
+    this.state = new KeyspaceState(group.rows);
+    const onError = (error: unknown) => this.endCalls(this.statusOf(error));
+    this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, onError });
+    this.backlog.onRoom = () => this.hub.wake();
+    this.proposals = new Proposals(group, this.share);
+    this.#upkeep = new Upkeep(this);
+    this.#ledAtMs = this.host.clock.monotonicMs();
+    this.#loading = this.#load();
+    this.#loading.catch((error: unknown) => this.#isClosed || group.fail(RheaError.from(error)));
+  }
+
+  get isServing(): boolean {
+    return this.#loading === undefined && !this.#isClosed && this.group.isServing;
+  }
+
+  get leaderStoreId(): number {
+    return this.group.leaderStoreId;
+  }
+
+  readonly read = (version: Version): Uint8Array => {
+    this.group.noteRead(version.size);
+    return this.state.read(version);
+  };
+
+  header(revision: number): Reply {
+    const { state, host, group } = this;
+    return new Reply().number(1, state.record.id).number(2, host.storeId).number(3, revision).number(4, group.term);
+  }
+
+  /**
+   * Applies the commands of one entry, calls `publish` when their rows are whole, and tells the watchers. The next entry waits for a promise. What it throws
+   * ends this peer.
+   */
+  apply(commands: readonly Committed[], stamp: number, publish: () => void): Promise<void> | undefined {
+    if (this.#loading !== undefined) return this.#loading.then(() => this.apply(commands, stamp, publish));
+    const outcome: { isDone: boolean; failure?: RheaError; waited?: Deferred } = { isDone: false };
+    const finish = (): void => {
+      outcome.isDone = true;
+      outcome.waited?.resolve();
+    };
+    this.share.perform(this.#applyEntry(commands, stamp, publish, finish), (error) => {
+      outcome.failure = RheaError.from(error);
+      outcome.waited?.reject(outcome.failure);
+      this.close();
+    });
+    if (outcome.failure !== undefined) throw outcome.failure;
+    return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
+  }
+
+  /** Ends when all that was acknowledged before is applied here. */
+  *catchUp(): Work<void> {
+    try {
+      yield this.group.readIndex();
+    } catch {
+      throw ERRORS.misdirected;
+    }
+  }
+
+  /** For calls that etcd answers from what a member has: a member has all that was written through it. */
+  *admit({ caller }: Handed): Work<Rights> {
+    if (this.#isBehindOwnWrites) {
+      this.#isBehindOwnWrites = false;
+      const end = (): void => {
+        if (this.#catchingUp === round) this.#catchingUp = undefined;
+      };
+      const round: Promise<void> = (this.#catchingUp = this.group.readIndex().then(end, end));
+    }
+    if (this.#catchingUp !== undefined) yield this.#catchingUp;
+    try {
+      return new Rights(this.state, caller);
+    } catch {
+      // The keyspace, its CA or the user may be newer than what is applied here.
+      yield* this.catchUp();
+      return new Rights(this.state, caller);
+    }
+  }
+
+  noteWriteElsewhere(): void {
+    this.#isBehindOwnWrites = true;
+  }
+
+  /** Ends when another entry has been applied. */
+  *nextEntry(): Work<void> {
+    if (this.#isClosed) throw ERRORS.replicaGone;
+    yield (this.#nextEntry ??= deferred()).promise;
+  }
+
+  /** Resolves when the keyspace has time for work that is not done in steps. */
+  nextSlice(): Promise<void> {
+    this.share.charge(WALK_MS.slice);
+    return new Promise((resolve) => this.share.run(() => (resolve(), false)));
+  }
+
+  /** The next rows of a walk, when the keyspace has the time for them. */
+  async nextRows(walk: RowWalk): Promise<readonly Row[]> {
+    const rows = await walk.next();
+    this.share.charge(rows.reduce((sum, { value }) => sum + WALK_MS.row + value.length * WALK_MS.byte, 0));
+    await this.nextSlice();
+    if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
+    return rows;
+  }
+
+  statusOf(error: unknown): Status {
+    if (error instanceof EtcdError) return error;
+    const failure = RheaError.from(error);
+    if (!this.isServing) return ERRORS.replicaGone;
+    if (failure.code === "CORRUPTION") {
+      this.group.fail(failure);
+      return ERRORS.replicaGone;
+    }
+    this.host.logger.log("error", "a keyspace's call failed", { keyspace: this.name, error: failure.message });
+    return { code: CODE.internal, message: `rhea: the call failed on store ${this.host.storeId}: see its log` };
+  }
+
+  tick(nowMs: number): void {
+    if (!this.isServing) {
+      this.endCalls(ERRORS.replicaGone);
+      return;
+    }
+    if (this.group.leaderStoreId !== 0) this.#ledAtMs = nowMs;
+    for (const stream of this.streams) {
+      if (nowMs - this.#ledAtMs >= LEADERLESS_MS && stream.outbox.call.requiresLeader)
+        stream.outbox.fail(ERRORS.noLeader);
+      else stream.tick(nowMs);
+    }
+    this.state.forgetFresh();
+    this.backlog.tick(nowMs);
+    this.#upkeep.tick(nowMs);
+  }
+
+  endCalls(status: Status): void {
+    for (const call of this.calls) call.fail(status);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.endCalls(ERRORS.replicaGone);
+    this.#nextEntry?.resolve();
+  }
+
+  async #load(): Promise<void> {
+    const walk = this.group.rows.walk("");
+    try {
+      for (let rows = await this.nextRows(walk); rows.length > 0; rows = await this.nextRows(walk))
+        for (const row of rows) this.state.restore(row);
+    } finally {
+      await walk.close();
+    }
+    this.#loading = undefined;
+  }
+
+  *#applyEntry(commands: readonly Committed[], stamp: number, publish: () => void, finish: () => void): Work<void> {
+    const { state } = this;
+    const before = state.record;
+    this.hub.beginEntry();
+    for (const [at, { command, proposer }] of commands.entries()) {
+      if (at > 0) yield;
+      const { action, request, caller, secret } = KeyspaceCommand.decode(command);
+      const proposal = proposer instanceof Proposal ? proposer : undefined;
+      const reply = proposal && new Reply();
+      const { record } = state;
+      try {
+        yield* applyCommand(action, { state, request, caller, secret, stamp, reply });
+        if (reply !== undefined) proposal?.answer(reply.field(1, this.header(state.revision)));
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        proposal?.answer(error);
+      }
+      // At once: the next command may create another keyspace of this name, or write what somebody may no longer see.
+      if (state.record !== record) yield* this.#review(record);
+    }
+    publish();
+    yield* this.hub.handOut(state.takeChanges());
+    if (state.record !== before) this.#upkeep.sweep();
+    this.#nextEntry?.resolve();
+    this.#nextEntry = undefined;
+    finish();
+  }
+
+  /** Ends the calls that would not be let in now. */
+  *#review(before: KeyspaceState["record"]): Work<void> {
+    const { record } = this.state;
+    const cas = (one: typeof record) => Buffer.concat(one.settings?.clientCas?.certificates ?? []);
+    if (record.state !== before.state || !cas(record).equals(cas(before))) {
+      for (const outbox of this.calls) {
+        try {
+          if (outbox.call.caller !== null) requireEntry(this.state, outbox.call.caller);
+        } catch {
+          outbox.fail(ERRORS.accessChanged);
+        }
+      }
+    }
+    if (record.authRevision === before.authRevision && record.isAuthEnabled === before.isAuthEnabled) return;
+    for (const stream of this.streams) {
+      stream.review();
+      yield;
+    }
+  }
+}

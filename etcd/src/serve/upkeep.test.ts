@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { eventsOf } from "../testing/caller.js";
+import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+
+const compactedOf = (rig: Rig): number => rig.peer(1).replica.state.record.compactedRevision;
+
+describe("automatic compaction", () => {
+  it("keeps all that was current within the history, and little more, across a change of leader", async () => {
+    const rig = await Rig.start({ historyMs: 10_000 });
+    for (let second = 0; second < 30; second++) {
+      if (second === 15) rig.log.elect(2);
+      const revision = (await rig.at(3).must("Put", { key: "k" })).header!.revision!;
+      await rig.time.advance(1_000);
+      assert.ok(
+        compactedOf(rig) <= Math.max(0, revision - 9) && compactedOf(rig) >= revision - 12,
+        `${compactedOf(rig)} at ${revision}`,
+      );
+    }
+    await rig.time.advance(12_000);
+    const { length } = rig.log.entries;
+    await rig.time.advance(30_000);
+    assert.deepEqual([compactedOf(rig), rig.log.entries.length], [31, length]);
+  });
+
+  it("does not judge a keyspace by the age of the one before it", async () => {
+    const settings = { historyMs: 10_000 };
+    const rig = await Rig.start(settings);
+    for (const key of keysUpTo(5)) await rig.at(1).must("Put", { key });
+    await rig.time.advance(20_000);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
+    await rig.time.advance(10);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings });
+    for (const key of keysUpTo(9)) await rig.at(1).must("Put", { key });
+    await rig.time.advance(5_000);
+    assert.equal(compactedOf(rig), 0);
+  });
+});
+
+describe("a lease", () => {
+  async function leased(): Promise<Rig> {
+    const rig = await Rig.start();
+    await rig.at(2).must("LeaseGrant", { id: 7n, ttl: 10 });
+    await rig.at(2).must("Txn", { success: ["b", "a"].map((key) => ({ requestPut: { key, lease: 7n } })) });
+    return rig;
+  }
+  const keysAfter = async (rig: Rig, ms: number): Promise<number> => {
+    await rig.time.advance(ms);
+    return rig.peer(3).replica.state.index.liveKeys;
+  };
+
+  it("ends on time, with all its keys in one revision, though replicas are rebuilt and leaders change", async () => {
+    const rig = await leased();
+    const watch = await rig.at(3).watch({ ...ALL, startRevision: 3 });
+    await rig.time.advance(4_500);
+    rig.rebuild(2);
+    rig.log.elect(2);
+    assert.equal((await rig.at(4).must("LeaseTimeToLive", { id: 7n })).ttl, 5);
+    assert.deepEqual([await keysAfter(rig, 5_300), await keysAfter(rig, 600)], [2, 0]);
+    assert.deepEqual(
+      eventsOf(watch),
+      ["a", "b"].map((key) => ({ type: 1, kv: { key, modRevision: 3 } })),
+    );
+    assert.equal((await rig.at(4).must("LeaseTimeToLive", { id: 7n })).ttl, -1);
+  });
+
+  it("is renewed by one stream under several leaders, with answers in the order of the requests", async () => {
+    const rig = await leased();
+    const stream = rig.at(4).begin("LeaseKeepAlive", { id: 7n });
+    for (const leader of [2, 3, 1]) {
+      assert.equal(await keysAfter(rig, 8_000), 2);
+      rig.log.elect(leader);
+      stream.send({ id: 8n }).send({ id: 7n });
+    }
+    assert.deepEqual([await keysAfter(rig, 9_500), await keysAfter(rig, 1_000)], [2, 0]);
+    assert.equal(stream.responses.map(({ id, ttl = 0 }) => `${id}:${ttl}`).join(), `7:10${",8:0,7:10".repeat(3)}`);
+  });
+
+  it("can be renewed for three seconds after a time without a leader", async () => {
+    const rig = await leased();
+    rig.log.elect(0);
+    await rig.time.advance(20_000);
+    rig.log.elect(1);
+    assert.deepEqual([await keysAfter(rig, 2_900), await keysAfter(rig, 700)], [2, 0]);
+  });
+
+  it("outlives the leader's word that it is over if a renewal is before that in the log", async () => {
+    const rig = await leased();
+    await rig.time.advance(9_900);
+    rig.log.isHeld = true;
+    rig.at(1).begin("LeaseKeepAlive", { id: 7n });
+    await rig.time.until("an expiry is proposed", () => rig.log.proposed.length === 2);
+    rig.log.isHeld = false;
+    rig.log.commit();
+    assert.equal(await keysAfter(rig, 9_000), 2);
+  });
+
+  it("ends with hundreds of others", async () => {
+    const rig = await Rig.start();
+    const grants = Array.from({ length: 600 }, (_, at) => rig.at(1).begin("LeaseGrant", { ttl: at === 300 ? 60 : 5 }));
+    const { id } = await grants[300]!.answer();
+    await rig.time.advance(5_500);
+    assert.deepEqual((await rig.at(2).must("LeaseLeases", {})).leases, [{ id }]);
+  });
+});

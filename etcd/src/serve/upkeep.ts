@@ -1,0 +1,105 @@
+/** What a keyspace's leader proposes by itself. Each command is judged again when it is applied, so one that comes late or twice does no harm. */
+import { EMPTY_BYTES } from "@rhea/common";
+import { KeyspaceState as Phase, toBytes } from "@rhea/proto";
+import { CompactionRequest, LeaseRequest } from "@rhea/proto/etcd";
+import type { Group } from "../host.js";
+import { numberOf, type Action } from "../state/commands.js";
+import { needsSweep } from "../state/compaction.js";
+import type { KeyspaceState } from "../state/keyspace-state.js";
+import type { KeyspaceShare } from "../turns.js";
+import { STEP_KEYS, type Work } from "../work.js";
+import type { Proposals } from "./proposals.js";
+
+/** A new leader ends no lease for so long: while there was none, nobody could renew. */
+const GRACE_MS = 3_000;
+const EXPIRIES_AT_ONCE = 256;
+/** History is cut so often in the time for which it is kept. */
+const CUTS_PER_HISTORY = 10;
+
+interface Kept {
+  readonly state: KeyspaceState;
+  readonly group: Group;
+  readonly share: KeyspaceShare;
+  readonly proposals: Proposals;
+}
+
+export class Upkeep {
+  readonly #kept: Kept;
+  /** When this replica was at which revision, oldest first. Every replica keeps them: it may be the next leader. */
+  #marks: { readonly atMs: number; readonly revision: number }[] = [];
+  /** The id of the keyspace that the marks are of: another may have taken its place between two ticks. */
+  #markedId = 0;
+  #leading = { term: 0, sinceMs: 0 };
+  #isSweeping = false;
+  #isExpiring = false;
+
+  constructor(kept: Kept) {
+    this.#kept = kept;
+  }
+
+  tick(nowMs: number): void {
+    const { state, group, share } = this.#kept;
+    this.sweep();
+    if (state.record.state !== Phase.KEYSPACE_SERVING) return;
+    if (this.#markedId !== state.record.id) [this.#marks, this.#markedId] = [[], state.record.id];
+    this.#cutHistory(nowMs);
+    if (!group.isLeader) return;
+    if (this.#leading.term !== group.term) this.#leading = { term: group.term, sinceMs: nowMs };
+    const isInGrace = nowMs - this.#leading.sinceMs < GRACE_MS;
+    if (this.#isExpiring || group.now() < state.earliestLeaseEnd || isInGrace) return;
+    this.#isExpiring = true;
+    share.perform(this.#expire(), () => undefined);
+  }
+
+  /** Proposes the next step, if one is due and none is under way. */
+  sweep(): void {
+    const { state, group } = this.#kept;
+    if (this.#isSweeping || !needsSweep(state) || !group.isLeader) return;
+    this.#isSweeping = true;
+    void this.#propose("sweep", EMPTY_BYTES).then((isDone) => {
+      this.#isSweeping = false;
+      if (isDone) this.sweep();
+    });
+  }
+
+  #cutHistory(nowMs: number): void {
+    const { state, group } = this.#kept;
+    const historyMs = state.record.settings?.historyMs ?? 0;
+    const marks = this.#marks;
+    const last = marks.at(-1);
+    const isDue =
+      last === undefined || (last.revision < state.revision && nowMs - last.atMs >= historyMs / CUTS_PER_HISTORY);
+    if (historyMs === 0) return;
+    if (isDue) marks.push({ atMs: nowMs, revision: state.revision });
+    while (nowMs - (marks[1]?.atMs ?? Infinity) >= historyMs) marks.shift();
+    const { atMs, revision } = marks[0] ?? { atMs: nowMs, revision: 0 };
+    if (group.isLeader && nowMs - atMs >= historyMs && revision > Math.max(1, state.record.compactedRevision))
+      void this.#propose("compact", toBytes(CompactionRequest, { revision }));
+  }
+
+  *#expire(): Work<void> {
+    const { state, group } = this.#kept;
+    const now = group.now();
+    let [seen, expiries] = [0, [] as Promise<boolean>[]];
+    // Leases that are granted meanwhile lower it by themselves.
+    state.earliestLeaseEnd = Infinity;
+    for (const { id, endsAt } of state.leases.values()) {
+      state.earliestLeaseEnd = Math.min(state.earliestLeaseEnd, endsAt);
+      if (endsAt <= now) expiries.push(this.#propose("expireLease", toBytes(LeaseRequest, { id })));
+      if (expiries.length === EXPIRIES_AT_ONCE) {
+        yield Promise.all(expiries);
+        expiries = [];
+      } else if (++seen % STEP_KEYS === 0) yield;
+    }
+    yield Promise.all(expiries);
+    this.#isExpiring = false;
+  }
+
+  /** False: it failed, and is due again at the next tick. */
+  #propose(action: Action, request: Uint8Array): Promise<boolean> {
+    return this.#kept.proposals.submit({ action: numberOf(action), request }).then(
+      () => true,
+      () => false,
+    );
+  }
+}

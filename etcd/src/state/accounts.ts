@@ -1,0 +1,100 @@
+/** A keyspace's users and roles, as stored. */
+import { KeyspaceRole, KeyspaceUser, toBytes } from "@rhea/proto";
+import { Permission, PermissionType } from "@rhea/proto/etcd";
+import type { Rows } from "../host.js";
+import { CODE, EtcdError } from "../status.js";
+import { ROW, ROW_OVERHEAD, nameKey, nameOfKey } from "./rows.js";
+import { compareKeys, spanOf, type Span } from "./span.js";
+
+/** The user and the role that may do everything. */
+export const ROOT = "root";
+
+/** All of it is in memory, and a user's permissions are joined in one step. */
+const MAX_BYTES = 1 << 20;
+const FULL = new EtcdError(
+  CODE.resourceExhausted,
+  `rhea: the users and roles of a keyspace may take ${MAX_BYTES} bytes: delete some, or use another keyspace`,
+);
+
+/** What a user's roles come to. Invariant: each list is in order, and no two of its spans touch. */
+export interface Reach {
+  readonly readable: readonly Span[];
+  readonly writable: readonly Span[];
+}
+
+export class Accounts {
+  readonly users = new Map<string, KeyspaceUser>();
+  readonly roles = new Map<string, readonly Permission[]>();
+  readonly #rows: Rows;
+  readonly #sizes = new Map<string, number>();
+  #reach: { readonly user: KeyspaceUser; readonly reach: Reach }[] = [];
+  #bytes = 0;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  get count(): number {
+    return this.#sizes.size;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  restore(key: string, row: Uint8Array | undefined): void {
+    const [name, own] = [nameOfKey(key), row && Buffer.from(row)];
+    this.#bytes += (own === undefined ? 0 : key.length + own.length) - (this.#sizes.get(key) ?? 0);
+    this.#reach = [];
+    if (own === undefined) {
+      this.#sizes.delete(key);
+      (key.startsWith(ROW.user) ? this.users : this.roles).delete(name);
+      return;
+    }
+    this.#sizes.set(key, key.length + own.length);
+    if (key.startsWith(ROW.user)) this.users.set(name, KeyspaceUser.decode(own));
+    else this.roles.set(name, KeyspaceRole.decode(own).permissions.map(decodePermission));
+  }
+
+  /** Undefined deletes. Throws, and changes nothing, where it would grow beyond the bound. */
+  saveUser(name: string, user: KeyspaceUser | undefined): void {
+    this.#save(nameKey(ROW.user, name), user && toBytes(KeyspaceUser, user));
+  }
+
+  /** The same for a role. */
+  saveRole(name: string, granted: readonly Permission[] | undefined): void {
+    const permissions = granted?.map((permission) => toBytes(Permission, permission));
+    this.#save(nameKey(ROW.role, name), permissions && toBytes(KeyspaceRole, { permissions }));
+  }
+
+  reachOf(user: KeyspaceUser): Reach {
+    const known = this.#reach.find((one) => one.user === user)?.reach;
+    if (known !== undefined) return known;
+    const granted = user.roles.flatMap((role) => this.roles.get(role) ?? []);
+    const but = (type: PermissionType) => join(granted.filter(({ permType }) => permType !== type).map(spanOf));
+    const reach = { readable: but(PermissionType.WRITE), writable: but(PermissionType.READ) };
+    this.#reach = [{ user, reach }, ...this.#reach.slice(0, KEPT_REACHES - 1)];
+    return reach;
+  }
+
+  #save(key: string, row: Uint8Array | undefined): void {
+    const more = row === undefined ? 0 : key.length + row.length - (this.#sizes.get(key) ?? -ROW_OVERHEAD);
+    if (more > 0 && this.#bytes + this.count * ROW_OVERHEAD + more > MAX_BYTES) throw FULL;
+    this.#rows.put(key, row);
+    this.restore(key, row);
+  }
+}
+
+const KEPT_REACHES = 32;
+
+const decodePermission = (bytes: Uint8Array): Permission => Permission.decode(bytes);
+
+function join(spans: Span[]): Span[] {
+  const joined: Span[] = [];
+  for (const span of spans.sort((a, b) => compareKeys(a.start, b.start))) {
+    const last = joined.at(-1);
+    if (last === undefined || last.end < span.start) joined.push(span);
+    else if (last.end < span.end) joined[joined.length - 1] = { start: last.start, end: span.end, isSingle: false };
+  }
+  return joined;
+}

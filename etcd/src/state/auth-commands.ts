@@ -1,0 +1,131 @@
+/** Changes of users and roles, with etcd's rules. Passwords never enter the log: `secret` is their hash. */
+import { EMPTY_BYTES } from "@rhea/common";
+import type { KeyspaceUser } from "@rhea/proto";
+import {
+  AuthNameRequest,
+  AuthRoleGrantPermissionRequest,
+  AuthRoleRevokePermissionRequest,
+  AuthUserAddRequest,
+  AuthUserRoleRequest,
+  PermissionType,
+  type Permission,
+} from "@rhea/proto/etcd";
+import { ERRORS, decode } from "../status.js";
+import { ROOT } from "./accounts.js";
+import type { Application } from "./command.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import { Rights } from "./rights.js";
+import { spanOf } from "./span.js";
+
+const TYPES: readonly number[] = Object.values(PermissionType);
+
+/** For root alone. Counts as a revision of auth unless `apply` returns false, where etcd counts none. */
+function change<Request>(
+  codec: { decode(bytes: Uint8Array): Request },
+  apply: (state: KeyspaceState, request: Request, secret: Uint8Array) => unknown,
+) {
+  return ({ state, caller, request, secret }: Application): void => {
+    new Rights(state, caller).requireRoot();
+    const isCounted = apply(state, decode(codec, request), secret) !== false;
+    if (isCounted) state.update({ authRevision: state.record.authRevision + 1 });
+  };
+}
+
+export function userNamed({ accounts }: KeyspaceState, name: string): KeyspaceUser {
+  const user = accounts.users.get(name);
+  if (user === undefined) throw ERRORS.userNotFound;
+  return user;
+}
+
+export function roleNamed({ accounts }: KeyspaceState, name: string): readonly Permission[] {
+  const role = accounts.roles.get(name);
+  if (role === undefined) throw ERRORS.roleNotFound;
+  return role;
+}
+
+type Keys = Pick<Permission, "key" | "rangeEnd">;
+const isSameRange = (a: Keys, b: Keys): boolean =>
+  Buffer.compare(a.key, b.key) === 0 && Buffer.compare(a.rangeEnd, b.rangeEnd) === 0;
+
+export const enableAuth = change(AuthNameRequest, (state, _, tokenSecret) => {
+  if (state.record.isAuthEnabled) return false;
+  const root = state.accounts.users.get(ROOT);
+  if (root === undefined) throw ERRORS.noRootUser;
+  if (!root.roles.includes(ROOT)) throw ERRORS.noRootRole;
+  state.update({ isAuthEnabled: true, tokenSecret });
+  return false;
+});
+
+export const disableAuth = change(AuthNameRequest, (state) => {
+  if (!state.record.isAuthEnabled) return false;
+  state.update({ isAuthEnabled: false });
+  return true;
+});
+
+export const addUser = change(AuthUserAddRequest, ({ accounts }, { name, options }, password) => {
+  if (name === "") throw ERRORS.userEmpty;
+  if (accounts.users.has(name)) throw ERRORS.userExists;
+  const refusesPassword = options?.noPassword === true;
+  accounts.saveUser(name, { password: refusesPassword ? EMPTY_BYTES : password, roles: [], refusesPassword });
+});
+
+export const deleteUser = change(AuthNameRequest, (state, { name }) => {
+  if (state.record.isAuthEnabled && name === ROOT) throw ERRORS.invalidAuthChange;
+  userNamed(state, name);
+  state.accounts.saveUser(name, undefined);
+});
+
+export const changePassword = change(AuthNameRequest, (state, { name }, password) => {
+  const user = userNamed(state, name);
+  if (!user.refusesPassword) state.accounts.saveUser(name, { ...user, password });
+});
+
+export const grantRole = change(AuthUserRoleRequest, (state, { user: name, role }) => {
+  const user = userNamed(state, name);
+  if (role !== ROOT) roleNamed(state, role);
+  if (user.roles.includes(role)) return false;
+  state.accounts.saveUser(name, { ...user, roles: [...user.roles, role].sort() });
+  return true;
+});
+
+export const revokeRole = change(AuthUserRoleRequest, (state, { user: name, role }) => {
+  if (state.record.isAuthEnabled && name === ROOT && role === ROOT) throw ERRORS.invalidAuthChange;
+  const user = userNamed(state, name);
+  if (!user.roles.includes(role)) throw ERRORS.roleNotGranted;
+  state.accounts.saveUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });
+});
+
+export const addRole = change(AuthNameRequest, ({ accounts }, { name }) => {
+  if (name === "") throw ERRORS.roleEmpty;
+  if (accounts.roles.has(name)) throw ERRORS.roleExists;
+  accounts.saveRole(name, []);
+});
+
+export const deleteRole = change(AuthNameRequest, (state, { name: role }) => {
+  if (state.record.isAuthEnabled && role === ROOT) throw ERRORS.invalidAuthChange;
+  roleNamed(state, role);
+  state.accounts.saveRole(role, undefined);
+  for (const [name, user] of state.accounts.users)
+    if (user.roles.includes(role))
+      state.accounts.saveUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });
+});
+
+export const grantPermission = change(AuthRoleGrantPermissionRequest, (state, { name, perm }) => {
+  if (perm === null) throw ERRORS.permissionNotGiven;
+  const { start, end } = spanOf(perm);
+  if (start === "" || start >= end || !TYPES.includes(perm.permType)) throw ERRORS.invalidAuthChange;
+  const granted = [...roleNamed(state, name)];
+  const at = granted.findIndex((other) => isSameRange(other, perm));
+  granted[at < 0 ? granted.length : at] = perm;
+  state.accounts.saveRole(
+    name,
+    granted.sort((a, b) => Buffer.compare(a.key, b.key)),
+  );
+});
+
+export const revokePermission = change(AuthRoleRevokePermissionRequest, (state, request) => {
+  const granted = roleNamed(state, request.role);
+  const left = granted.filter((other) => !isSameRange(other, request));
+  if (left.length === granted.length) throw ERRORS.permissionNotGranted;
+  state.accounts.saveRole(request.role, left);
+});

@@ -1,0 +1,63 @@
+/** The commands of a keyspace's log. A number is never reused, and what a command does changes only with a feature level. */
+import { RheaError } from "@rhea/common";
+import { AlarmAction, AlarmRequest, DeleteRangeRequest, PutRequest } from "@rhea/proto/etcd";
+import { decode } from "../status.js";
+import type { Work } from "../work.js";
+import * as auth from "./auth-commands.js";
+import type { Application, Command } from "./command.js";
+import { compact, sweep } from "./compaction.js";
+import { expireLease, grantLease, renewLease, revokeLease } from "./lease-commands.js";
+import { manage } from "./manage.js";
+import { deleteOperation, putOperation, readTransaction, type Operation } from "./requests.js";
+import { Rights } from "./rights.js";
+import { beginRun, execute } from "./transaction.js";
+
+const writing =
+  (read: (request: Uint8Array) => Operation) =>
+  ({ state, caller, request, reply }: Application): Work<void> =>
+    execute(beginRun(state, new Rights(state, caller)), read(request), reply);
+
+function setAlarm({ state, caller, request }: Application): void {
+  new Rights(state, caller).requireRoot();
+  state.update({ isOutOfSpace: decode(AlarmRequest, request).action === AlarmAction.ACTIVATE });
+}
+
+const COMMANDS = {
+  put: [1, writing((request) => putOperation(decode(PutRequest, request)))],
+  deleteRange: [2, writing((request) => deleteOperation(decode(DeleteRangeRequest, request)))],
+  txn: [3, writing((request) => readTransaction(request))],
+  compact: [4, compact],
+  sweep: [5, sweep],
+  setAlarm: [6, setAlarm],
+  manage: [7, manage],
+  grantLease: [10, grantLease],
+  renewLease: [11, renewLease],
+  revokeLease: [12, revokeLease],
+  expireLease: [13, expireLease],
+  enableAuth: [20, auth.enableAuth],
+  disableAuth: [21, auth.disableAuth],
+  addUser: [22, auth.addUser],
+  deleteUser: [23, auth.deleteUser],
+  changePassword: [24, auth.changePassword],
+  grantRole: [25, auth.grantRole],
+  revokeRole: [26, auth.revokeRole],
+  addRole: [27, auth.addRole],
+  deleteRole: [28, auth.deleteRole],
+  grantPermission: [29, auth.grantPermission],
+  revokePermission: [30, auth.revokePermission],
+} as const satisfies Record<string, readonly [number, Command]>;
+
+export type Action = keyof typeof COMMANDS;
+
+const BY_NUMBER = new Map<number, Command>(Object.values<readonly [number, Command]>(COMMANDS));
+
+export const numberOf = (action: Action): number => COMMANDS[action][0];
+
+/** Throws VERSION_UNSUPPORTED for a number that this build does not know: a replica must not guess. */
+export function* applyCommand(action: number, application: Application): Work<void> {
+  const command = BY_NUMBER.get(action);
+  if (command === undefined)
+    throw new RheaError("VERSION_UNSUPPORTED", `a keyspace's command ${action} is not known to this store; upgrade it`);
+  const work = command(application) as Work<void> | undefined;
+  if (work !== undefined) yield* work;
+}

@@ -1,0 +1,98 @@
+/** Compaction hides old revisions at once. Their rows go in steps that are commands too, so all replicas have the same rows at each entry. */
+import { EMPTY_BYTES, crc32, fromLatin1, toLatin1 } from "@rhea/common";
+import { KeyspaceState as Phase } from "@rhea/proto";
+import { CompactionRequest } from "@rhea/proto/etcd";
+import { ERRORS, decode } from "../status.js";
+import { STEP_KEYS, type Work } from "../work.js";
+import type { Application } from "./command.js";
+import { obsoleteCount, type History } from "./key-index.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import { Rights } from "./rights.js";
+import { NO_END, after } from "./span.js";
+
+/** What one sweep does at most. All replicas must have the same numbers, so changing one takes a feature level. */
+const SWEEP = { keys: 8_192, rows: 512 } as const;
+
+export function compact({ state, request, caller }: Application): void {
+  new Rights(state, caller).requireRoot();
+  const { revision } = decode(CompactionRequest, request);
+  const { compactedRevision } = state.record;
+  if (revision === 0 && compactedRevision === 0) return;
+  if (revision <= compactedRevision) throw ERRORS.compacted;
+  if (revision > state.revision) throw ERRORS.futureRevision;
+  // A sweep under way goes on: begun anew each time, it might never reach the last keys.
+  const sweepFrom = state.record.sweepFrom ?? EMPTY_BYTES;
+  state.update({ compactedRevision: revision, sweepFrom, sweepsAgain: sweepFrom.length > 0 });
+}
+
+/** Whether rows wait to be deleted. */
+export function needsSweep({ record }: KeyspaceState): boolean {
+  return record.sweepFrom !== null || record.state === Phase.KEYSPACE_DELETING;
+}
+
+/** Deletes some rows: obsolete ones, or any of a keyspace that is being deleted. */
+export function* sweep({ state }: Application): Work<void> {
+  const { sweepFrom, compactedRevision } = state.record;
+  if (state.record.state === Phase.KEYSPACE_DELETING) {
+    if ((yield* sweepVersions(state, "", ({ versions }) => versions.length)) === undefined) sweepTheRest(state);
+  } else if (sweepFrom !== null) {
+    const next = yield* sweepVersions(state, toLatin1(sweepFrom), (one) => obsoleteCount(one, compactedRevision));
+    const isOutOfSpace = state.record.isOutOfSpace && state.isNearQuota;
+    if (next !== undefined) state.update({ sweepFrom: fromLatin1(next), isOutOfSpace });
+    else state.update({ sweepFrom: state.record.sweepsAgain ? EMPTY_BYTES : null, sweepsAgain: false, isOutOfSpace });
+  }
+}
+
+/** Returns the key to go on from; undefined at the end. */
+function* sweepVersions(
+  state: KeyspaceState,
+  from: string,
+  countOf: (one: History) => number,
+): Work<string | undefined> {
+  let [keys, rows] = [0, 0];
+  for (let slice = state.index.slice(from, NO_END); slice.length > 0;) {
+    for (const history of slice) {
+      const count = Math.min(countOf(history), SWEEP.rows - rows);
+      if (count > 0) state.sweep(history, count);
+      rows += count;
+      if (rows === SWEEP.rows || ++keys === SWEEP.keys) return history.key;
+      if (count > 0 || keys % STEP_KEYS === 0) yield;
+    }
+    slice = state.index.slice(after(slice.at(-1)?.key ?? ""), NO_END);
+  }
+  return undefined;
+}
+
+function sweepTheRest(state: KeyspaceState): void {
+  // Maps are in the order in which a replica came by their entries, so only their least are the same everywhere.
+  const least: bigint[] = [];
+  for (const id of state.leases.keys()) {
+    if (least.length === SWEEP.rows && id > (least.at(-1) ?? 0n)) continue;
+    least.splice(least.findLastIndex((other) => other < id) + 1, 0, id);
+    least.length = Math.min(least.length, SWEEP.rows);
+  }
+  for (const id of least) state.deleteLease(id);
+  if (state.leases.size > 0) return;
+  for (const name of [...state.accounts.users.keys()]) state.accounts.saveUser(name, undefined);
+  for (const name of [...state.accounts.roles.keys()]) state.accounts.saveRole(name, undefined);
+  state.vanish();
+}
+
+/** A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws `overtaken`. */
+export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> {
+  const { compactedRevision } = state.record;
+  let hash = 0;
+  for (let slice = state.index.slice("", NO_END); slice.length > 0;) {
+    for (const history of slice) {
+      for (const version of history.versions.slice(obsoleteCount(history, compactedRevision))) {
+        if (version.revision > revision) break;
+        hash = crc32(state.read(version), hash);
+        yield;
+      }
+    }
+    yield;
+    slice = state.index.slice(after(slice.at(-1)?.key ?? ""), NO_END);
+  }
+  if (state.record.compactedRevision !== compactedRevision) throw ERRORS.overtaken;
+  return hash;
+}

@@ -1,0 +1,160 @@
+/** All keys in order, each with all but the values of its versions. It follows from the rows alone, and is built from them at each start. */
+import { firstWhere } from "@rhea/common";
+import type { Work } from "../work.js";
+import { after, type Span } from "./span.js";
+
+/** A put or a deletion of a key. */
+export interface Version {
+  readonly revision: number;
+  /** Its place among those of its revision. */
+  readonly sub: number;
+  /** Bytes of its row, an encoded KeyValue. */
+  readonly size: number;
+  readonly createRevision: number;
+  /** Puts since the key was created; 0: this is a deletion. */
+  readonly count: number;
+  readonly lease: bigint;
+  /** Its row was deleted. Answers that are being sent may still name it. */
+  isSwept: boolean;
+}
+
+/** Invariant: at least one version; by revision, then sub. */
+export interface History {
+  readonly key: string;
+  readonly versions: Version[];
+}
+
+/** Neighbouring keys. Invariant: at least one. */
+interface Leaf {
+  readonly histories: History[];
+  /** Those whose newest version is a put. */
+  live: number;
+  /** No version in it is of a later revision. */
+  newest: number;
+}
+
+const LEAF_KEYS = 128;
+/** Leaves that one step passes without looking inside. */
+const STEP_LEAVES = 256;
+
+const isLive = ({ versions }: History): boolean => (versions.at(-1)?.count ?? 0) > 0;
+
+/** What a key was at a revision; undefined: absent. */
+export function liveAt(history: History | undefined, revision: number): Version | undefined {
+  if (history === undefined) return undefined;
+  const { versions } = history;
+  let version = versions.at(-1);
+  if (version !== undefined && version.revision > revision)
+    version = versions[firstWhere(versions, (one) => one.revision > revision) - 1];
+  return version?.count === 0 ? undefined : version;
+}
+
+/** How many of a key's oldest versions no read or watch at or above `compacted` can see. */
+export function obsoleteCount({ versions }: History, compacted: number): number {
+  const older = firstWhere(versions, ({ revision }) => revision >= compacted);
+  const isNewestOfThemSeen = (versions[older - 1]?.count ?? 0) > 0 && versions[older]?.revision !== compacted;
+  return isNewestOfThemSeen ? older - 1 : older;
+}
+
+export class KeyIndex {
+  readonly #leaves: Leaf[] = [];
+  #liveKeys = 0;
+
+  get liveKeys(): number {
+    return this.#liveKeys;
+  }
+
+  get(key: string): History | undefined {
+    const histories = this.#leaves[this.#leafAt(key)]?.histories ?? [];
+    const found = histories[placeIn(histories, key)];
+    return found?.key === key ? found : undefined;
+  }
+
+  /** Adds a key's newest version. */
+  add(key: string, version: Version): History {
+    const at = Math.min(this.#leafAt(key), this.#leaves.length - 1);
+    let leaf = this.#leaves[at];
+    if (leaf === undefined) this.#leaves.push((leaf = { histories: [], live: 0, newest: 0 }));
+    const place = placeIn(leaf.histories, key);
+    let history = leaf.histories[place];
+    const wasLive = history?.key === key && isLive(history);
+    if (history?.key === key) history.versions.push(version);
+    else leaf.histories.splice(place, 0, (history = { key, versions: [version] }));
+    this.#countLive(leaf, Number(version.count > 0) - Number(wasLive));
+    leaf.newest = Math.max(leaf.newest, version.revision);
+    if (leaf.histories.length > LEAF_KEYS) {
+      const histories = leaf.histories.splice(LEAF_KEYS / 2);
+      const live = histories.filter(isLive).length;
+      leaf.live -= live;
+      this.#leaves.splice(at + 1, 0, { histories, live, newest: leaf.newest });
+    }
+    return history;
+  }
+
+  /** Takes a key's oldest versions out, and the key with the last. */
+  removeOldest(history: History, count: number): Version[] {
+    const wasLive = isLive(history);
+    const removed = history.versions.splice(0, count);
+    if (history.versions.length > 0) return removed;
+    const at = this.#leafAt(history.key);
+    const leaf = this.#leaves[at];
+    if (leaf === undefined) return removed;
+    leaf.histories.splice(placeIn(leaf.histories, history.key), 1);
+    this.#countLive(leaf, -Number(wasLive));
+    if (leaf.histories.length === 0) this.#leaves.splice(at, 1);
+    return removed;
+  }
+
+  /** The next few keys from `from` on, before `end`; none at the end. Go on {@link after} the last: the index may have changed by then. */
+  slice(from: string, end: string): History[] {
+    const histories = this.#leaves[this.#leafAt(from)]?.histories ?? [];
+    return histories.slice(placeIn(histories, from), placeIn(histories, end));
+  }
+
+  /** Counts the keys of a span that were there at a revision. */
+  *count({ start, end }: Span, revision: number): Work<number> {
+    let count = 0;
+    const passes = ({ newest, live }: Leaf): boolean => newest <= revision && (count += live) >= 0;
+    yield* this.#walk(start, end, passes, (history) => void (count += Number(liveAt(history, revision) !== undefined)));
+    return count;
+  }
+
+  /** Visits at least those keys of a span that have a version at or above a revision, until `visit` returns false. */
+  visitChanged({ start, end }: Span, revision: number, visit: (history: History) => boolean): Work<void> {
+    return this.#walk(start, end, ({ newest }) => newest < revision, visit);
+  }
+
+  /** `passes`: asked of each leaf that lies wholly inside; true if its keys need no visit. */
+  *#walk(
+    start: string,
+    end: string,
+    passes: (leaf: Leaf) => boolean,
+    visit: (history: History) => unknown,
+  ): Work<void> {
+    for (let from = start; from < end; yield) {
+      let at = this.#leafAt(from);
+      for (const last = at + STEP_LEAVES; at < last; at++) {
+        const leaf = this.#leaves[at];
+        if (leaf === undefined) return;
+        const [firstKey, lastKey] = [leaf.histories[0]?.key ?? "", leaf.histories.at(-1)?.key ?? ""];
+        const isPassed = from <= firstKey && lastKey < end && passes(leaf);
+        if (!isPassed) for (const history of this.slice(from, end)) if (visit(history) === false) return;
+        from = after(lastKey);
+        if (from >= end) return;
+        if (!isPassed) break;
+      }
+    }
+  }
+
+  #countLive(leaf: Leaf, more: number): void {
+    leaf.live += more;
+    this.#liveKeys += more;
+  }
+
+  /** The first leaf with a key at or above this one. */
+  #leafAt(key: string): number {
+    return firstWhere(this.#leaves, ({ histories }) => (histories.at(-1)?.key ?? "") >= key);
+  }
+}
+
+const placeIn = (histories: readonly History[], key: string): number => firstWhere(histories, (one) => one.key >= key);

@@ -1,0 +1,241 @@
+/**
+ * One keyspace's state: its rows, and what is kept of them in memory. Versions are only added above `revision`, so whoever reads at or below it sees
+ * nothing of a command that is half done.
+ */
+import { createHash } from "node:crypto";
+import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, toBytes } from "@rhea/proto";
+import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
+import type { Row, Rows } from "../host.js";
+import { ERRORS } from "../status.js";
+import { Accounts } from "./accounts.js";
+import { KeyIndex, liveAt, type History, type Version } from "./key-index.js";
+import { ROW, ROW_OVERHEAD, leaseKey, leaseOfKey, subOfKey, versionKey } from "./rows.js";
+
+export interface Lease {
+  readonly id: bigint;
+  readonly ttlSeconds: number;
+  /** The group's time. */
+  endsAt: number;
+  readonly keys: Set<History>;
+}
+
+/** A version as a watch sees it. */
+export interface Change {
+  readonly key: string;
+  readonly version: Version;
+  /** What the key was in the revision before; undefined for a key that is new. */
+  readonly previous: Version | undefined;
+}
+
+/** The alarm is raised above this part of the quota, and ends by itself below it. */
+const ALARM_RATIO = 0.9;
+/** Rows that were just written are kept up to so many bytes: each may go to thousands of watchers. */
+const FRESH_BYTES = 256 << 10;
+
+const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
+
+/** What a caller names a client CA by. */
+export const digestOf = (certificate: Uint8Array): string =>
+  createHash("sha256").update(certificate).digest("base64url").slice(0, 22);
+
+export function changeOf(history: History, version: Version): Change {
+  const previous = version.count === 1 ? undefined : liveAt(history, version.revision - 1);
+  return { key: history.key, version, previous };
+}
+
+export class KeyspaceState {
+  readonly index = new KeyIndex();
+  readonly leases = new Map<bigint, Lease>();
+  readonly accounts: Accounts;
+  /** No lease ends before this. */
+  earliestLeaseEnd = Infinity;
+  readonly #rows: Rows;
+  readonly #fresh = new Map<Version, Uint8Array>();
+  #freshBytes = 0;
+  #record = NO_RECORD;
+  #authorities: ReadonlySet<string> = new Set();
+  #revision = 1;
+  /** Versions that the command under way has written. */
+  #written = 0;
+  #changes: Change[] = [];
+  #versions = 0;
+  #versionBytes = 0;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+    this.accounts = new Accounts(rows);
+  }
+
+  get record(): Readonly<KeyspaceRecord> {
+    return this.#record;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get quotaBytes(): number {
+    return this.#record.settings?.quotaBytes ?? KEYSPACE_SETTINGS.quotaBytes.default;
+  }
+
+  get rowCount(): number {
+    return this.#versions + this.leases.size + this.accounts.count + Number(this.#record !== NO_RECORD);
+  }
+
+  /** What counts against the quota. */
+  get bytes(): number {
+    return this.#versionBytes + this.accounts.bytes + this.rowCount * ROW_OVERHEAD;
+  }
+
+  get isNearQuota(): boolean {
+    return this.bytes >= ALARM_RATIO * this.quotaBytes;
+  }
+
+  /** Whether a client CA with this digest is the keyspace's. */
+  trusts(authority: string): boolean {
+    return this.#authorities.has(authority);
+  }
+
+  /** Takes in a stored row; all come in key order. */
+  restore({ key, value }: Row): void {
+    if (key.startsWith(ROW.version)) {
+      const kv = KeyValue.decode(value);
+      this.#index(toLatin1(kv.key), kv, subOfKey(key), value.length);
+      this.#revision = Math.max(this.#revision, kv.modRevision);
+    } else if (key.startsWith(ROW.lease)) this.#keepLease(leaseOfKey(key), KeyspaceLease.decode(value));
+    else if (key === ROW.record) this.#keepRecord(KeyspaceRecord.decode(Buffer.from(value)));
+    else this.accounts.restore(key, value);
+  }
+
+  /** A version's encoded KeyValue. Throws `overtaken` for one that is gone, and CORRUPTION. */
+  read(version: Version): Uint8Array {
+    if (version.isSwept) throw ERRORS.overtaken;
+    const row = this.#fresh.get(version) ?? this.#rows.get(versionKey(version));
+    if (row?.length === version.size) return row;
+    const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
+    throw new RheaError("CORRUPTION", `a keyspace's index and rows differ: ${what}; this peer must be replaced`);
+  }
+
+  valueOf(version: Version): Uint8Array {
+    return KeyValue.decode(this.read(version)).value;
+  }
+
+  /** Throws `noSpace` unless so many more bytes fit. */
+  requireRoom(bytes: number): void {
+    if (!this.#record.isOutOfSpace && this.bytes + bytes <= this.quotaBytes) return;
+    if (!this.#record.isOutOfSpace && this.isNearQuota) this.update({ isOutOfSpace: true });
+    throw ERRORS.noSpace;
+  }
+
+  update(change: Partial<KeyspaceRecord>): void {
+    const bytes = toBytes(KeyspaceRecord, { ...this.#record, ...change });
+    this.#rows.put(ROW.record, bytes);
+    this.#keepRecord(KeyspaceRecord.decode(Buffer.from(bytes)));
+  }
+
+  /** Deletes the last row: the keyspace is as if it had never been. */
+  vanish(): void {
+    this.#rows.put(ROW.record, undefined);
+    this.#revision = 1;
+    this.#changes = [];
+    this.#keepRecord(NO_RECORD);
+  }
+
+  /** `before`: what the key is now. */
+  put(key: string, value: Uint8Array, lease: bigint, before: Version | undefined): void {
+    const modRevision = this.#revision + 1;
+    const [createRevision, version] = [before?.createRevision ?? modRevision, (before?.count ?? 0) + 1];
+    this.#change(key, { key: fromLatin1(key), createRevision, modRevision, version, value, lease });
+  }
+
+  delete(key: string): void {
+    this.#change(key, { key: fromLatin1(key), modRevision: this.#revision + 1 });
+  }
+
+  /** Shows what the command under way has written, if anything. */
+  endRevision(): void {
+    if (this.#written > 0) this.#revision++;
+    this.#written = 0;
+  }
+
+  /** Adds a key as another etcd had it. */
+  import(kv: KeyValue): void {
+    this.#write(toLatin1(kv.key), kv, this.#versions);
+    this.#revision = Math.max(this.#revision, kv.modRevision);
+  }
+
+  /** Deletes so many of a key's oldest versions. */
+  sweep(history: History, count: number): void {
+    for (const version of this.index.removeOldest(history, count)) {
+      version.isSwept = true;
+      this.#rows.put(versionKey(version), undefined);
+      this.#versions--;
+      this.#versionBytes -= version.size + history.key.length;
+    }
+  }
+
+  /** Grants or renews. */
+  saveLease(id: bigint, lease: KeyspaceLease): void {
+    this.#rows.put(leaseKey(id), toBytes(KeyspaceLease, lease));
+    this.#keepLease(id, lease);
+  }
+
+  deleteLease(id: bigint): void {
+    this.#rows.put(leaseKey(id), undefined);
+    this.leases.delete(id);
+  }
+
+  /** All since the last call, in order. */
+  takeChanges(): readonly Change[] {
+    const changes = this.#changes;
+    if (changes.length > 0) this.#changes = [];
+    return changes;
+  }
+
+  forgetFresh(): void {
+    if (this.#freshBytes > 0) this.#fresh.clear();
+    this.#freshBytes = 0;
+  }
+
+  #change(key: string, kv: KeyValueInit): void {
+    const [history, version] = this.#write(key, kv, this.#written++);
+    this.#changes.push(changeOf(history, version));
+  }
+
+  #write(key: string, kv: KeyValueInit, sub: number): readonly [History, Version] {
+    const row = toBytes(KeyValue, kv);
+    const [history, version] = this.#index(key, kv, sub, row.length);
+    this.#rows.put(versionKey(version), row);
+    if (this.#freshBytes > FRESH_BYTES) this.forgetFresh();
+    this.#fresh.set(version, row);
+    this.#freshBytes += row.length + ROW_OVERHEAD;
+    return [history, version];
+  }
+
+  #index(key: string, kv: KeyValueInit, sub: number, size: number): readonly [History, Version] {
+    const { modRevision: revision = 0, createRevision = 0, version: count = 0, lease = 0n } = kv;
+    const version = { revision, sub, size, createRevision, count, lease, isSwept: false };
+    const history = this.index.add(key, version);
+    const formerLease = history.versions.at(-2)?.lease ?? 0n;
+    if (formerLease !== 0n) this.leases.get(formerLease)?.keys.delete(history);
+    if (lease !== 0n) this.leases.get(lease)?.keys.add(history);
+    this.#versions++;
+    this.#versionBytes += size + key.length;
+    return [history, version];
+  }
+
+  #keepLease(id: bigint, { ttlSeconds, endsAt }: KeyspaceLease): void {
+    const known = this.leases.get(id);
+    if (known === undefined) this.leases.set(id, { id, ttlSeconds, endsAt, keys: new Set() });
+    else known.endsAt = endsAt;
+    this.earliestLeaseEnd = Math.min(this.earliestLeaseEnd, endsAt);
+  }
+
+  #keepRecord(record: KeyspaceRecord): void {
+    this.#record = record;
+    this.#authorities = new Set(record.settings?.clientCas?.certificates.map(digestOf));
+    // An imported keyspace begins above all its versions, and a compaction may have taken the newest one if that was a deletion.
+    this.#revision = Math.max(this.#revision, record.compactedRevision);
+  }
+}

@@ -1,0 +1,68 @@
+/** Leases. Their ends are in the log, in the group's time: a renewal is a write, and no change of leader makes a lease longer or shorter. */
+import { asBuffer } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { LeaseGrantRequest, LeaseRequest, LeaseResponse } from "@rhea/proto/etcd";
+import { ERRORS, decode } from "../status.js";
+import { sortInSteps, type Work } from "../work.js";
+import type { Application } from "./command.js";
+import type { KeyspaceState, Lease } from "./keyspace-state.js";
+import { Rights } from "./rights.js";
+import { ROW_OVERHEAD } from "./rows.js";
+import { compareKeys } from "./span.js";
+import { requireLease } from "./transaction.js";
+
+/** etcd's bounds, in seconds. A shorter lease is granted as the shortest. */
+export const LEASE_TTL = { min: 2, max: 9_000_000_000 } as const;
+const STEP_DELETIONS = 32;
+
+/** `secret`: 8 random bytes. Ids that we choose fit a JavaScript number. */
+export function grantLease({ state, request, caller, secret, stamp, reply }: Application): void {
+  new Rights(state, caller).requireUser();
+  const asked = decode(LeaseGrantRequest, request);
+  if (asked.ttl > LEASE_TTL.max) throw ERRORS.leaseTooLong;
+  const id = asked.id === 0n ? (asBuffer(secret).readBigUInt64BE() >> 11n) | (1n << 52n) : asked.id;
+  if (state.leases.has(id)) throw ERRORS.leaseExists;
+  state.requireRoom(ROW_OVERHEAD);
+  const ttl = Math.max(asked.ttl, LEASE_TTL.min);
+  startLease(state, id, ttl, stamp);
+  reply?.raw(toBytes(LeaseResponse, { id, ttl }));
+}
+
+export function startLease(state: KeyspaceState, id: bigint, ttlSeconds: number, stamp: number): void {
+  state.saveLease(id, { ttlSeconds, endsAt: stamp + 1_000 * ttlSeconds });
+}
+
+/** One that is past its end, and not revoked yet, is renewed too. One that is gone has no time to live. */
+export function renewLease({ state, request, caller, stamp, reply }: Application): void {
+  new Rights(state, caller).requireUser();
+  const { id } = decode(LeaseRequest, request);
+  const ttl = state.leases.get(id)?.ttlSeconds ?? 0;
+  if (ttl > 0) startLease(state, id, ttl, stamp);
+  reply?.raw(toBytes(LeaseResponse, { id, ttl }));
+}
+
+export function* revokeLease({ state, request, caller }: Application): Work<void> {
+  const { id } = decode(LeaseRequest, request);
+  yield* requireLease(state, new Rights(state, caller), id);
+  const lease = state.leases.get(id);
+  if (lease === undefined) throw ERRORS.leaseNotFound;
+  yield* end(state, lease);
+}
+
+/** The leader's word that a lease is over. A renewal may have come in between. */
+export function* expireLease({ state, request, stamp }: Application): Work<void> {
+  new Rights(state, null).requireRoot();
+  const lease = state.leases.get(decode(LeaseRequest, request).id);
+  if (lease !== undefined && lease.endsAt <= stamp) yield* end(state, lease);
+}
+
+/** In key order: the set's own differs with the way in which a replica came by it. */
+function* end(state: KeyspaceState, lease: Lease): Work<void> {
+  const histories = yield* sortInSteps([...lease.keys], (a, b) => compareKeys(a.key, b.key));
+  for (const [at, { key }] of histories.entries()) {
+    state.delete(key);
+    if (at % STEP_DELETIONS === STEP_DELETIONS - 1) yield;
+  }
+  state.deleteLease(lease.id);
+  state.endRevision();
+}

@@ -1,0 +1,154 @@
+import assert from "node:assert/strict";
+import {
+  KeyspaceAction,
+  KeyspaceCommand,
+  KeyspaceState,
+  ManageKeyspaceRequest,
+  toBytes,
+  type ManageKeyspaceRequestInit,
+} from "@rhea/proto";
+import { KeyValue, LeaseGrantRequest, type KeyValueInit } from "@rhea/proto/etcd";
+import { rejection } from "@rhea/testkit";
+import { encodeRequest } from "../testing/api.js";
+import { eventsOf } from "../testing/caller.js";
+import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { numberOf, type Action } from "./commands.js";
+
+const { KEYSPACE_CREATE: CREATE, KEYSPACE_DELETE: DELETE, KEYSPACE_LOAD: LOAD, KEYSPACE_OPEN: OPEN } = KeyspaceAction;
+const ABSENT = /^5 rhea: this keyspace does not exist/;
+
+describe("a keyspace that is deleted", () => {
+  it("ends its calls, leaves no row, and shows nothing in the next of its name", async () => {
+    const rig = await Rig.start();
+    const caller = rig.at(2);
+    await caller.fill(keysUpTo(1_200));
+    await caller.must("LeaseGrant", { id: 1n, ttl: 5 });
+    await caller.must("Put", { key: "leased", lease: 1n });
+    await caller.must("RoleAdd", { name: "role" });
+    await caller.must("UserAdd", { name: "user" });
+    await caller.must("Compact", { revision: 5 });
+    const unread = { readMs: Infinity };
+    const calls = [
+      await rig.at(4).watch(ALL),
+      caller.begin("Range", ALL, unread),
+      caller.begin("Snapshot", {}, unread),
+    ];
+    await rig.time.advance(10);
+    await rig.manage({ action: DELETE });
+    for (const call of calls) assert.match((await call.answer()).error ?? "", /^14 rhea: access/);
+    rig.rebuild(3);
+    for (const name of ["Put", "Range", "Watch"] as const)
+      assert.match(
+        (await caller.ask(name, name === "Watch" ? { createRequest: ALL } : { key: "k" })).error ?? "",
+        ABSENT,
+      );
+    await rig.time.advance(100);
+    assert.deepEqual(
+      [1, 2, 3].map((storeId) => rig.peer(storeId).published.size),
+      [0, 0, 0],
+    );
+
+    const made = await rig.manage({ action: CREATE, id: 2 });
+    assert.deepEqual([made.revision, made.compactedRevision, made.keys, made.leases, made.bytes], [1, 0, 0, 0, 200]);
+    assert.equal((await rig.manage({ action: DELETE })).state, KeyspaceState.KEYSPACE_SERVING);
+    const watch = await caller.watch({ ...ALL, startRevision: 1 });
+    await caller.must("LeaseGrant", { id: 1n, ttl: 60 });
+    await caller.must("Put", { key: "new", lease: 1n });
+    await rig.time.advance(10_000);
+    assert.deepEqual(
+      eventsOf(watch).map(({ kv }) => kv?.key),
+      ["new"],
+    );
+    for (const name of ["UserList", "RoleList"] as const) assert.equal((await caller.must(name, {})).names, undefined);
+    assert.deepEqual((await caller.must("LeaseTimeToLive", { id: 1n, keys: true })).keys, ["new"]);
+  });
+
+  it("hands its last changes to no watcher of the next, though one entry ends it and makes that", async () => {
+    const rig = await Rig.start();
+    const logged = (action: Action, request: Uint8Array = new Uint8Array()) => {
+      return { command: toBytes(KeyspaceCommand, { action: numberOf(action), request }), proposer: undefined };
+    };
+    const managing = (request: ManageKeyspaceRequestInit) => logged("manage", toBytes(ManageKeyspaceRequest, request));
+    rig.log.proposed.push(
+      logged("put", encodeRequest("Put", { key: "old" })),
+      managing({ action: DELETE, id: 1 }),
+      logged("sweep"),
+    );
+    rig.log.proposed.push(managing({ action: CREATE, id: 2 }), ...Array.from({ length: 50 }, () => logged("sweep")));
+    rig.tickMs = 1;
+    rig.log.commit();
+    const { state, hub } = rig.peer(1).replica;
+    await rig.time.until("the next keyspace", () => state.record.id === 2);
+    const watch = await rig.at(1).watch(ALL);
+    assert.equal(hub.isIdle, false);
+    await rig.at(1).must("Put", { key: "new" });
+    await rig.time.advance(500);
+    assert.deepEqual([watch.status, eventsOf(watch).map(({ kv }) => kv?.key)], [undefined, ["new"]]);
+  });
+});
+
+describe("a keyspace that does not exist", () => {
+  it("is not made by a call, unless it is the default", async () => {
+    const rig = await Rig.start();
+    assert.match((await rig.at(4, "other").ask("Put", { key: "k" })).error ?? "", ABSENT);
+    const puts = [2, 3, 4].map((storeId) => rig.at(storeId, "default").begin("Put", { key: "k" }));
+    const revisions = [];
+    for (const put of puts) revisions.push((await put.answer()).header?.revision);
+    assert.deepEqual(revisions.sort(), [2, 3, 4]);
+  });
+});
+
+describe("a keyspace that is loaded", () => {
+  const key = (name: string, more: KeyValueInit = {}) =>
+    toBytes(KeyValue, { key: Buffer.from(name), createRevision: 5, modRevision: 9, version: 2, ...more });
+  const leases = [toBytes(LeaseGrantRequest, { id: 3n, ttl: 10 })];
+
+  async function loading(): Promise<Rig> {
+    const rig = await Rig.start();
+    await rig.manage({ action: DELETE });
+    await rig.time.advance(10);
+    await rig.manage({ action: CREATE, forLoading: true, settings: { quotaBytes: 1 << 20 } });
+    return rig;
+  }
+
+  it("serves nobody until it is opened, then its keys as they were, with leases that begin anew", async () => {
+    const rig = await loading();
+    const keys = [key("b", { lease: 3n }), key("a"), key("c", { modRevision: 6 })];
+    for (let times = 0; times < 2; times++) await rig.manage({ action: LOAD, leases, keys });
+    assert.match((await rig.at(2).ask("Range", ALL)).error ?? "", /still being imported/);
+    await rig.time.advance(60_000);
+    rig.rebuild(2);
+    await rig.manage({ action: LOAD, keys: [key("d")] });
+    assert.equal((await rejection(rig.manage({ action: OPEN, revision: 9 }))).code, "INVALID_ARGUMENT");
+    for (let times = 0; times < 2; times++) await rig.manage({ action: OPEN, revision: 100 });
+    await rig.rest();
+    assert.deepEqual(rig.peer(2).published, rig.peer(1).published);
+    rig.rebuild(3);
+    await rig.time.advance(9_000);
+    const { header, kvs = [] } = await rig.at(3).must("Range", ALL);
+    assert.deepEqual(
+      [header?.revision, kvs.length, kvs[1]],
+      [100, 4, { key: "b", createRevision: 5, modRevision: 9, version: 2, lease: 3n }],
+    );
+    assert.match((await rig.at(3).ask("Range", { ...ALL, revision: 99 })).error ?? "", /has been compacted/);
+    const watch = await rig.at(3).watch({ ...ALL, startRevision: 100, prevKv: true });
+    await rig.time.advance(2_000);
+    assert.deepEqual(eventsOf(watch), [{ type: 1, kv: { key: "b", modRevision: 101 }, prevKv: kvs[1] }]);
+    assert.equal((await rejection(rig.manage({ action: LOAD, keys: [key("e")] }))).code, "OPERATION_REFUSED");
+  });
+
+  it("takes nothing of a batch with a bad row, or one over the quota", async () => {
+    const rig = await loading();
+    const large = key("x", { value: Buffer.alloc(1 << 20) });
+    for (const bad of [
+      key(""),
+      key("x", { version: 0 }),
+      key("x", { createRevision: 10 }),
+      key("x", { lease: 4n }),
+      Uint8Array.of(255),
+      large,
+    ])
+      await rejection(rig.manage({ action: LOAD, leases, keys: [key("a"), bad] }));
+    assert.equal(rig.peer(1).published.size, 1);
+  });
+});

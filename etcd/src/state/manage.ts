@@ -1,0 +1,140 @@
+/** A keyspace's life: created, loaded, configured, deleted. Each step can be repeated, and names the keyspace by its id. */
+import { X509Certificate } from "node:crypto";
+import { toLatin1 } from "@rhea/common";
+import {
+  KEYSPACE_SETTINGS,
+  KeyspaceAction,
+  KeyspaceState as Phase,
+  ManageKeyspaceRequest,
+  type KeyspaceInfoInit,
+  type KeyspaceSettings,
+} from "@rhea/proto";
+import { KeyValue, LeaseGrantRequest } from "@rhea/proto/etcd";
+import { CODE, EtcdError, decode } from "../status.js";
+import type { Work } from "../work.js";
+import type { Application } from "./command.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import { LEASE_TTL, startLease } from "./lease-commands.js";
+import { ROW_OVERHEAD } from "./rows.js";
+
+const MOST = { cas: 8, caBytes: 4_096, ownerLength: 512, loadedRows: 1_024, revision: 2 ** 52 } as const;
+const NUMBERS = ["quotaBytes", "historyMs", "progressMs"] as const;
+const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
+
+const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
+  new EtcdError(CODE.invalidArgument, `keyspace ${name}: ${why}`);
+const refused = ({ name }: ManageKeyspaceRequest, why: string) =>
+  new EtcdError(CODE.failedPrecondition, `keyspace ${name}: ${why}`);
+
+/** Checks the form, before the log. */
+export function checkManagement(request: ManageKeyspaceRequest): void {
+  const { name, action, id, settings, owner, keys, leases, revision } = request;
+  if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);
+  if (action !== KeyspaceAction.KEYSPACE_DESCRIBE && (id < 1 || !Number.isSafeInteger(id)))
+    throw invalid(request, `${id} is no id`);
+  if (owner.length > MOST.ownerLength) throw invalid(request, `its owner may have ${MOST.ownerLength} characters`);
+  if (keys.length + leases.length > MOST.loadedRows) throw invalid(request, `load ${MOST.loadedRows} rows at a time`);
+  if (revision > MOST.revision) throw invalid(request, `revision ${revision} is above ${MOST.revision}`);
+  for (const setting of NUMBERS) {
+    const [value, { min, max }] = [settings?.[setting] ?? null, KEYSPACE_SETTINGS[setting]];
+    if (value !== null && (value < min || value > max))
+      throw invalid(request, `${setting} is ${value}; allowed: ${min} to ${max}`);
+  }
+  const cas = settings?.clientCas?.certificates ?? [];
+  if (cas.length > MOST.cas || cas.some(({ length }) => length > MOST.caBytes))
+    throw invalid(request, `it may have ${MOST.cas} client CAs of ${MOST.caBytes} bytes`);
+  if (!cas.every((der) => isCaNamed(der, name)))
+    throw invalid(request, `each client CA must be the certificate of a CA whose common name is ${name}`);
+}
+
+function isCaNamed(der: Uint8Array, name: string): boolean {
+  try {
+    const { ca, subject, raw } = new X509Certificate(der);
+    return ca && raw.equals(der) && subject.split("\n").includes(`CN=${name}`);
+  } catch {
+    return false;
+  }
+}
+
+export function* manage({ state, request: bytes, stamp }: Application): Work<void> {
+  const request = decode(ManageKeyspaceRequest, bytes);
+  const { record } = state;
+  if (request.action === KeyspaceAction.KEYSPACE_CREATE) return create(state, request);
+  const isThere = record.id === request.id && record.state !== Phase.KEYSPACE_DELETING;
+  if (request.action === KeyspaceAction.KEYSPACE_DELETE) {
+    if (isThere) state.update({ state: Phase.KEYSPACE_DELETING });
+    return;
+  }
+  if (!isThere) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
+  if (request.action === KeyspaceAction.KEYSPACE_CONFIGURE) {
+    state.update({ settings: merged(record.settings, request.settings) });
+    if (record.isOutOfSpace && !state.isNearQuota) state.update({ isOutOfSpace: false });
+  } else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, stamp);
+  else yield* open(state, request, stamp);
+}
+
+function create(state: KeyspaceState, { name, id, owner, settings, forLoading }: ManageKeyspaceRequest): void {
+  const { record } = state;
+  if (record.state === Phase.KEYSPACE_ABSENT) {
+    const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
+    state.update({ state: phase, id, owner, settings: merged(null, settings), authRevision: 1 });
+  } else if (record.id !== id || record.state === Phase.KEYSPACE_DELETING) {
+    const how = record.state === Phase.KEYSPACE_DELETING ? "is still being deleted: retry soon" : "exists already";
+    throw new EtcdError(CODE.alreadyExists, `keyspace ${name} ${how}`);
+  }
+}
+
+function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null): KeyspaceSettings {
+  const of = (key: (typeof NUMBERS)[number]) => change?.[key] ?? before?.[key] ?? KEYSPACE_SETTINGS[key].default;
+  const clientCas = change?.clientCas ?? before?.clientCas ?? { certificates: [] };
+  return { quotaBytes: of("quotaBytes"), historyMs: of("historyMs"), progressMs: of("progressMs"), clientCas };
+}
+
+function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {
+  if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(request, "it is not being loaded");
+  const leases = request.leases.map((bytes) => decode(LeaseGrantRequest, bytes));
+  const isNew = ({ key }: KeyValue): boolean => state.index.get(toLatin1(key)) === undefined;
+  const keys = request.keys.map((bytes) => decode(KeyValue, bytes)).filter(isNew);
+  const coming = new Set(leases.map(({ id }) => id));
+  if (leases.some(({ id, ttl }) => id === 0n || ttl > LEASE_TTL.max)) throw invalid(request, "a lease is malformed");
+  for (const { key, createRevision, modRevision, version, lease } of keys) {
+    const isSound = createRevision >= 1 && createRevision <= modRevision && modRevision < MOST.revision;
+    if (key.length === 0 || !isSound || version < 1 || version > MOST.revision)
+      throw invalid(request, `a key with revision ${modRevision} is malformed`);
+    if (lease !== 0n && !state.leases.has(lease) && !coming.has(lease))
+      throw invalid(request, `a key is held by lease ${lease.toString(16)}, which was not loaded`);
+  }
+  const growth = keys.reduce((sum, { key, value }) => sum + 2 * key.length + value.length + ROW_OVERHEAD, 0);
+  if (state.bytes + growth + leases.length * ROW_OVERHEAD > state.quotaBytes)
+    throw refused(request, `the data exceed its quota of ${state.quotaBytes} bytes: begin anew with a larger one`);
+  for (const { id, ttl } of leases)
+    if (!state.leases.has(id)) startLease(state, id, Math.max(ttl, LEASE_TTL.min), stamp);
+  for (const kv of keys) {
+    if (isNew(kv)) state.import(kv);
+    yield;
+  }
+}
+
+/** Leases run from now on: nobody could renew them before. */
+function* open(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {
+  if (state.record.state !== Phase.KEYSPACE_LOADING) return;
+  if (request.revision <= state.revision)
+    throw invalid(request, `it cannot begin at revision ${request.revision}: its keys reach ${state.revision}`);
+  for (const { id, ttlSeconds } of state.leases.values()) {
+    startLease(state, id, ttlSeconds, stamp);
+    yield;
+  }
+  state.update({ state: Phase.KEYSPACE_SERVING, compactedRevision: request.revision });
+}
+
+/** All of a KeyspaceInfo that the state knows. */
+export function describe(state: KeyspaceState): KeyspaceInfoInit {
+  const { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled } = state.record;
+  const figures = {
+    revision: state.revision,
+    keys: state.index.liveKeys,
+    leases: state.leases.size,
+    bytes: state.bytes,
+  };
+  return { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, ...figures };
+}

@@ -1,0 +1,116 @@
+/** Reads of keys at one revision. They choose versions from the index; the values are read when the answer is sent. */
+import { fromLatin1 } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { KeyValue, SortOrder, SortTarget, type RangeRequest } from "@rhea/proto/etcd";
+import type { Reply } from "../replies/reply.js";
+import { ERRORS } from "../status.js";
+import { STEP_KEYS, sortInSteps, type Work } from "../work.js";
+import { liveAt, type Version } from "./key-index.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import type { OperationOf } from "./requests.js";
+import { after, type Span } from "./span.js";
+
+const FIELD = { kvs: 2, more: 3, count: 4 } as const;
+
+export interface Found {
+  readonly key: string;
+  readonly version: Version;
+}
+
+/** Calls `visit` for each key of the span that was there at the revision, in order, until it returns false. It may change that key. */
+export function* eachLive(
+  { index }: KeyspaceState,
+  span: Span,
+  revision: number,
+  visit: (key: string, version: Version) => boolean,
+  perStep = STEP_KEYS,
+): Work<void> {
+  if (span.isSingle) {
+    const version = liveAt(index.get(span.start), revision);
+    if (version !== undefined) visit(span.start, version);
+    return;
+  }
+  let seen = 0;
+  for (let slice = index.slice(span.start, span.end); slice.length > 0;) {
+    for (const history of slice) {
+      const version = liveAt(history, revision);
+      if (version !== undefined && !visit(history.key, version)) return;
+      if (++seen % perStep === 0) yield;
+    }
+    slice = index.slice(after(slice.at(-1)?.key ?? ""), span.end);
+  }
+}
+
+/** Throws unless a request's revision, if it names one, can be read. */
+export function requireRevision(state: KeyspaceState, asked: number, present: number): void {
+  if (asked > present) throw ERRORS.futureRevision;
+  if (asked > 0 && asked < state.record.compactedRevision) throw ERRORS.compacted;
+}
+
+/** Whether all keys of the range have to be looked at, however few are asked for. Without an order etcd sorts only the first, one more than the limit. */
+export function isThorough(request: RangeRequest): boolean {
+  const { sortOrder, sortTarget, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  const isSorted =
+    sortOrder === SortOrder.DESCEND || (sortOrder === SortOrder.ASCEND && sortTarget !== SortTarget.BY_KEY);
+  return isSorted || minModRevision !== 0 || maxModRevision !== 0 || minCreateRevision !== 0 || maxCreateRevision !== 0;
+}
+
+/** Writes all of a RangeResponse but its header. */
+export function* range(
+  state: KeyspaceState,
+  { span, request }: OperationOf<"range">,
+  present: number,
+  reply: Reply,
+): Work<void> {
+  const revision = request.revision > 0 ? request.revision : present;
+  const limit = request.limit > 0 ? request.limit : Infinity;
+  const enough = request.countOnly ? 0 : isThorough(request) ? Infinity : limit + 1;
+  let found: Found[] = [];
+  let count = 0;
+  yield* eachLive(state, span, revision, (key, version) => {
+    if (++count > enough) return false;
+    if (passesFilters(request, version)) found.push({ key, version });
+    return true;
+  });
+  if (count > enough && !span.isSingle) count = yield* state.index.count(span, revision);
+  if (found.length > 1) found = yield* inOrder(state, request, found);
+  for (let at = 0; at < found.length && at < limit; at++) {
+    const { key, version } = found[at] as Found;
+    reply.field(FIELD.kvs, request.keysOnly ? withoutValue(key, version) : version);
+    if (at % STEP_KEYS === STEP_KEYS - 1) yield;
+  }
+  reply.number(FIELD.more, Number(found.length > limit));
+  reply.number(FIELD.count, count);
+}
+
+function passesFilters(request: RangeRequest, { revision, createRevision }: Version): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  if (revision < minModRevision || createRevision < minCreateRevision) return false;
+  return (
+    (maxModRevision === 0 || revision <= maxModRevision) &&
+    (maxCreateRevision === 0 || createRevision <= maxCreateRevision)
+  );
+}
+
+function* inOrder(state: KeyspaceState, { sortOrder, sortTarget }: RangeRequest, found: Found[]): Work<Found[]> {
+  const sign = sortOrder === SortOrder.DESCEND ? -1 : 1;
+  const by = (compare: (a: Version, b: Version) => number, perStep?: number) =>
+    sortInSteps(found, (a, b) => sign * compare(a.version, b.version), perStep);
+  switch (sortTarget) {
+    case SortTarget.BY_KEY:
+      return sign > 0 ? found : found.reverse();
+    case SortTarget.BY_VERSION:
+      return yield* by((a, b) => a.count - b.count);
+    case SortTarget.BY_CREATE:
+      return yield* by((a, b) => a.createRevision - b.createRevision);
+    case SortTarget.BY_MOD:
+      return yield* by((a, b) => a.revision - b.revision);
+    case SortTarget.BY_VALUE:
+      // Slow, but no more than two values are in memory.
+      return yield* by((a, b) => Buffer.compare(state.valueOf(a), state.valueOf(b)), 1);
+  }
+}
+
+function withoutValue(key: string, { createRevision, revision, count, lease }: Version): Uint8Array {
+  return toBytes(KeyValue, { key: fromLatin1(key), createRevision, modRevision: revision, version: count, lease });
+}

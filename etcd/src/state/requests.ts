@@ -1,0 +1,114 @@
+/** Reads the requests of the KV service and checks their form, in etcd's order. Nothing here looks at the state. */
+import { toLatin1 } from "@rhea/common";
+import {
+  SortOrder,
+  SortTarget,
+  TxnRequest,
+  type Compare,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+} from "@rhea/proto/etcd";
+import { ERRORS, decode } from "../status.js";
+import type { Work } from "../work.js";
+import { contains, single, spanOf, type Span } from "./span.js";
+
+export type Operation =
+  | { readonly kind: "range"; readonly span: Span; readonly request: RangeRequest }
+  | { readonly kind: "put"; readonly span: Span; readonly request: PutRequest }
+  | { readonly kind: "delete"; readonly span: Span; readonly request: DeleteRangeRequest }
+  | Transaction;
+
+export interface Transaction {
+  readonly kind: "txn";
+  readonly compares: readonly { readonly span: Span; readonly request: Compare }[];
+  readonly success: readonly Operation[];
+  readonly failure: readonly Operation[];
+}
+
+export type OperationOf<Kind> = Extract<Operation, { kind: Kind }>;
+
+/** etcd's limit for each list of a transaction, less what the lists around it have. */
+const MAX_OPERATIONS = 128;
+/** Ours for all lists together, which nesting could make hundreds of thousands. */
+const MAX_NESTED_OPERATIONS = 4_096;
+
+const ORDERS: readonly number[] = Object.values(SortOrder);
+const TARGETS: readonly number[] = Object.values(SortTarget);
+
+export function rangeOperation(request: RangeRequest): OperationOf<"range"> {
+  if (request.key.length === 0) throw ERRORS.emptyKey;
+  if (!ORDERS.includes(request.sortOrder) || !TARGETS.includes(request.sortTarget)) throw ERRORS.invalidSort;
+  return { kind: "range", span: spanOf(request), request };
+}
+
+export function putOperation(request: PutRequest): OperationOf<"put"> {
+  if (request.key.length === 0) throw ERRORS.emptyKey;
+  if (request.ignoreValue && request.value.length > 0) throw ERRORS.valueProvided;
+  if (request.ignoreLease && request.lease !== 0n) throw ERRORS.leaseProvided;
+  return { kind: "put", span: single(toLatin1(request.key)), request };
+}
+
+export function deleteOperation(request: DeleteRangeRequest): OperationOf<"delete"> {
+  if (request.key.length === 0) throw ERRORS.emptyKey;
+  return { kind: "delete", span: spanOf(request), request };
+}
+
+export function readTransaction(bytes: Uint8Array, most = MAX_OPERATIONS, all = { count: 0 }): Transaction {
+  const { compare, success, failure } = decode(TxnRequest, bytes);
+  const longest = Math.max(compare.length, success.length, failure.length);
+  all.count += compare.length + success.length + failure.length;
+  if (longest > most || all.count > MAX_NESTED_OPERATIONS) throw ERRORS.tooManyOps;
+  if (compare.some(({ key }) => key.length === 0)) throw ERRORS.emptyKey;
+  const read = ({ requestRange, requestPut, requestDeleteRange, requestTxn }: RequestOp): Operation => {
+    if (requestRange !== null) return rangeOperation(requestRange);
+    if (requestPut !== null) return putOperation(requestPut);
+    if (requestDeleteRange !== null) return deleteOperation(requestDeleteRange);
+    if (requestTxn !== null) return readTransaction(requestTxn, most - longest, all);
+    throw ERRORS.keyNotFound;
+  };
+  const compares = compare.map((request) => ({ span: spanOf(request), request }));
+  return { kind: "txn", compares, success: success.map(read), failure: failure.map(read) };
+}
+
+/** Whether it, or anything inside it, is of this kind. */
+export function has(operation: Operation, kind: "put" | "delete"): boolean {
+  if (operation.kind !== "txn") return operation.kind === kind;
+  return operation.success.some((one) => has(one, kind)) || operation.failure.some((one) => has(one, kind));
+}
+
+interface Written {
+  readonly puts: Set<string>;
+  readonly deletions: Span[];
+}
+
+/** Throws `duplicateKey` where one branch may put a key twice, or put and delete it. Like etcd, it takes "all keys from here" for no range at all. */
+export function* checkDuplicates({ success, failure }: Transaction): Work<Written> {
+  const [one, other] = [yield* writtenBy(success), yield* writtenBy(failure)];
+  for (const key of other.puts) one.puts.add(key);
+  return { puts: one.puts, deletions: [...one.deletions, ...other.deletions] };
+}
+
+function* writtenBy(operations: readonly Operation[]): Work<Written> {
+  const puts = new Set<string>();
+  const deletions = operations.flatMap((one) => (one.kind === "delete" && !isOpenEnded(one) ? [one.span] : []));
+  const put = (key: string): void => {
+    if (puts.has(key) || deletions.some((span) => contains(span, key))) throw ERRORS.duplicateKey;
+    puts.add(key);
+  };
+  for (const operation of operations) {
+    if (operation.kind !== "txn") continue;
+    const inner = yield* checkDuplicates(operation);
+    for (const key of inner.puts) {
+      put(key);
+      yield;
+    }
+    deletions.push(...inner.deletions);
+  }
+  for (const operation of operations) if (operation.kind === "put") put(operation.span.start);
+  return { puts, deletions };
+}
+
+const isOpenEnded = ({ request: { rangeEnd } }: OperationOf<"delete">): boolean =>
+  rangeEnd.length === 1 && rangeEnd[0] === 0;

@@ -1,0 +1,158 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { rejection } from "@rhea/testkit";
+import { Caller, eventsOf } from "../testing/caller.js";
+import { ALL, Rig } from "../testing/rig.js";
+
+/** Two CAs named `a`. */
+const [OLD, NEW] = [
+  "MIHbMIGOoAMCAQICAQEwBQYDK2VwMAwxCjAIBgNVBAMMAWEwIBcNMjYxMjI3MDA0NDAwWhgPMjEyNjEyMDMwMDQ0MDBaMAwxCjAIBgNVBAMMAWEwKjAFBgMrZXADIQDMNgY9V4r+L/42ijY8eP3GCM0Zp7pmWGKqptxknv83HKMTMBEwDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXADQQBI88u0VgINLtqtbS4jl0Eptx6w0y4O+R+E/ZwsBichc6uEZWSu5/rLJ4ip70vr5aeID98/1oDzEnGJukzMo2wI",
+  "MIHbMIGOoAMCAQICAQIwBQYDK2VwMAwxCjAIBgNVBAMMAWEwIBcNMjYxMjI3MDA0NDAwWhgPMjEyNjEyMDMwMDQ0MDBaMAwxCjAIBgNVBAMMAWEwKjAFBgMrZXADIQAi3yFThgw5xKdf4j/fSXPT//CRXz2pCMDdOEemsi3zr6MTMBEwDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXADQQCoV2ZVfeiEHfD83wO0YG54mn5ZPP7wEt8I83uciDkmP7p9MUvVFsWwFyzE8Ukp6TvdoWWd6Q6QYv0QtSxyAmsM",
+].map((text) => Buffer.from(text, "base64")) as [Buffer, Buffer];
+const DENIED = "7 etcdserver: permission denied";
+const BAD_TOKEN = "16 etcdserver: invalid auth token";
+const trusting = (...certificates: Buffer[]) => ({ clientCas: { certificates } });
+
+async function certified(rig: Rig, storeId: number, commonName: string, ca = OLD): Promise<Caller> {
+  const admitted = rig.store(storeId).admit({ issuer: "a", commonName, isSignedBy: (one) => ca.equals(one) });
+  return new Caller(await rig.time.finish(admitted), rig.time);
+}
+
+/** `ada` may read and write from `a` to before `c`, by two permissions. */
+async function guarded(password = ""): Promise<{ rig: Rig; root: Caller; ada: Caller }> {
+  const rig = await Rig.start(trusting(OLD));
+  const root = await certified(rig, 1, "root");
+  await root.must("RoleAdd", { name: "some" });
+  for (const [key, rangeEnd] of ["ab", "bc"])
+    await root.must("RoleGrantPermission", { name: "some", perm: { permType: 2, key, rangeEnd } });
+  await root.must("UserAdd", { name: "root", options: { noPassword: true } });
+  await root.must("UserAdd", { name: "ada", password });
+  await root.must("UserGrantRole", { user: "root", role: "root" });
+  await root.must("UserGrantRole", { user: "ada", role: "some" });
+  await root.must("AuthEnable", {});
+  return { rig, root, ada: await certified(rig, 4, "ada") };
+}
+
+describe("a keyspace with auth on", () => {
+  it("lets a certificate's user do what its roles allow, in every branch of a transaction", async () => {
+    const { rig, root, ada } = await guarded();
+    await ada.must("Range", { key: "a", rangeEnd: "c" });
+    await root.must("LeaseGrant", { id: 1n, ttl: 60 });
+    await root.must("Put", { key: "secret", lease: 1n });
+    const hidden = { failure: [{ requestTxn: { success: [{ requestRange: { key: "secret" } }] } }] };
+    for (const [name, request] of [
+      ["Range", { key: "a", rangeEnd: "c\0" }],
+      ["Range", { key: "a", rangeEnd: "\0" }],
+      ["Txn", hidden],
+      ["Txn", { compare: [{ key: "secret" }] }],
+      ["Txn", { success: [{ requestPut: { key: "a", lease: 1n } }] }],
+      ["LeaseRevoke", { id: 1n }],
+      ["LeaseTimeToLive", { id: 1n, keys: true }],
+      ["LeaseLeases", {}],
+      ["Compact", { revision: 1 }],
+      ["Alarm", { action: 1, alarm: 1 }],
+      ["Snapshot", {}],
+      ["UserAdd", { name: "eve" }],
+    ] as const)
+      assert.equal((await ada.ask(name, request as object)).error, DENIED, name);
+    for (const name of ["Status", "MemberList", "LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"] as const) {
+      assert.equal((await rig.at(2).ask(name, {})).error, "3 etcdserver: user name is empty", name);
+      if (name !== "LeaseKeepAlive") await ada.must(name, {});
+    }
+  });
+
+  it("takes a token on every replica until the password changes, and keeps passwords out of the log", async () => {
+    const { rig, root } = await guarded("open sesame");
+    const logIn = (password: string) => rig.at(2).ask("Authenticate", { name: "ada", password });
+    assert.match((await logIn("wrong")).error ?? "", /^3 etcdserver: authentication failed/);
+    const { token } = await logIn("open sesame");
+    rig.rebuild(3);
+    await rig.at(3).must("Range", { key: "a" }, { token });
+    assert.equal((await root.ask("Put", { key: "z" }, { token })).error, DENIED);
+    const forged = `${Buffer.from("root").toString("base64url")}.${token?.split(".")[1]}`;
+    assert.equal((await rig.at(3).ask("Range", { key: "a" }, { token: forged })).error, BAD_TOKEN);
+    await root.must("UserChangePassword", { name: "ada", password: "open sesame" });
+    assert.equal((await rig.at(3).ask("Range", { key: "a" }, { token })).error, BAD_TOKEN);
+    assert.ok(
+      !rig.log.entries.some(({ commands }) => commands.some(({ command }) => Buffer.from(command).includes("sesame"))),
+    );
+  });
+
+  it("tells who logs in as a user without a password, in etcd's words", async () => {
+    const { error } = await (await guarded()).root.ask("Authenticate", { name: "root" });
+    assert.equal(error, "2 auth: authentication failed, password was given for no password user");
+  });
+
+  it("shows a watcher nothing that is written after its right has gone, even in the same entry", async () => {
+    const { rig, root, ada } = await guarded();
+    const [lost, kept] = [await ada.watch({ key: "a" }), await ada.watch({ key: "b" })];
+    rig.log.isHeld = true;
+    root.begin("RoleRevokePermission", { role: "some", key: "a", rangeEnd: "b" });
+    for (const key of "ab") root.begin("Put", { key });
+    await rig.time.advance(5);
+    rig.log.commit();
+    assert.match((await lost.answer()).error ?? "", /^14 rhea: access/);
+    await rig.time.advance(5);
+    assert.deepEqual([eventsOf(lost).length, eventsOf(kept).length], [0, 1]);
+    const { responses } = await ada.watch({ key: "a" });
+    assert.equal(responses[0]?.cancelReason, "rpc error: code = PermissionDenied desc = etcdserver: permission denied");
+  });
+
+  it("ends the watchers of strangers when it is switched on, and counts its revisions as etcd does", async () => {
+    const { rig, root } = await guarded();
+    const revision = async () => (await root.must("AuthStatus", {})).authRevision;
+    await root.must("UserGrantRole", { user: "ada", role: "some" });
+    assert.equal(await revision(), 8);
+    for (let times = 0; times < 2; times++) await root.must("AuthDisable", {});
+    const watch = await rig.at(2).watch(ALL);
+    await root.must("AuthEnable", {});
+    assert.match((await watch.answer()).error ?? "", /^14 rhea: access/);
+    assert.equal(await revision(), 9);
+  });
+
+  it("leaves a permission in its place when its type changes", async () => {
+    const { root } = await guarded();
+    for (const rangeEnd of "zb") await root.must("RoleGrantPermission", { name: "some", perm: { key: "a", rangeEnd } });
+    const { perm = [] } = await root.must("RoleGet", { name: "some" });
+    assert.deepEqual(
+      perm.map(({ key, rangeEnd, permType = 0 }) => `${key}${rangeEnd}${permType}`),
+      ["ab0", "az0", "bc2"],
+    );
+  });
+});
+
+describe("a client CA that is removed", () => {
+  it("takes its open calls and connections with it, and no others", async () => {
+    const rig = await Rig.start(trusting(OLD, NEW));
+    const [old, fresh] = [await certified(rig, 4, "ada"), await certified(rig, 2, "ada", NEW)];
+    await old.must("LeaseGrant", { id: 1n, ttl: 60 });
+    const [lost, kept, renewals] = [
+      await old.watch(ALL),
+      await fresh.watch(ALL),
+      old.begin("LeaseKeepAlive", { id: 1n }),
+    ];
+    await rig.time.advance(10);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: trusting(NEW) });
+    await fresh.must("Put", { key: "k" });
+    assert.match((await lost.answer()).error ?? "", /^14 /);
+    const refused = [
+      renewals.send({ id: 1n }),
+      old.begin("Put", { key: "k" }),
+      old.begin("Range", { key: "k", serializable: true }),
+    ];
+    for (const call of [...refused, await old.watch(ALL)])
+      assert.match((await call.answer()).error ?? "", /^16 rhea: .* no longer trusts/);
+    await rig.time.advance(1_000);
+    assert.deepEqual([eventsOf(lost).length, eventsOf(kept).length], [0, 1]);
+    assert.equal((await rejection(certified(rig, 4, "ada"))).code, "PERMISSION_DENIED");
+  });
+
+  it("does not open the next keyspace of its name", async () => {
+    const rig = await Rig.start(trusting(OLD));
+    const old = await certified(rig, 2, "root");
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
+    await rig.time.advance(10);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings: trusting(NEW) });
+    for (const name of ["Range", "Put"] as const) assert.match((await old.ask(name, { key: "k" })).error ?? "", /^16 /);
+  });
+});

@@ -1,0 +1,82 @@
+/** What a caller may do in a keyspace. Asked anew wherever a call takes effect, of the state at that moment. */
+import { createHmac, timingSafeEqual } from "node:crypto";
+import { firstWhere } from "@rhea/common";
+import { KeyspaceState as Phase, type KeyspaceCaller, type KeyspaceUser } from "@rhea/proto";
+import { ERRORS } from "../status.js";
+import { ROOT } from "./accounts.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import type { Span } from "./span.js";
+
+/** Each `require` throws etcd's error. */
+export class Rights {
+  /** Everything is allowed: auth is off, or the caller is root or the store itself. */
+  readonly isRoot: boolean;
+  readonly name: string;
+  readonly #state: KeyspaceState;
+  readonly #user: KeyspaceUser | undefined;
+
+  /** `caller`: null for the store itself. Throws where the keyspace does not serve, or the certificate or token is not good any more. */
+  constructor(state: KeyspaceState, caller: KeyspaceCaller | null) {
+    requireEntry(state, caller);
+    const isChecked = caller !== null && state.record.isAuthEnabled;
+    this.#state = state;
+    this.name = !isChecked ? "" : caller.token === "" ? caller.user : userOfToken(state, caller.token);
+    this.#user = isChecked ? state.accounts.users.get(this.name) : undefined;
+    this.isRoot = !isChecked || this.hasRole(ROOT);
+  }
+
+  hasRole(role: string): boolean {
+    return this.#user?.roles.includes(role) === true;
+  }
+
+  /** Any user of the keyspace will do. */
+  requireUser(): void {
+    if (!this.isRoot) this.#known();
+  }
+
+  requireRoot(): void {
+    if (this.isRoot) return;
+    if (this.name === "") throw ERRORS.userEmpty;
+    throw this.#user === undefined ? ERRORS.userNotFound : ERRORS.permissionDenied;
+  }
+
+  requireRead(span: Span): void {
+    if (!this.isRoot) requireWithin(this.#state.accounts.reachOf(this.#known()).readable, span);
+  }
+
+  requireWrite(span: Span): void {
+    if (!this.isRoot) requireWithin(this.#state.accounts.reachOf(this.#known()).writable, span);
+  }
+
+  #known(): KeyspaceUser {
+    if (this.#user !== undefined) return this.#user;
+    throw this.name === "" ? ERRORS.userEmpty : ERRORS.permissionDenied;
+  }
+}
+
+/** Throws unless the keyspace serves, and this caller's connection is one of its own. */
+export function requireEntry(state: KeyspaceState, caller: KeyspaceCaller | null): void {
+  const phase = state.record.state;
+  if (phase !== Phase.KEYSPACE_SERVING) throw phase === Phase.KEYSPACE_LOADING ? ERRORS.loading : ERRORS.absent;
+  if (caller !== null && caller.authority !== "" && !state.trusts(caller.authority)) throw ERRORS.foreignCertificate;
+}
+
+function requireWithin(spans: readonly Span[], { start, end }: Span): void {
+  const around = spans[firstWhere(spans, (span) => span.start > start) - 1];
+  if (around === undefined || around.end < end || around.end <= start) throw ERRORS.permissionDenied;
+}
+
+/** Good on every replica until the user's password changes or auth is switched off. */
+export function tokenFor(state: KeyspaceState, name: string, { password }: KeyspaceUser): string {
+  const named = Buffer.from(name).toString("base64url");
+  return `${named}.${createHmac("sha256", state.record.tokenSecret).update(`${named}.`).update(password).digest("base64url")}`;
+}
+
+function userOfToken(state: KeyspaceState, token: string): string {
+  const name = Buffer.from(token.slice(0, Math.max(0, token.indexOf("."))), "base64url").toString();
+  const user = state.accounts.users.get(name);
+  if (user === undefined || user.password.length === 0) throw ERRORS.invalidToken;
+  const [given, due] = [Buffer.from(token), Buffer.from(tokenFor(state, name, user))];
+  if (given.length !== due.length || !timingSafeEqual(given, due)) throw ERRORS.invalidToken;
+  return name;
+}

@@ -1,0 +1,38 @@
+/** Where a keyspace's state lies in its rows (docs/design/0001-formats.md), and what each counts against the quota. */
+import { fromLatin1, toLatin1 } from "@rhea/common";
+
+/** The first byte of a row's key. A walk meets leases before the versions that they hold. */
+export const ROW = { lease: "l", record: "m", role: "r", user: "u", version: "v" } as const;
+
+/** What a row takes beside its bytes, mostly in memory. */
+export const ROW_OVERHEAD = 200;
+
+const TWO_32 = 2 ** 32;
+
+/** Big-endian: the revision in 8 bytes, its sub in 4. */
+export function versionKey({ revision, sub }: { readonly revision: number; readonly sub: number }): string {
+  const high = Math.floor(revision / TWO_32);
+  // prettier-ignore
+  return String.fromCharCode(
+    118,
+    high >>> 24, (high >>> 16) & 255, (high >>> 8) & 255, high & 255,
+    revision >>> 24, (revision >>> 16) & 255, (revision >>> 8) & 255, revision & 255,
+    sub >>> 24, (sub >>> 16) & 255, (sub >>> 8) & 255, sub & 255,
+  );
+}
+
+export function subOfKey(key: string): number {
+  return fromLatin1(key).readUInt32BE(9);
+}
+
+export function leaseKey(id: bigint): string {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigInt64BE(id);
+  return ROW.lease + toLatin1(bytes);
+}
+
+export const leaseOfKey = (key: string): bigint => fromLatin1(key).readBigInt64BE(1);
+
+/** Of a user or a role. */
+export const nameKey = (kind: string, name: string): string => kind + toLatin1(Buffer.from(name));
+export const nameOfKey = (key: string): string => fromLatin1(key.slice(1)).toString();

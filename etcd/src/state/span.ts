@@ -1,0 +1,31 @@
+/** Ranges of keys, as Latin-1 strings. */
+import { toLatin1 } from "@rhea/common";
+
+/** Above every key. */
+export const NO_END = "\uffff";
+
+/** [start, end); empty unless `start < end`. */
+export interface Span {
+  readonly start: string;
+  readonly end: string;
+  /** It is `start` alone. */
+  readonly isSingle: boolean;
+}
+
+export const EVERYTHING: Span = { start: "", end: NO_END, isSingle: false };
+
+export const single = (key: string): Span => ({ start: key, end: after(key), isSingle: true });
+
+/** The least key above this one. */
+export const after = (key: string): string => `${key}\0`;
+
+/** Reads etcd's way to name keys. */
+export function spanOf({ key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }): Span {
+  const start = toLatin1(key);
+  if (rangeEnd.length === 0) return single(start);
+  return { start, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? NO_END : toLatin1(rangeEnd), isSingle: false };
+}
+
+export const contains = ({ start, end }: Span, key: string): boolean => start <= key && key < end;
+
+export const compareKeys = (a: string, b: string): number => (a < b ? -1 : Number(a > b));

@@ -1,0 +1,197 @@
+/** Puts, deletions and transactions. Nothing is changed before all comparisons are made and all that follows from them is known to be possible. */
+import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
+import type { Reply } from "../replies/reply.js";
+import { ERRORS } from "../status.js";
+import { STEP_KEYS, type Work } from "../work.js";
+import { liveAt, type Version } from "./key-index.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import { eachLive, range, requireRevision } from "./range.js";
+import type { Operation, OperationOf, Transaction } from "./requests.js";
+import type { Rights } from "./rights.js";
+import { ROW_OVERHEAD } from "./rows.js";
+import { single } from "./span.js";
+
+/** The fields of a ResponseOp. */
+const RESPONSE_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
+/** A deletion costs as much as looking at many keys. */
+const STEP_DELETIONS = 32;
+const ABSENT = { revision: 0, createRevision: 0, count: 0, lease: 0n } as const;
+
+/** An operation with its comparisons decided. */
+type Step =
+  | Exclude<Operation, Transaction>
+  | { readonly kind: "txn"; readonly succeeded: boolean; readonly steps: readonly Step[] };
+
+/** One request on its way through the state. */
+export interface Run {
+  readonly state: KeyspaceState;
+  readonly rights: Rights;
+  /** What it compares at; it reads there too, until it has written. */
+  readonly revision: number;
+  /** The oldest revision that it has read. */
+  oldest: number;
+  /** Bytes that its puts will add. */
+  growth: number;
+  hasWritten: boolean;
+}
+
+export function beginRun(state: KeyspaceState, rights: Rights): Run {
+  const { revision } = state;
+  return { state, rights, revision, oldest: revision, growth: 0, hasWritten: false };
+}
+
+/** Does an operation, and writes its response without a header. Without `reply` it reads nothing that only the caller would see. */
+export function* execute(run: Run, operation: Operation, reply: Reply | undefined): Work<void> {
+  if (!run.rights.isRoot) yield* authorize(run, operation);
+  // etcd looks at the lease of a put first, unless it is inside a transaction.
+  if (operation.kind === "put") requireGranted(run.state, operation.request.lease);
+  const step = operation.kind === "txn" ? yield* decide(run, operation) : check(run, operation);
+  if (run.growth > 0) run.state.requireRoom(run.growth);
+  yield* carryOut(run, step, reply);
+  if (run.hasWritten) run.state.endRevision();
+}
+
+/** Both branches: what a caller may do must not depend on data that it may not see. */
+function* authorize(run: Run, operation: Operation): Work<void> {
+  const { rights, state } = run;
+  if (operation.kind === "txn") {
+    for (const { span } of operation.compares) rights.requireRead(span);
+    for (const inner of [...operation.success, ...operation.failure]) yield* authorize(run, inner);
+    yield;
+    return;
+  }
+  if (operation.kind !== "range") rights.requireWrite(operation.span);
+  if (operation.kind === "range" || operation.request.prevKv) rights.requireRead(operation.span);
+  if (operation.kind === "put") yield* requireLease(state, rights, operation.request.lease);
+}
+
+/** Whoever may use a lease may end its keys. */
+export function* requireLease(state: KeyspaceState, rights: Rights, id: bigint): Work<void> {
+  rights.requireUser();
+  if (rights.isRoot) return;
+  let seen = 0;
+  for (const { key } of state.leases.get(id)?.keys ?? []) {
+    rights.requireWrite(single(key));
+    if (++seen % STEP_KEYS === 0) yield;
+  }
+}
+
+function* decide(run: Run, { compares, success, failure }: Transaction): Work<Step> {
+  let succeeded = true;
+  for (const { span, request } of compares) {
+    const byValue = request.target === CompareTarget.VALUE;
+    let verdict: boolean | undefined;
+    const visit = (_: string, version: Version) => (verdict = holds(request, difference(run.state, request, version)));
+    yield* eachLive(run.state, span, run.revision, visit, byValue ? 1 : STEP_KEYS);
+    succeeded = verdict ?? (!byValue && holds(request, difference(run.state, request, undefined)));
+    if (!succeeded) break;
+    if (byValue) yield;
+  }
+  const steps: Step[] = [];
+  for (const one of succeeded ? success : failure)
+    steps.push(one.kind === "txn" ? yield* decide(run, one) : check(run, one));
+  return { kind: "txn", succeeded, steps };
+}
+
+function difference(state: KeyspaceState, compare: Compare, version: Version | undefined): number {
+  const { revision, createRevision, count, lease } = version ?? ABSENT;
+  switch (compare.target) {
+    case CompareTarget.VERSION:
+      return count - compare.version;
+    case CompareTarget.CREATE:
+      return createRevision - compare.createRevision;
+    case CompareTarget.MOD:
+      return revision - compare.modRevision;
+    case CompareTarget.LEASE:
+      return Number(lease - compare.lease);
+    case CompareTarget.VALUE:
+      return version === undefined ? 0 : Buffer.compare(state.valueOf(version), compare.value);
+    default:
+      return 0;
+  }
+}
+
+function holds({ result }: Compare, order: number): boolean {
+  switch (result) {
+    case CompareResult.EQUAL:
+      return order === 0;
+    case CompareResult.NOT_EQUAL:
+      return order !== 0;
+    case CompareResult.GREATER:
+      return order > 0;
+    case CompareResult.LESS:
+      return order < 0;
+    default:
+      return true;
+  }
+}
+
+function check(run: Run, operation: Exclude<Operation, Transaction>): Step {
+  const { state } = run;
+  if (operation.kind === "range") {
+    const { revision } = operation.request;
+    requireRevision(state, revision, run.revision);
+    if (revision > 0) run.oldest = Math.min(run.oldest, revision);
+  } else if (operation.kind === "put") {
+    const { key, value, lease, ignoreValue, ignoreLease } = operation.request;
+    const kept = ignoreValue || ignoreLease ? liveAt(state.index.get(operation.span.start), run.revision) : undefined;
+    if ((ignoreValue || ignoreLease) && kept === undefined) throw ERRORS.keyNotFound;
+    requireGranted(state, lease);
+    run.growth += ROW_OVERHEAD + 2 * key.length + (ignoreValue ? (kept?.size ?? 0) : value.length);
+  }
+  return operation;
+}
+
+function requireGranted({ leases }: KeyspaceState, lease: bigint): void {
+  if (lease !== 0n && !leases.has(lease)) throw ERRORS.leaseNotFound;
+}
+
+const presentOf = (run: Run): number => run.revision + Number(run.hasWritten);
+
+function* carryOut(run: Run, step: Step, reply: Reply | undefined): Work<void> {
+  switch (step.kind) {
+    case "range":
+      if (reply !== undefined) yield* range(run.state, step, presentOf(run), reply);
+      return;
+    case "put":
+      put(run, step, reply);
+      return;
+    case "delete":
+      yield* deleteRange(run, step, reply);
+      return;
+    case "txn":
+      reply?.number(2, Number(step.succeeded));
+      for (const [at, inner] of step.steps.entries()) {
+        if (at > 0) yield;
+        const response = reply?.inner();
+        yield* carryOut(run, inner, response);
+        if (reply === undefined || response === undefined) continue;
+        response.field(1, reply.inner().number(3, inner.kind === "txn" ? 0 : presentOf(run)));
+        reply.field(3, reply.inner().field(RESPONSE_FIELD[inner.kind], response));
+      }
+  }
+}
+
+function put(run: Run, { span, request }: OperationOf<"put">, reply: Reply | undefined): void {
+  const { state } = run;
+  const before = liveAt(state.index.get(span.start), Infinity);
+  // An earlier operation may have deleted what `check` has seen.
+  const kept =
+    request.ignoreValue || request.ignoreLease ? liveAt(state.index.get(span.start), run.revision) : undefined;
+  const value = request.ignoreValue && kept !== undefined ? state.valueOf(kept) : request.value;
+  state.put(span.start, value, request.ignoreLease ? (kept?.lease ?? 0n) : request.lease, before);
+  run.hasWritten = true;
+  if (request.prevKv && before !== undefined) reply?.field(2, before);
+}
+
+function* deleteRange(run: Run, { span, request }: OperationOf<"delete">, reply: Reply | undefined): Work<void> {
+  let deleted = 0;
+  const visit = (key: string, version: Version): boolean => {
+    run.state.delete(key);
+    run.hasWritten = true;
+    if (request.prevKv) reply?.field(3, version);
+    return ++deleted > 0;
+  };
+  yield* eachLive(run.state, span, Infinity, visit, STEP_DELETIONS);
+  reply?.number(2, deleted);
+}

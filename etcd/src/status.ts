@@ -1,0 +1,110 @@
+/** The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the letter. */
+import type { Status } from "./call.js";
+
+/** gRPC's codes. */
+export const CODE = {
+  ok: 0,
+  cancelled: 1,
+  unknown: 2,
+  invalidArgument: 3,
+  deadlineExceeded: 4,
+  notFound: 5,
+  alreadyExists: 6,
+  permissionDenied: 7,
+  resourceExhausted: 8,
+  failedPrecondition: 9,
+  outOfRange: 11,
+  unimplemented: 12,
+  internal: 13,
+  unavailable: 14,
+  unauthenticated: 16,
+} as const;
+
+/** What a call ends with. Thrown while a command is applied, it is that command's answer on every replica. */
+export class EtcdError extends Error implements Status {
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+const etcd = (code: number, text: string): EtcdError => new EtcdError(code, `etcdserver: ${text}`);
+
+export const ERRORS = {
+  emptyKey: etcd(CODE.invalidArgument, "key is not provided"),
+  keyNotFound: etcd(CODE.invalidArgument, "key not found"),
+  valueProvided: etcd(CODE.invalidArgument, "value is provided"),
+  leaseProvided: etcd(CODE.invalidArgument, "lease is provided"),
+  tooManyOps: etcd(CODE.invalidArgument, "too many operations in txn request"),
+  duplicateKey: etcd(CODE.invalidArgument, "duplicate key given in txn request"),
+  invalidSort: etcd(CODE.invalidArgument, "invalid sort option"),
+  requestTooLarge: etcd(CODE.invalidArgument, "request is too large"),
+  compacted: etcd(CODE.outOfRange, "mvcc: required revision has been compacted"),
+  futureRevision: etcd(CODE.outOfRange, "mvcc: required revision is a future revision"),
+  noSpace: etcd(CODE.resourceExhausted, "mvcc: database space exceeded"),
+  tooManyRequests: etcd(CODE.resourceExhausted, "too many requests"),
+
+  leaseNotFound: etcd(CODE.notFound, "requested lease not found"),
+  leaseExists: etcd(CODE.failedPrecondition, "lease already exists"),
+  leaseTooLong: etcd(CODE.outOfRange, "too large lease TTL"),
+
+  noRootUser: etcd(CODE.failedPrecondition, "root user does not exist"),
+  noRootRole: etcd(CODE.failedPrecondition, "root user does not have root role"),
+  userExists: etcd(CODE.failedPrecondition, "user name already exists"),
+  userEmpty: etcd(CODE.invalidArgument, "user name is empty"),
+  userNotFound: etcd(CODE.failedPrecondition, "user name not found"),
+  roleExists: etcd(CODE.failedPrecondition, "role name already exists"),
+  roleNotFound: etcd(CODE.failedPrecondition, "role name not found"),
+  roleEmpty: etcd(CODE.invalidArgument, "role name is empty"),
+  authFailed: etcd(CODE.invalidArgument, "authentication failed, invalid user ID or password"),
+  permissionNotGiven: etcd(CODE.invalidArgument, "permission not given"),
+  permissionDenied: etcd(CODE.permissionDenied, "permission denied"),
+  roleNotGranted: etcd(CODE.failedPrecondition, "role is not granted to the user"),
+  permissionNotGranted: etcd(CODE.failedPrecondition, "permission is not granted to the role"),
+  authNotEnabled: etcd(CODE.failedPrecondition, "authentication is not enabled"),
+  invalidToken: etcd(CODE.unauthenticated, "invalid auth token"),
+  invalidAuthChange: etcd(CODE.invalidArgument, "invalid auth management"),
+
+  noLeader: etcd(CODE.unavailable, "no leader"),
+  stopped: etcd(CODE.unavailable, "server stopped"),
+  timeout: etcd(CODE.unavailable, "request timed out"),
+  leaderFailed: etcd(CODE.unavailable, "request timed out, possibly due to previous leader failure"),
+  connectionLost: etcd(CODE.unavailable, "request timed out, possibly due to connection lost"),
+  deadline: new EtcdError(CODE.deadlineExceeded, "context deadline exceeded"),
+  badTransferee: etcd(CODE.failedPrecondition, "bad leader transferee"),
+
+  malformed: new EtcdError(CODE.internal, "grpc: error unmarshalling request"),
+  answerTooLarge: new EtcdError(
+    CODE.resourceExhausted,
+    "rhea: the answer is too large to be sent, though any write in the request was done: ask for fewer keys at a time",
+  ),
+  overtaken: new EtcdError(
+    CODE.unavailable,
+    "rhea: a compaction has overtaken this answer; any write in the request was done",
+  ),
+  unread: new EtcdError(CODE.unavailable, "rhea: this call's answers are not read, and others need the room"),
+  replicaGone: new EtcdError(
+    CODE.unavailable,
+    "rhea: the replica that served this call has gone; a write may have been done",
+  ),
+  accessChanged: new EtcdError(
+    CODE.unavailable,
+    "rhea: access to the keyspace has changed; a write may have been done",
+  ),
+  foreignCertificate: new EtcdError(CODE.unauthenticated, "rhea: the keyspace no longer trusts this certificate's CA"),
+  /** Never shown: the store that has the connection tries another replica. Nothing was done. */
+  misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
+  absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),
+  loading: new EtcdError(CODE.failedPrecondition, "rhea: this keyspace is still being imported"),
+} as const;
+
+/** Reads a request. Throws what etcd answers to bytes that are none. */
+export function decode<T>(codec: { decode(bytes: Uint8Array): T }, bytes: Uint8Array): T {
+  try {
+    return codec.decode(bytes);
+  } catch {
+    throw ERRORS.malformed;
+  }
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { VirtualTime } from "@rhea/testkit";
+import { Turns } from "./turns.js";
+import type { Work } from "./work.js";
+
+const STEP_MS = 0.1;
+
+describe("turns", () => {
+  let time: VirtualTime;
+  let turns: Turns;
+  beforeEach(() => {
+    time = new VirtualTime();
+    turns = new Turns(time);
+  });
+
+  /** Works for ever. Gives a way to learn its part of the next two seconds. */
+  function heavy(name: string): () => Promise<number> {
+    let steps = 0;
+    turns.shareOf(name).run(() => (time.stall(STEP_MS), ++steps > 0));
+    return async () => {
+      const [before, beganMs] = [steps, time.nowMs];
+      await time.advance(2_000);
+      return ((steps - before) * STEP_MS) / (time.nowMs - beganMs);
+    };
+  }
+
+  it("give a heavy keyspace all of the time while it is alone", async () => {
+    assert.ok((await heavy("a")()) > 0.99);
+  });
+
+  it("give two heavy keyspaces half each", async () => {
+    const part = heavy("a");
+    await part();
+    heavy("b");
+    await part();
+    assert.ok(Math.abs((await part()) - 0.5) < 0.05);
+  });
+
+  it("let a heavy keyspace rest beside a light one, which waits for a short slice at most, and only while that is there", async () => {
+    const [part, light, waits] = [heavy("a"), turns.shareOf("b"), [] as number[]];
+    for (let afterMs = 0; afterMs < 4_000; afterMs += 7) {
+      const dueMs = time.nowMs + afterMs;
+      time.plan(afterMs, () => light.run(() => (waits.push(time.nowMs - dueMs), time.stall(STEP_MS), false)));
+    }
+    await part();
+    assert.ok(Math.abs((await part()) - 0.2) < 0.03);
+    assert.ok(Math.max(...waits.slice(5)) < 1);
+    await part();
+    assert.ok((await part()) > 0.99);
+  });
+
+  it("run only the `finally` of work that is no longer wanted, and tell of a rejection where it was awaited", async () => {
+    const said: unknown[] = [];
+    function* work(awaited: Promise<void>): Work<void> {
+      try {
+        yield awaited;
+        said.push("went on");
+      } finally {
+        said.push("finally");
+      }
+    }
+    let isWanted = true;
+    const failure = new Error("failed");
+    turns.shareOf("a").perform(work(Promise.resolve()), assert.ifError, () => isWanted);
+    isWanted = false;
+    turns.shareOf("a").perform(work(Promise.reject(failure)), (error) => said.push(error));
+    await time.settle();
+    assert.deepEqual(said, ["finally", "finally", failure]);
+  });
+});

@@ -1,0 +1,182 @@
+/**
+ * Divides a store's one thread among its keyspaces. Each works for a slice and then steps aside. One that takes much time while a neighbour takes little
+ * also rests between its slices, so that the neighbour's calls find the loop, and the machine, free.
+ */
+import type { Clock, Scheduler } from "@rhea/common";
+import type { Share } from "./call.js";
+import { Queue, type Work } from "./work.js";
+
+const SLICE_MS = { alone: 4, beside: 0.5 } as const;
+/** Those that have stepped aside get so much of a turn together. */
+const TURN_MS = 2;
+/** A keyspace counts as a neighbour for so long after it has worked, and its use fades in about that time. */
+const MEMORY_MS = 1_000;
+/** Nobody rests who has used less of the time. */
+const FREE_USE = 0.1;
+/** So a keyspace gets a fifth of the time while it is held back. */
+const REST_PER_WORK = 4;
+const MAX_REST_MS = 200;
+const SURVEY_MS = 100;
+
+interface Means {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+}
+
+/** The shares of one store. */
+export class Turns {
+  readonly means: Means;
+  readonly #shares = new Map<string, WeakRef<KeyspaceShare>>();
+  readonly #unused = new FinalizationRegistry<string>((name) => {
+    if (this.#shares.get(name)?.deref() === undefined) this.#shares.delete(name);
+  });
+  readonly #active = new Set<KeyspaceShare>();
+  readonly #line = new Queue<KeyspaceShare>();
+  #leastUse = 0;
+  #surveyedMs = -Infinity;
+
+  constructor(means: Means) {
+    this.means = means;
+  }
+
+  /** The same one for as long as anybody holds it. */
+  shareOf(keyspace: string): KeyspaceShare {
+    let share = this.#shares.get(keyspace)?.deref();
+    if (share === undefined) {
+      share = new KeyspaceShare(this);
+      this.#shares.set(keyspace, new WeakRef(share));
+      this.#unused.register(share, keyspace);
+    }
+    return share;
+  }
+
+  /** A share begins to work: for how long it may. */
+  begin(share: KeyspaceShare, nowMs: number): number {
+    if (!this.#active.has(share)) {
+      this.#active.add(share);
+      this.#leastUse = Math.min(this.#leastUse, share.useAt(nowMs));
+    }
+    if (nowMs - this.#surveyedMs >= SURVEY_MS) this.#survey(share, nowMs);
+    return this.#active.size > 1 ? SLICE_MS.beside : SLICE_MS.alone;
+  }
+
+  /** A share has worked for `spentMs`: has it resumed when it may go on. */
+  stepAside(share: KeyspaceShare, spentMs: number, nowMs: number): void {
+    const use = share.useAt(nowMs);
+    if (this.#active.size === 1 || use < FREE_USE || use < 2 * this.#leastUse) this.#enqueue(share);
+    else this.means.scheduler.setTimer(Math.min(MAX_REST_MS, REST_PER_WORK * spentMs), () => this.#enqueue(share));
+  }
+
+  #survey(working: KeyspaceShare, nowMs: number): void {
+    this.#surveyedMs = nowMs;
+    this.#leastUse = Infinity;
+    for (const share of this.#active) {
+      if (share !== working && nowMs - share.workedAtMs > MEMORY_MS) this.#active.delete(share);
+      else this.#leastUse = Math.min(this.#leastUse, share.useAt(nowMs));
+    }
+  }
+
+  #enqueue(share: KeyspaceShare): void {
+    this.#line.push(share);
+    if (this.#line.length === 1) this.means.scheduler.nextTurn(this.#turn);
+  }
+
+  readonly #turn = (): void => {
+    const { clock } = this.means;
+    const endMs = clock.monotonicMs() + TURN_MS;
+    const due: KeyspaceShare[] = [];
+    for (let share = this.#line.shift(); share !== undefined; share = this.#line.shift()) due.push(share);
+    // Those for whom no time is left stay ahead of those who have had their slice.
+    const again: (() => void)[] = [];
+    for (const [at, share] of due.entries()) {
+      if (at === 0 || clock.monotonicMs() < endMs) share.resume(again);
+      else this.#enqueue(share);
+    }
+    for (const stepAside of again) stepAside();
+  };
+}
+
+/** One keyspace's jobs, which take steps in turn. */
+export class KeyspaceShare implements Share {
+  workedAtMs = 0;
+  readonly #turns: Turns;
+  readonly #jobs = new Queue<() => boolean>();
+  /** Ms of work, fading. */
+  #usedMs = 0;
+  /** Since it last stepped aside. */
+  #spentMs = 0;
+  /** The end of the slice, while it works. */
+  #untilMs: number | undefined;
+  #isAside = false;
+
+  constructor(turns: Turns) {
+    this.#turns = turns;
+  }
+
+  run(step: () => boolean): void {
+    const untilMs = this.#untilMs;
+    if (untilMs !== undefined) while (this.#turns.means.clock.monotonicMs() < untilMs) if (!step()) return;
+    this.#jobs.push(step);
+    if (untilMs === undefined && !this.#isAside) this.#work()?.();
+  }
+
+  /** Does work to its end. `isWanted` is asked before each step; once it says no, the work's `finally` blocks run and nothing else does. */
+  perform(work: Work<void>, onError: (error: unknown) => void, isWanted?: () => boolean): void {
+    let [given, hasFailed]: [unknown, boolean] = [undefined, false];
+    const resume = (value: unknown, isError = false): void => {
+      [given, hasFailed] = [value, isError];
+      this.run(step);
+    };
+    const step = (): boolean => {
+      try {
+        const { done, value } =
+          isWanted?.() === false ? work.return() : hasFailed ? work.throw(given) : work.next(given);
+        hasFailed = false;
+        if (done === true) return false;
+        value?.then(resume, (error: unknown) => resume(error, true));
+        return value === undefined;
+      } catch (error) {
+        onError(error);
+        return false;
+      }
+    };
+    this.run(step);
+  }
+
+  /** Counts time that the keyspace has cost outside of its steps: in the log, the engine, the network. */
+  charge(ms: number): void {
+    this.#spentMs += ms;
+    this.#usedMs += ms;
+  }
+
+  /** The part of the time that it has taken lately. */
+  useAt(nowMs: number): number {
+    return (this.#usedMs * Math.exp((this.workedAtMs - nowMs) / MEMORY_MS)) / MEMORY_MS;
+  }
+
+  /** Its next slice. What makes it step aside again is left to the caller. */
+  resume(later: (() => void)[]): void {
+    [this.#isAside, this.#spentMs] = [false, 0];
+    const stepAside = this.#jobs.length > 0 ? this.#work() : undefined;
+    if (stepAside !== undefined) later.push(stepAside);
+  }
+
+  #work(): (() => void) | undefined {
+    const { clock } = this.#turns.means;
+    const beganMs = clock.monotonicMs();
+    this.#usedMs = this.useAt(beganMs) * MEMORY_MS;
+    this.workedAtMs = beganMs;
+    const sliceMs = this.#turns.begin(this, beganMs);
+    const untilMs = (this.#untilMs = beganMs + sliceMs - this.#spentMs);
+    let nowMs = beganMs;
+    for (let step = this.#jobs.shift(); step !== undefined; step = nowMs < untilMs ? this.#jobs.shift() : undefined) {
+      if (step()) this.#jobs.push(step);
+      nowMs = clock.monotonicMs();
+    }
+    this.#untilMs = undefined;
+    this.charge(nowMs - beganMs);
+    if (this.#spentMs < sliceMs && this.#jobs.length === 0) return undefined;
+    this.#isAside = true;
+    return () => this.#turns.stepAside(this, this.#spentMs, nowMs);
+  }
+}

@@ -1,0 +1,78 @@
+/** Which changes a watcher gets, and in which responses. */
+import { firstWhere } from "@rhea/common";
+import { Reply } from "../replies/reply.js";
+import type { History } from "../state/key-index.js";
+import { changeOf, type Change, type KeyspaceState } from "../state/keyspace-state.js";
+import type { Span } from "../state/span.js";
+import { STEP_KEYS, sortInSteps, type Work } from "../work.js";
+
+/** What a watcher has asked for beside its keys. */
+export interface Taste {
+  readonly wantsPuts: boolean;
+  readonly wantsDeletions: boolean;
+  readonly wantsPrevious: boolean;
+  readonly takesFragments: boolean;
+}
+
+/** The events of one response. */
+export interface Page {
+  readonly events: Reply;
+  /** Of its last event. */
+  readonly revision: number;
+  readonly isFragment: boolean;
+}
+
+/** A response ends with the revision that takes it over this; for one who takes fragments, before the event that does. */
+const PAGE_BYTES = 1 << 20;
+/** A watcher that is behind goes on by so many revisions at a time, or fewer where they have more changes than that. */
+const STRIDE = 32_768;
+
+export const tasteKey = ({ wantsPuts, wantsDeletions, wantsPrevious, takesFragments }: Taste): number =>
+  Number(wantsPuts) + 2 * Number(wantsDeletions) + 4 * Number(wantsPrevious) + 8 * Number(takesFragments);
+
+/** `compacted`: what a key was before that revision is not shown. */
+export function* pagesOf(changes: readonly Change[], taste: Taste, compacted: number): Work<Page[]> {
+  const pages: Page[] = [];
+  let [events, revision] = [new Reply(), 0];
+  for (const [at, { version, previous }] of changes.entries()) {
+    if (at % STEP_KEYS === STEP_KEYS - 1) yield;
+    const isDeletion = version.count === 0;
+    if (!(isDeletion ? taste.wantsDeletions : taste.wantsPuts)) continue;
+    const event = new Reply().number(1, Number(isDeletion)).field(2, version);
+    if (taste.wantsPrevious && previous !== undefined && version.revision > compacted) event.field(3, previous);
+    const isFragment = version.revision === revision;
+    if (events.size > 0 && events.size + event.size > PAGE_BYTES && (!isFragment || taste.takesFragments)) {
+      pages.push({ events, revision, isFragment });
+      events = new Reply();
+    }
+    events.field(11, event);
+    revision = version.revision;
+  }
+  if (events.size > 0) pages.push({ events, revision, isFragment: false });
+  return pages;
+}
+
+/** The changes of a span from a revision on, in order, and the revision up to which they are all. Good only if `from` is not compacted afterwards. */
+export function* changesSince(
+  state: KeyspaceState,
+  span: Span,
+  from: number,
+): Work<{ readonly changes: Change[]; readonly to: number }> {
+  for (let to = Math.min(state.revision, from + STRIDE); ; to = from + Math.floor((to - from) / 2)) {
+    const changes: Change[] = [];
+    const collect = (history: History): boolean => {
+      const { versions } = history;
+      const first = firstWhere(versions, ({ revision }) => revision >= from);
+      for (const version of versions.slice(
+        first,
+        firstWhere(versions, ({ revision }) => revision > to),
+      ))
+        changes.push(changeOf(history, version));
+      return to === from || changes.length <= 2 * STRIDE;
+    };
+    yield* state.index.visitChanged(span, from, collect);
+    if (to > from && changes.length > 2 * STRIDE) continue;
+    const inOrder = ({ version: a }: Change, { version: b }: Change) => a.revision - b.revision || a.sub - b.sub;
+    return { changes: yield* sortInSteps(changes, inOrder), to };
+  }
+}

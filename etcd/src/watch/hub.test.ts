@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { createRandom, type SimRandom } from "@rhea/testkit";
+import type { Request } from "../testing/api.js";
+import { eventsOf, type TestCall } from "../testing/caller.js";
+import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { Rounds } from "../testing/rounds.js";
+
+type Create = NonNullable<Request<"Watch">["createRequest"]>;
+const revisionsOf = (call: TestCall<"Watch">) => eventsOf(call).map(({ kv }) => kv?.modRevision);
+const LARGE = "v".repeat(300_000);
+
+function randomWatcher(random: SimRandom, { keys, reference }: Rounds, watchId: bigint): Create {
+  const key = keys[random.int(keys.length - 1)]!;
+  return {
+    watchId,
+    key,
+    rangeEnd: random.pick(["", "\0", keys.at(-1)]),
+    startRevision: random.pick([
+      0,
+      1,
+      reference.revision + 1,
+      Math.max(1, reference.revision + random.between(-20, 10)),
+    ]),
+    filters: random.pick([[], [], [0], [1]]),
+    prevKv: random.chance(0.5),
+    progressNotify: random.chance(0.5),
+  };
+}
+
+describe("watchers", function () {
+  this.timeout(120_000);
+
+  it("get every event once, in order and a revision at a time, and no progress before its events", async () => {
+    const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
+    const rig = await Rig.start({ historyMs: 0, progressMs: 100 });
+    const rounds = new Rounds(rig, random, 200);
+    const streams = [1, 2, 3, 4].map((storeId) => {
+      return { call: rig.at(storeId).begin("Watch", {}, { readMs: random.pick([0, 1, 5]) }), creates: [] as Create[] };
+    });
+    await rounds.fill();
+    rig.tickMs = 0.2;
+    for (let round = 1; round <= 120; round++) {
+      const { call, creates } = random.pick(streams);
+      const createRequest = round % 4 === 0 ? randomWatcher(random, rounds, BigInt(round)) : undefined;
+      if (createRequest !== undefined) creates.push(createRequest);
+      rig.time.plan(random.int(20), () => call.send(createRequest ? { createRequest } : { progressRequest: {} }));
+      await rounds.play(0);
+    }
+    rig.tickMs = 0;
+    for (const { call } of streams) call.readOn();
+    await rig.time.advance(1_000);
+    let promises = 0;
+    for (const { call, creates } of streams) {
+      assert.equal(call.status, undefined);
+      for (const create of creates) {
+        const begin = call.responses.findIndex(({ watchId }) => watchId === create.watchId);
+        const [created, ...later] = call.responses
+          .slice(begin)
+          .filter(({ watchId }) => watchId === create.watchId || watchId === -1n);
+        assert.equal(created?.created, true);
+        const due = rounds.reference.eventsFor({
+          ...create,
+          startRevision: create.startRevision || created.header!.revision! + 1,
+        });
+        assert.deepEqual(
+          later.flatMap(({ events = [] }) => events),
+          due,
+        );
+        let seen = 0;
+        for (const { events, header } of later) {
+          seen += events?.length ?? 0;
+          promises += Number(events === undefined);
+          assert.ok((due[seen]?.kv?.modRevision ?? Infinity) > header!.revision!, "a header promises too much");
+          assert.ok(header!.revision! >= create.startRevision!, "a header is below the start");
+        }
+      }
+    }
+    assert.ok(promises > 0);
+  });
+
+  for (const storeId of [1, 4]) {
+    it(`fall behind while their caller at store ${storeId} reads nothing, hold nobody up, and catch up before progress`, async () => {
+      const rig = await Rig.start();
+      const [slow, quick] = [await rig.at(storeId).watch(ALL, { readMs: Infinity }), await rig.at(storeId).watch(ALL)];
+      const due = Array.from({ length: 12 }, (_, at) => at + 2);
+      for (const revision of due) await rig.at(1).must("Put", { key: `k${revision % 3}`, value: LARGE });
+      slow.send({ progressRequest: {} });
+      await rig.time.advance(100);
+      assert.deepEqual(revisionsOf(quick), due);
+      assert.ok(slow.receivedBytes < 2 * LARGE.length);
+      assert.equal([...rig.peer(1).replica.streams].filter(({ behind }) => behind.size > 0).length, 1);
+      slow.readOn();
+      await rig.time.advance(100);
+      assert.deepEqual(revisionsOf(slow), due);
+      assert.deepEqual(slow.responses.at(-1), { header: { revision: 13 }, watchId: -1n });
+    });
+  }
+
+  it("get a large revision in fragments only if they ask for that", async () => {
+    const rig = await Rig.start();
+    for (const key of keysUpTo(8)) await rig.at(1).must("Put", { key, value: LARGE });
+    const watch = (fragment: boolean) => rig.at(2).watch({ ...ALL, prevKv: true, fragment, startRevision: 10 });
+    const inStep = [await watch(false), await watch(true)];
+    await rig.at(1).must("DeleteRange", ALL);
+    const behind = [await watch(false), await watch(true)];
+    await rig.time.advance(100);
+    for (const calls of [inStep, behind]) {
+      const shapes = calls.map(({ responses }) =>
+        responses.slice(1).map(({ events, fragment }) => `${events?.length}${fragment ? "+" : ""}`),
+      );
+      assert.deepEqual(shapes, [["8"], ["3+", "3+", "2"]]);
+    }
+  });
+
+  it("are cancelled below a compaction, and see a deletion at it without what was before", async () => {
+    const rig = await Rig.start();
+    const caller = rig.at(1);
+    await caller.must("Put", { key: "k" });
+    await caller.must("DeleteRange", { key: "k" });
+    await caller.must("Compact", { revision: 3, physical: true });
+    const [below, at] = [
+      await caller.watch({ key: "k", startRevision: 2 }),
+      await caller.watch({ key: "k", startRevision: 3, prevKv: true }),
+    ];
+    await rig.time.advance(10);
+    assert.deepEqual(below.responses.slice(1), [{ header: { revision: 3 }, canceled: true, compactRevision: 3 }]);
+    assert.deepEqual(eventsOf(at), [{ type: 1, kv: { key: "k", modRevision: 3 } }]);
+  });
+
+  it("skip nothing when a compaction comes while they catch up", async () => {
+    const keys = keysUpTo(1_000);
+    const ends = new Set<string>();
+    for (const delayMs of [0, 40, 80, 2_000]) {
+      const rig = await Rig.start();
+      for (const value of ["1", "2"]) await rig.at(1).fill(keys, value);
+      rig.tickMs = 1;
+      const call = rig.at(1).begin("Watch", { createRequest: { ...ALL, startRevision: 2 } });
+      await rig.time.advance(delayMs);
+      await rig.at(1).must("Compact", { revision: 21 });
+      rig.tickMs = 0;
+      await rig.time.advance(1_000);
+      const got = eventsOf(call).map(({ kv }) => kv?.key);
+      assert.deepEqual(got, [...keys, ...keys].slice(0, got.length));
+      const isCut = call.responses.at(-1)?.compactRevision === 21 || call.status?.code === 14;
+      assert.equal(isCut, got.length < 2_000);
+      ends.add(String(isCut));
+    }
+    assert.equal(ends.size, 2);
+  });
+
+  it("begin after what their caller has written through the same store", async () => {
+    const rig = await Rig.start();
+    await rig.rest();
+    rig.peer(2).isStalled = true;
+    await rig.at(2).must("Put", { key: "k" });
+    rig.time.plan(50, () => {
+      rig.peer(2).isStalled = false;
+      rig.peer(2).goOn();
+    });
+    const call = await rig.at(2).watch({ key: "k" });
+    await rig.time.advance(100);
+    assert.deepEqual(call.responses, [{ header: { revision: 2 }, created: true }]);
+  });
+
+  it("end after three seconds without a leader if they require one", async () => {
+    const rig = await Rig.start();
+    const [strict, patient] = [await rig.at(2).watch(ALL, { requiresLeader: true }), await rig.at(2).watch(ALL)];
+    rig.log.elect(0);
+    await rig.time.advance(2_500);
+    assert.equal(strict.status?.code, undefined);
+    await rig.time.advance(1_000);
+    assert.equal((await strict.answer()).error, "14 etcdserver: no leader");
+    rig.log.elect(3);
+    await rig.at(4).must("Put", { key: "k" });
+    await rig.rest();
+    assert.deepEqual(revisionsOf(patient), [2]);
+  });
+
+  it("leave nothing behind when their caller goes", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(4).watch(ALL, { readMs: Infinity });
+    for (const key of keysUpTo(5)) await rig.at(1).must("Put", { key, value: LARGE });
+    call.cancel();
+    await rig.time.advance(10);
+    assert.deepEqual([rig.peer(1).replica.streams.size, rig.peer(1).replica.calls.size], [0, 0]);
+  });
+});

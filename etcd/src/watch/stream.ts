@@ -1,0 +1,240 @@
+/** One Watch call: its requests in order, its watchers, and what it is told of progress. */
+import { KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
+import {
+  FilterType,
+  WatchRequest,
+  WatchResponse,
+  type WatchCreateRequest,
+  type WatchResponseInit,
+} from "@rhea/proto/etcd";
+import type { CallListener } from "../call.js";
+import type { Handed } from "../handed.js";
+import { Outbox, type Sender } from "../replies/outbox.js";
+import { Reply } from "../replies/reply.js";
+import type { KeyspaceState } from "../state/keyspace-state.js";
+import { Rights } from "../state/rights.js";
+import { spanOf } from "../state/span.js";
+import { CODE, ERRORS, EtcdError, decode } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
+import { Queue, type Work } from "../work.js";
+import type { Page } from "./events.js";
+import type { Listener, WatchHub, Watcher } from "./hub.js";
+
+/** The replica, as its watch streams see it. */
+export interface Watched extends Sender {
+  readonly share: KeyspaceShare;
+  readonly state: KeyspaceState;
+  readonly hub: WatchHub;
+  readonly streams: Set<WatchStream>;
+  header(revision: number): Reply;
+  /** Ends when the replica has what the caller has written through this store, and throws unless it lets the caller in. */
+  admit(call: Handed): Work<Rights>;
+}
+
+interface OwnWatcher extends Watcher {
+  readonly id: bigint;
+  /** Its id as a field of a response. */
+  readonly label: Uint8Array;
+  /** As it was asked for; 0: from now on. */
+  readonly startRevision: number;
+  readonly wantsProgress: boolean;
+  hadEvents: boolean;
+}
+
+/** Above so many unsent bytes its watchers fall behind, and its requests wait. */
+const QUEUED_BYTES = 1 << 20;
+const WAITING = { requests: 256, bytes: 1 << 20 } as const;
+const NO_WATCHER = -1n;
+const CODE_NAMES: Readonly<Record<number, string>> = {
+  [CODE.invalidArgument]: "InvalidArgument",
+  [CODE.permissionDenied]: "PermissionDenied",
+  [CODE.unauthenticated]: "Unauthenticated",
+};
+
+export class WatchStream implements CallListener, Listener {
+  readonly behind = new Set<Watcher>();
+  readonly outbox: Outbox;
+  readonly #replica: Watched;
+  readonly #watchers = new Map<bigint, OwnWatcher>();
+  readonly #requests = new Queue<Uint8Array>();
+  #requestBytes = 0;
+  #nextId = 0n;
+  #isReading = false;
+  #owesProgress = false;
+  #owesPeriodic = false;
+  #periodBeganMs: number | undefined;
+
+  constructor(call: Handed, replica: Watched) {
+    this.#replica = replica;
+    this.outbox = new Outbox(call, replica);
+    this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
+    replica.streams.add(this);
+  }
+
+  get hasRoom(): boolean {
+    return this.outbox.queuedBytes < QUEUED_BYTES && !this.outbox.isOver;
+  }
+
+  onMessage(request: Uint8Array): void {
+    this.#requests.push(request);
+    this.#requestBytes += request.length;
+    if (this.#requests.length > WAITING.requests || this.#requestBytes > WAITING.bytes) this.outbox.call.hold(true);
+    this.#goOn();
+  }
+
+  /** Its watchers go on. */
+  onEnd(): void {
+    this.#goOn();
+  }
+
+  onDrain(): void {
+    this.outbox.onDrain();
+  }
+
+  onCancel(): void {
+    this.outbox.cancel();
+  }
+
+  deliver(watcher: OwnWatcher, pages: readonly Page[]): void {
+    for (const { events, revision, isFragment } of pages) {
+      const response = new Reply().field(1, this.#replica.header(revision)).raw(watcher.label);
+      this.outbox.queue(response.number(7, Number(isFragment)).raw(events));
+      watcher.hadEvents = true;
+    }
+    this.outbox.pump();
+  }
+
+  onCompacted(watcher: OwnWatcher): void {
+    this.#remove(watcher, { compactRevision: Math.max(1, this.#replica.state.record.compactedRevision) });
+  }
+
+  onIdle(): void {
+    const { revision } = this.#replica.state;
+    // A client that is told of a revision below its start would resume from there.
+    const isTold = (watcher: OwnWatcher) => watcher.startRevision <= revision && !this.behind.has(watcher);
+    if (this.#owesProgress && this.behind.size === 0) {
+      this.#owesProgress = false;
+      if (this.#watchers.size > 0 && [...this.#watchers.values()].every(isTold)) this.#say({ watchId: NO_WATCHER });
+    }
+    if (!this.#owesPeriodic) return;
+    this.#owesPeriodic = false;
+    for (const watcher of this.#watchers.values()) {
+      if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasRoom)
+        this.#say({ watchId: watcher.id });
+      watcher.hadEvents = false;
+    }
+  }
+
+  tick(nowMs: number): void {
+    const periodMs = this.#replica.state.record.settings?.progressMs ?? KEYSPACE_SETTINGS.progressMs.default;
+    if (nowMs - (this.#periodBeganMs ??= nowMs) < periodMs) return;
+    [this.#periodBeganMs, this.#owesPeriodic] = [nowMs, true];
+    this.#replica.share.run(() => (this.#replica.hub.whenIdle(this), false));
+  }
+
+  /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
+  review(): void {
+    try {
+      const rights = new Rights(this.#replica.state, this.outbox.call.caller);
+      if (!rights.isRoot) for (const { span } of this.#watchers.values()) rights.requireRead(span);
+    } catch {
+      if (this.#watchers.size > 0) this.outbox.fail(ERRORS.accessChanged);
+    }
+  }
+
+  #goOn(): void {
+    this.#replica.hub.wake(this);
+    if (this.#isReading || this.#requests.length === 0) return;
+    this.#isReading = true;
+    const fail = (error: unknown) => this.outbox.fail(this.#replica.statusOf(error));
+    this.#replica.share.perform(this.#readRequests(), fail, () => !this.outbox.isOver);
+  }
+
+  *#readRequests(): Work<void> {
+    for (let bytes; this.hasRoom && (bytes = this.#requests.shift()) !== undefined; yield) {
+      this.#requestBytes -= bytes.length;
+      const { createRequest, cancelRequest, progressRequest } = decode(WatchRequest, bytes);
+      if (createRequest !== null) yield* this.#create(createRequest);
+      else if (cancelRequest !== null) this.#remove(this.#watchers.get(cancelRequest.watchId), {});
+      else if (progressRequest !== null) {
+        yield* this.#refusal(() => undefined);
+        this.#owesProgress = true;
+        this.#replica.hub.whenIdle(this);
+      }
+    }
+    this.#isReading = false;
+    if (this.#requests.length === 0) this.outbox.call.hold(false);
+  }
+
+  /** etcd's reason for not creating a watcher, where it is about the user. Throws what ends the whole call. */
+  *#refusal(check: (rights: Rights) => void): Work<string | undefined> {
+    try {
+      check(yield* this.#replica.admit(this.outbox.call));
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof EtcdError) || error === ERRORS.foreignCertificate) throw error;
+      const name = CODE_NAMES[error.code];
+      if (name === undefined) throw error;
+      return `rpc error: code = ${name} desc = ${error.message}`;
+    }
+  }
+
+  *#create(request: WatchCreateRequest): Work<void> {
+    const { hub, state } = this.#replica;
+    const { startRevision, filters, watchId } = request;
+    const span = spanOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd: request.rangeEnd });
+    let cancelReason = yield* this.#refusal((rights) => rights.requireRead(span));
+    if (span.start >= span.end) cancelReason ??= "mvcc: watcher range is empty";
+    if (watchId !== 0n && this.#watchers.has(watchId))
+      cancelReason ??= "mvcc: duplicate watch ID provided on the WatchStream";
+    if (!hub.takes(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
+    if (cancelReason !== undefined) {
+      this.#say({ watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
+      return;
+    }
+    while (watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++;
+    const id = watchId === 0n ? this.#nextId++ : watchId;
+    const watcher: OwnWatcher = {
+      id,
+      label: toBytes(WatchResponse, { watchId: id }),
+      span,
+      listener: this,
+      startRevision,
+      next: startRevision === 0 ? state.revision + 1 : startRevision,
+      wantsPuts: !filters.includes(FilterType.NOPUT),
+      wantsDeletions: !filters.includes(FilterType.NODELETE),
+      wantsPrevious: request.prevKv,
+      takesFragments: request.fragment,
+      wantsProgress: request.progressNotify,
+      hadEvents: false,
+      isRemoved: false,
+    };
+    this.outbox.queue(this.#response({ watchId: id, created: true }));
+    if (this.outbox.isOver) return;
+    this.#watchers.set(id, watcher);
+    hub.add(watcher);
+    this.outbox.pump();
+  }
+
+  #remove(watcher: OwnWatcher | undefined, why: WatchResponseInit): void {
+    if (watcher === undefined) return;
+    this.#watchers.delete(watcher.id);
+    this.#replica.hub.remove(watcher);
+    this.#say({ ...why, watchId: watcher.id, canceled: true });
+  }
+
+  #say(response: WatchResponseInit): void {
+    this.outbox.send(this.#response(response));
+  }
+
+  #response(response: WatchResponseInit): Reply {
+    const header = this.#replica.header(this.#replica.state.revision);
+    return new Reply().field(1, header).raw(toBytes(WatchResponse, response));
+  }
+
+  #close(): void {
+    this.#replica.streams.delete(this);
+    for (const watcher of this.#watchers.values()) this.#replica.hub.remove(watcher);
+    this.#watchers.clear();
+  }
+}

@@ -1,0 +1,49 @@
+/** Work that may take long is a generator: at each `yield` others may have their turn. */
+
+/** Yields nothing to step aside, or a promise to go on when that is settled; its rejection is thrown at the `yield`. */
+export type Work<T> = Generator<Promise<unknown> | undefined, T, unknown>;
+
+/** Keys that one step looks at in memory. */
+export const STEP_KEYS = 256;
+
+/** `await`, within work. */
+export function* waitFor<T>(promise: Promise<T>): Work<T> {
+  return (yield promise) as T;
+}
+
+/** Sorts stably, stepping aside after so many comparisons. The argument is used up. */
+export function* sortInSteps<T>(items: T[], compare: (a: T, b: T) => number, perStep = STEP_KEYS): Work<T[]> {
+  let [from, to] = [items, new Array<T>(items.length)];
+  let compared = 0;
+  for (let width = 1; width < items.length; width *= 2) {
+    for (let start = 0; start < items.length; start += 2 * width) {
+      const [middle, end] = [Math.min(start + width, items.length), Math.min(start + 2 * width, items.length)];
+      for (let at = start, left = start, right = middle; at < end; at++) {
+        const isLeft = right === end || (left < middle && compare(from[left] as T, from[right] as T) <= 0);
+        to[at] = from[isLeft ? left++ : right++] as T;
+        if (++compared % perStep === 0) yield;
+      }
+    }
+    [from, to] = [to, from];
+  }
+  return from;
+}
+
+/** First in, first out, at the same cost however long it is. */
+export class Queue<T> {
+  #front: T[] = [];
+  #back: T[] = [];
+
+  get length(): number {
+    return this.#front.length + this.#back.length;
+  }
+
+  push(item: T): void {
+    this.#back.push(item);
+  }
+
+  shift(): T | undefined {
+    if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front];
+    return this.#front.pop();
+  }
+}

@@ -1,0 +1,31 @@
+/** What PD can tell of keyspaces. It keeps no record of them: a region is one's by its range alone, also before its creation and after its deletion. */
+import { ALL_KEYSPACES, keyspaceAt } from "@rhea/proto";
+import type { KeyRange } from "./pins.js";
+import type { RegionView } from "./region.js";
+import type { ClusterSettings } from "./settings.js";
+
+/** However short `mergeAfterMs` is: by then a creation has followed its placement, and its rows were counted, ms. */
+const LEAST_QUIET_MS = 15_000;
+
+/** The name of the keyspace whose range this is, if it is one's. */
+export function keyspaceOf({ startKey, endKey }: KeyRange): string | undefined {
+  return keyspaceAt(startKey, endKey);
+}
+
+/** Whether a border at this key could be in the way of a keyspace. */
+export function isAmongKeyspaces(key: string): boolean {
+  return key >= ALL_KEYSPACES.start && key < ALL_KEYSPACES.end;
+}
+
+/** Why a keyspace keeps the region out of merges; undefined if none does. A keyspace has one row at least. */
+export function keyspaceClaim(region: RegionView, settings: ClusterSettings, nowMs: number): string | undefined {
+  const name = keyspaceOf(region);
+  if (name === undefined) return undefined;
+  const { regionId, approximateKeys, approximateSize, quietSinceMs } = region;
+  if (approximateKeys + approximateSize > 0) return `region ${regionId} holds keyspace ${name}: delete that first`;
+  const neededMs = Math.max(settings.mergeAfterMs, LEAST_QUIET_MS);
+  const quietMs = quietSinceMs < 0 ? 0 : nowMs - quietSinceMs;
+  if (quietMs >= neededMs) return undefined;
+  const quiet = `it has been quiet for ${Math.floor(quietMs / 1000)} s of ${neededMs / 1000} s`;
+  return `region ${regionId} is kept for keyspace ${name}: ${quiet}, then PD merges it by itself`;
+}

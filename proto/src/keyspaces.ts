@@ -1,0 +1,37 @@
+/** Where keyspaces lie among the regions, and what may be asked of them. Stores, PD and clients all take it from here. */
+
+/** Keys are Latin-1. The rows of keyspaces have a namespace of their own, so users' keys that begin like this are not in their way. */
+const PREFIX = "\xff\xffetcd/";
+const NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+
+/** The range in which the regions of all keyspaces lie. */
+export const ALL_KEYSPACES = { start: PREFIX, end: `${PREFIX.slice(0, -1)}0` } as const;
+
+/** The one that is served without TLS unless a connection names another. It is created at its first use. */
+export const DEFAULT_KEYSPACE = "default";
+
+/** Inclusive bounds and defaults of a keyspace's settings. */
+export const KEYSPACE_SETTINGS = {
+  quotaBytes: { min: 2 ** 20, max: 16 * 2 ** 30, default: 2 * 2 ** 30 },
+  historyMs: { min: 0, max: 3_650 * 86_400_000, default: 3_600_000 },
+  progressMs: { min: 100, max: 3_600_000, default: 600_000 },
+} as const;
+
+/** Why a text cannot name a keyspace; undefined if it can. */
+export function flawOfKeyspaceName(name: string): string | undefined {
+  if (NAME.test(name)) return undefined;
+  return `${JSON.stringify(name.slice(0, 80))} cannot name a keyspace: use 1 to 63 lower-case letters, digits and inner hyphens`;
+}
+
+/** The range of a keyspace's region, exactly. Those of two names never touch. */
+export function keyspaceRange(name: string): { readonly start: string; readonly end: string } {
+  return { start: `${PREFIX}${name}/`, end: `${PREFIX}${name}0` };
+}
+
+/** The name of the keyspace whose range this is, if it is one's. That keyspace need not exist. */
+export function keyspaceAt(start: string, end: string): string | undefined {
+  if (!start.startsWith(PREFIX)) return undefined;
+  const name = start.slice(PREFIX.length, -1);
+  const range = keyspaceRange(name);
+  return NAME.test(name) && range.start === start && range.end === end ? name : undefined;
+}

@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import type { Status } from "@rhea/etcd";
+import { CommandKind, FEATURE_LEVEL, KeyspaceAction, KeyspaceMethods, keyspaceRange, toBytes } from "@rhea/proto";
+import { ManageKeyspaceRequest, type ManageKeyspaceRequestInit } from "@rhea/proto";
+import { PutRequest, RangeRequest, RangeResponse, WatchRequest } from "@rhea/proto/etcd";
+import { KEYSPACES, namespaceRange } from "../format/keys.js";
+import { REGION, bytes, execute, openStore, refused, sendSnapshot, settled } from "../testing/test-engine.js";
+import type { Subject } from "../testing/test-engine.js";
+
+const NAME = "a";
+const { start, end } = keyspaceRange(NAME);
+
+/** A store that leads a region with the keyspace's range. Given an earlier one, it starts again. */
+async function open(before?: Subject): Promise<Subject> {
+  const voters = [{ peerId: 11, storeId: 1 }];
+  const store = await openStore(before, [{ regionId: REGION, startKey: bytes(start), endKey: bytes(end), voters }]);
+  store.raft.setLeader(REGION, true);
+  await settled(store.env, store.engine.raiseFeatureLevel(FEATURE_LEVEL));
+  const [region, internal] = [store.engine.region(REGION), store.engine.internal(REGION)];
+  assert.ok(region && internal);
+  return { ...store, region, internal };
+}
+
+/** Hands the replica a call, and gives what has come of it so far. */
+async function call({ env, engine }: Subject, path: string, request: Uint8Array) {
+  const heard: { pieces: Uint8Array[]; status?: Status } = { pieces: [] };
+  const listener = engine.keyspaces.all.serveHere({
+    keyspace: NAME,
+    path,
+    caller: path === KeyspaceMethods.Manage.path ? null : { user: "", authority: "", token: "" },
+    requiresLeader: false,
+    write: (piece) => heard.pieces.push(piece) > 0,
+    hold: () => undefined,
+    end: (status) => (heard.status = status),
+  });
+  listener.onMessage(request);
+  await env.time.settle();
+  return heard;
+}
+
+async function ask(subject: Subject, path: string, request: Uint8Array): Promise<Uint8Array> {
+  const { pieces, status } = await call(subject, path, request);
+  assert.equal(status?.code, 0, status?.message);
+  return Buffer.concat(pieces).subarray(5);
+}
+
+const manage = (subject: Subject, request: ManageKeyspaceRequestInit) =>
+  ask(subject, KeyspaceMethods.Manage.path, toBytes(ManageKeyspaceRequest, { name: NAME, id: 1, ...request }));
+const put = (subject: Subject, value: string) =>
+  ask(subject, "/etcdserverpb.KV/Put", toBytes(PutRequest, { key: bytes("k"), value: bytes(value) }));
+
+async function get(subject: Subject, revision = 0): Promise<string> {
+  const answer = await ask(subject, "/etcdserverpb.KV/Range", toBytes(RangeRequest, { key: bytes("k"), revision }));
+  return RangeResponse.decode(answer)
+    .kvs.map(({ value, modRevision }) => `${Buffer.from(value).toString()}@${modRevision}`)
+    .join();
+}
+
+async function withValue(value: string, historyMs = 0): Promise<Subject> {
+  const subject = await open();
+  await manage(subject, { action: KeyspaceAction.KEYSPACE_CREATE, settings: { historyMs } });
+  await put(subject, value);
+  return subject;
+}
+
+describe("a region that holds a keyspace", () => {
+  it("has its values and their history after a restart", async () => {
+    const before = await withValue("one");
+    await put(before, "two");
+    await settled(before.env, before.engine.close());
+    const subject = await open(before);
+    assert.deepEqual([await get(subject), await get(subject, 2)], ["two@3", "one@2"]);
+  });
+
+  it("keeps it through a deletion of all its users' keys", async () => {
+    const before = await withValue("one");
+    await execute(before, { kind: CommandKind.CMD_DELETE_RANGE, key: bytes(start), endKey: bytes(end) });
+    await settled(before.env, before.engine.close());
+    assert.equal(await get(await open(before)), "one@2");
+  });
+
+  it("splits only once the keyspace is deleted, which leaves no row, no size and no replica", async () => {
+    const subject = await withValue("one");
+    const { env, kv, engine, region, internal } = subject;
+    const split = () => settled(env, region.split(bytes(`${start}n`), 900, [901]));
+    assert.match((await refused(split(), "OPERATION_REFUSED")).message, /holds the keyspace a/);
+    assert.equal(internal.load.approximateKeys, 2);
+    await manage(subject, { action: KeyspaceAction.KEYSPACE_DELETE });
+    assert.deepEqual(await settled(env, kv.iterate(namespaceRange(KEYSPACES, start, end)).next(1)), []);
+    assert.deepEqual([internal.load.approximateKeys, internal.load.approximateSize], [0, 0]);
+    await split();
+    assert.equal(engine.keyspaces.all.replicaOf(NAME), undefined);
+  });
+
+  it("serves what a snapshot has brought, and ends the watches of what it had before", async () => {
+    const [ahead, behind] = [await withValue("one"), await withValue("one")];
+    await put(ahead, "two");
+    const request = toBytes(WatchRequest, { createRequest: { key: bytes("k") } });
+    const watch = await call(behind, "/etcdserverpb.Watch/Watch", request);
+    const land = await settled(ahead.env, sendSnapshot(ahead.internal, behind));
+    await settled(behind.env, land(behind.internal));
+    assert.match(watch.status?.message ?? "", /has gone/);
+    assert.equal(await get(behind), "two@3");
+  });
+
+  it("keeps a new keyspace's history for its whole time, however soon it follows a deleted one", async () => {
+    const historyMs = 10_000;
+    const subject = await withValue("old", historyMs);
+    await put(subject, "older");
+    await subject.env.time.advance(historyMs - 1_000);
+    await manage(subject, { action: KeyspaceAction.KEYSPACE_DELETE });
+    await manage(subject, { action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings: { historyMs } });
+    for (const value of ["one", "two", "three"]) await put(subject, value);
+    await subject.env.time.advance(historyMs / 2);
+    assert.equal(await get(subject, 2), "one@2");
+  });
+});

@@ -1,0 +1,98 @@
+/** Keeps a keyspace's replica for each region here that has a keyspace's range, for as long as its rows are whole and its own. */
+import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { Keyspaces, type Host, type KnownStore, type Replica } from "@rhea/etcd";
+import { keyspaceAt, keyspaceRange } from "@rhea/proto";
+import type { CommittedEntry } from "@rhea/raft";
+import type { StoreEngineOptions } from "../engine/api.js";
+import type { RangeIndex } from "../engine/range-index.js";
+import type { KeyspaceCommands, Region, RegionKeyspaces } from "../region/region.js";
+import { ProposerSink, RegionGroup } from "./region-group.js";
+
+interface Hosted {
+  readonly name: string;
+  readonly group: RegionGroup;
+  readonly replica: Replica;
+}
+
+export class HostedKeyspaces implements RegionKeyspaces {
+  readonly all: Keyspaces;
+  readonly #hosted = new Map<Region, Hosted>();
+  #isClosed = false;
+
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
+    this.all = new Keyspaces(hostOf(options, ranges));
+  }
+
+  /** Call it when a region has begun, ended or changed. */
+  look(region: Region): void {
+    const { start, end } = region.descriptor;
+    const isWhole = region.state === "live" && region.unfinished !== "snapshot" && region.fault === undefined;
+    const name = isWhole && !this.#isClosed ? keyspaceAt(start, end) : undefined;
+    if (this.#hosted.get(region)?.name === name) return;
+    this.forget(region);
+    if (name === undefined) return;
+    const group = new RegionGroup(region);
+    this.#hosted.set(region, { name, group, replica: this.all.open(name, group) });
+  }
+
+  forget(region: Region | undefined): void {
+    const hosted = region && this.#hosted.get(region);
+    if (region === undefined || hosted === undefined) return;
+    this.#hosted.delete(region);
+    if (this.all.replicaOf(hosted.name) === hosted.replica) this.all.drop(hosted.name);
+  }
+
+  apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined {
+    const { regionId, descriptor, bond } = region;
+    if (bond !== undefined || keyspaceAt(descriptor.start, descriptor.end) === undefined) {
+      const refusal = new RheaError("PROPOSAL_DROPPED", `region ${regionId} is no keyspace's at present`);
+      for (const { pending } of commands) pending?.sink.error(pending.id, refusal);
+      region.advance(entry.index, entry.term);
+      return undefined;
+    }
+    this.look(region);
+    const hosted = this.#hosted.get(region);
+    if (hosted === undefined) throw new RheaError("SHUTTING_DOWN", `region ${regionId}: its keyspace has stopped here`);
+    const { group, replica } = hosted;
+    const committed = commands.map(({ command, pending }) => ({
+      command: command.value ?? EMPTY_BYTES,
+      proposer: pending?.sink instanceof ProposerSink ? pending.sink.proposer : undefined,
+    }));
+    return replica.apply(committed, region.time.stamp, () => {
+      if (region.state === "destroyed") return;
+      group.publish(replica.state);
+      region.advance(entry.index, entry.term);
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#hosted.clear();
+    this.all.close();
+  }
+}
+
+function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Host {
+  const { env, clusterId, storeId, storeBook, placeKeyspace } = options;
+  const { clock, scheduler, rng, net, logger } = env;
+  const stores = (): KnownStore[] =>
+    (storeBook?.() ?? []).map(({ storeId: id = 0, name = "", etcdUrl = "" }) => {
+      return { storeId: id, name, etcdUrl, address: options.resolveStore(id) ?? "" };
+    });
+  /** The region here that has the keyspace's first key and another range, if it leads. */
+  const otherAt = (name: string): Region | undefined => {
+    const region = ranges.find(keyspaceRange(name).start);
+    if (region?.isLeader !== true || region.isFrozen) return undefined;
+    return keyspaceAt(region.descriptor.start, region.descriptor.end) === name ? undefined : region;
+  };
+  const hasNoRegion = async (name: string): Promise<boolean> => {
+    const region = otherAt(name);
+    await region?.requireNode().readIndex();
+    return region !== undefined && otherAt(name) === region;
+  };
+  const place = async (name: string): Promise<boolean> => {
+    if (placeKeyspace !== undefined) return placeKeyspace(name);
+    throw new RheaError("OPERATION_REFUSED", `keyspace ${name} cannot be created: this cluster has no PD`);
+  };
+  return { clock, scheduler, rng, net, logger, clusterId, storeId, stores, hasNoRegion, place };
+}

@@ -1,0 +1,153 @@
+/** A region as its keyspace sees it. */
+import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import type { Group, GroupMember, Proposer, RowWalk, Rows } from "@rhea/etcd";
+import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
+import { KEYSPACES } from "../format/keys.js";
+import { decodeEnvelope, encodeEnvelope, valueIn } from "../format/value-envelope.js";
+import type { Region } from "../region/region.js";
+import type { ReplySink } from "../region/reply-sink.js";
+
+const SLICE_ROWS = 128;
+
+/** Stands for a proposer in the region's queue. A keyspace answers its commands itself. */
+export class ProposerSink implements ReplySink {
+  readonly proposer: Proposer;
+
+  constructor(proposer: Proposer) {
+    this.proposer = proposer;
+  }
+
+  command(): void {
+    this.proposer.onDropped(true);
+  }
+
+  read(): void {
+    this.proposer.onDropped(true);
+  }
+
+  error(_id: number, { details }: RheaError): void {
+    this.proposer.onDropped(details.maybeApplied === true);
+  }
+}
+
+export class RegionGroup implements Group, Rows {
+  readonly rows: Rows = this;
+  readonly regionId: number;
+  readonly #region: Region;
+  readonly #prefix: string;
+  /** Of the entry under way. The engine must never get a part of an entry: it would be applied again on top of that. */
+  #pending = new Map<string, Buffer | undefined>();
+
+  constructor(region: Region) {
+    this.#region = region;
+    this.regionId = region.regionId;
+    this.#prefix = KEYSPACES + region.descriptor.start;
+  }
+
+  get isServing(): boolean {
+    const { state, hasLeft, fault } = this.#region;
+    return state === "live" && !hasLeft && fault === undefined;
+  }
+
+  get isLeader(): boolean {
+    return this.#region.isLeader;
+  }
+
+  get leaderStoreId(): number {
+    return this.#region.leader?.storeId ?? 0;
+  }
+
+  get term(): number {
+    return this.#region.node?.term ?? 0;
+  }
+
+  get appliedIndex(): number {
+    return this.#region.appliedIndex;
+  }
+
+  get members(): GroupMember[] {
+    return this.#region.descriptor.peers.map(({ storeId, role }) => ({
+      storeId,
+      isLearner: role === PeerRole.LEARNER,
+    }));
+  }
+
+  get isShortOfSpace(): boolean {
+    return this.#region.context.isShortOfSpace(this.regionId);
+  }
+
+  now(): number {
+    return this.#region.time.now();
+  }
+
+  propose(value: Uint8Array, proposer: Proposer): void {
+    const bytes = toBytes(Command, { kind: CommandKind.CMD_KEYSPACE, value });
+    const pending = { id: 0, sink: new ProposerSink(proposer), command: Command.decode(bytes), bytes };
+    this.#region.proposals.submit(pending, undefined);
+  }
+
+  readIndex(): Promise<void> {
+    try {
+      return this.#region.requireNode().readIndex();
+    } catch (error) {
+      return Promise.reject(RheaError.from(error));
+    }
+  }
+
+  async transferTo(storeId: number): Promise<void> {
+    const peerId = this.#region.descriptor.peers.find((peer) => peer.storeId === storeId)?.peerId ?? 0;
+    await this.#region.requireNode().transferLeadershipTo(peerId);
+  }
+
+  noteRead(bytes: number): void {
+    this.#region.load.read(1, bytes);
+  }
+
+  fail(error: RheaError): void {
+    this.#region.reportFault(error);
+  }
+
+  get(name: string): Buffer | undefined {
+    const key = this.#prefix + name;
+    if (this.#pending.size > 0 && this.#pending.has(key)) {
+      const own = this.#pending.get(key);
+      return own && valueIn(own);
+    }
+    const envelope = this.#region.context.overlay.get(key);
+    return envelope && decodeEnvelope(key, envelope);
+  }
+
+  put(name: string, value: Uint8Array | undefined): void {
+    const key = this.#prefix + name;
+    this.#pending.set(key, value && encodeEnvelope(key, value, this.#region.revision + 1));
+  }
+
+  walk(prefix: string): RowWalk {
+    const start = this.#prefix + prefix;
+    const iterator = this.#region.context.overlay.iterate({ start, end: `${start}\xff` });
+    const { length } = this.#prefix;
+    return {
+      next: async () =>
+        (await iterator.next(SLICE_ROWS)).map(({ key, value }) => ({
+          key: key.slice(length),
+          value: decodeEnvelope(key, value),
+        })),
+      close: () => iterator.close(),
+    };
+  }
+
+  /** Gives the engine the rows of an entry, as the region's next revision. `size`: what the keyspace has with them. */
+  publish(size: { readonly bytes: number; readonly rowCount: number }): void {
+    const { context, load } = this.#region;
+    if (this.#pending.size === 0) return;
+    let bytes = 0;
+    for (const [key, envelope] of this.#pending) {
+      context.overlay.put(key, envelope);
+      bytes += key.length + (envelope ?? EMPTY_BYTES).length;
+    }
+    this.#region.revision++;
+    load.wrote(this.#pending.size, bytes);
+    load.know({ bytes: size.bytes, keys: size.rowCount, rowBytes: 0 });
+    this.#pending = new Map();
+  }
+}

@@ -1,0 +1,49 @@
+/** A store's port for etcd's clients, and its orderly end. */
+import { RheaError, type Scheduler } from "@rhea/common";
+import type { Door, Keyspaces } from "@rhea/etcd";
+import type { StoreConfig } from "./config.js";
+
+/** Listens; throws UNAVAILABLE where the address is taken. */
+export type OpenEtcdPort = (
+  address: string,
+  door: Door,
+) => Promise<{ readonly address: string; close(graceMs: number): Promise<void> }>;
+
+export interface ServedEtcd {
+  /** Empty without a port. */
+  readonly url: string;
+  /** `isOrderly`: lets calls finish for a moment, also those that other stores have handed over. */
+  close(isOrderly: boolean): Promise<void>;
+}
+
+interface Means {
+  readonly keyspaces: Keyspaces;
+  readonly scheduler: Scheduler;
+  readonly open: OpenEtcdPort | undefined;
+}
+
+const GRACE_MS = 2_000;
+
+/** `advertised`: where the store's own clients reach it. */
+export async function serveEtcd(config: StoreConfig, advertised: string, means: Means): Promise<ServedEtcd> {
+  const { keyspaces, scheduler, open } = means;
+  const wanted = config["etcd.address"];
+  if (wanted !== undefined && open === undefined)
+    throw new RheaError("INVALID_CONFIG", "etcd.address is served by rhea-store alone");
+  const port = wanted === undefined ? undefined : await open?.(wanted, keyspaces);
+  const close = async (isOrderly: boolean): Promise<void> => {
+    // First the port: a client whose stream ends must not open the next one here.
+    const closed = port?.close(isOrderly ? GRACE_MS : 0);
+    const left = keyspaces.leave();
+    if (isOrderly && left !== undefined) {
+      await new Promise<void>((resolve) => {
+        const timer = scheduler.setTimer(GRACE_MS, resolve);
+        void left.then(() => (timer.cancel(), resolve()));
+      });
+    }
+    await closed;
+  };
+  if (port === undefined) return { url: "", close };
+  const scheme = config["tls.certFile"] === undefined ? "http" : "https";
+  return { url: `${scheme}://${advertised.replace(/:\d+$/, "")}:${port.address.replace(/^.*:/, "")}`, close };
+}

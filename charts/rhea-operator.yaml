@@ -207,6 +207,46 @@ spec:
                 - Retain
                 - Delete
                 type: string
+              etcd:
+                description: EtcdSpec configures etcd's API, by which the stores serve
+                  RheaKeyspaces.
+                properties:
+                  clientNamespaceSelector:
+                    description: NamespaceSelector selects the namespaces that may
+                      connect to port 2379. If unset, networkPolicy.clientNamespaceSelector
+                      applies.
+                    properties:
+                      matchLabels:
+                        additionalProperties:
+                          maxLength: 63
+                          type: string
+                        description: Labels a namespace must have. If unset, all namespaces
+                          match.
+                        maxProperties: 20
+                        type: object
+                        x-kubernetes-map-type: atomic
+                    type: object
+                  dnsNames:
+                    description: More names for the stores' certificates, such as
+                      that of your own load balancer. Changes apply without a restart.
+                    items:
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  enabled:
+                    description: Serves keyspaces on port 2379 of the Service NAME-etcd.
+                      Requires TLS. A change restarts the stores one at a time; turning
+                      it off keeps the data. Defaults to false.
+                    type: boolean
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .dnsNames
+                  message: 'etcd.dnsNames must not name stores or PD: every store
+                    gets these names, and could pass for another process'
+                  rule: '!has(self.dnsNames) || self.dnsNames.all(name, !name.matches(''-(pd|stores)[.][^.]+[.]svc''))'
               failover:
                 description: FailoverSpec controls when a store is declared dead and
                   replaced.
@@ -1078,6 +1118,11 @@ spec:
               message: 'users require TLS: users are identified by their certificates'
               rule: '!has(self.users) || self.users.size() == 0 || !has(self.tls)
                 || !has(self.tls.enabled) || self.tls.enabled'
+            - fieldPath: .etcd.enabled
+              message: 'etcd.enabled requires TLS: a client''s certificate says which
+                keyspace it may use'
+              rule: '!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled
+                || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled'
             - fieldPath: .tls.enabled
               message: 'tls.enabled is immutable: processes with and without TLS cannot
                 talk to each other; create another cluster and copy the data'
@@ -1231,6 +1276,10 @@ spec:
                   clientSecret:
                     description: Secret for applications to mount. Contains ca.crt,
                       tls.crt, tls.key and the addresses.
+                    type: string
+                  etcd:
+                    description: URL at which keyspaces are served. Unset unless etcd.enabled
+                      is true.
                     type: string
                   pd:
                     description: PD address, as HOST:PORT.
@@ -1469,6 +1518,237 @@ metadata:
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
     app.kubernetes.io/version: 0.1.0
+  name: rheakeyspaces.rheakv.io
+spec:
+  group: rheakv.io
+  names:
+    categories:
+    - rhea
+    kind: RheaKeyspace
+    listKind: RheaKeyspaceList
+    plural: rheakeyspaces
+    shortNames:
+    - rhk
+    singular: rheakeyspace
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterName
+      name: Cluster
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.keys
+      name: Keys
+      type: integer
+    - jsonPath: .status.size
+      name: Size
+      type: string
+    - jsonPath: .status.quota
+      name: Quota
+      type: string
+    - jsonPath: .status.revision
+      name: Revision
+      priority: 1
+      type: integer
+    - jsonPath: .status.secretName
+      name: Secret
+      priority: 1
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: RheaKeyspace is a keyspace of a RheaCluster, which its clients
+          see as an etcd of their own. The keyspace has the object's name.
+        properties:
+          apiVersion:
+            description: API version of this schema.
+            type: string
+          kind:
+            description: Always RheaKeyspace.
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: RheaKeyspaceSpec is the desired state of the keyspace. Only
+              clusterName is required.
+            properties:
+              clusterName:
+                description: Name of the RheaCluster, in the same namespace, that
+                  holds the keyspace. It needs etcd.enabled. Immutable.
+                maxLength: 40
+                pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                type: string
+                x-kubernetes-validations:
+                - message: 'clusterName is immutable: a keyspace cannot move to another
+                    cluster'
+                  rule: self == oldSelf
+              deletionPolicy:
+                description: What happens to the data when this object is deleted.
+                  Retain keeps the data and locks out the certificates; a new object
+                  of the same name adopts the keyspace. Delete removes the data for
+                  good. Defaults to Retain.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              history:
+                description: How long old revisions are kept, such as 90s, 30m or
+                  24h. With 0s, only clients compact. If unset, the keyspace keeps
+                  the setting it has; a new one gets 1h.
+                pattern: ^([0-9]{1,6}[sm]|[0-9]{1,4}h)$
+                type: string
+              quota:
+                description: Size, history included, above which the keyspace refuses
+                  writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota
+                  it has; a new one gets 2Gi.
+                maxLength: 16
+                pattern: ^[1-9][0-9]*(Ki|Mi|Gi|k|M|G)?$
+                type: string
+                x-kubernetes-validations:
+                - message: 'quota must be between 1Mi and 16Gi: spread more data over
+                    several keyspaces'
+                  rule: quantity(self).compareTo(quantity('1Mi')) >= 0 && quantity(self).compareTo(quantity('16Gi'))
+                    <= 0
+              secretName:
+                description: Name of the Secret that the operator creates for clients.
+                  Immutable. Defaults to NAME-etcd.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                type: string
+            required:
+            - clusterName
+            type: object
+            x-kubernetes-validations:
+            - fieldPath: .secretName
+              message: 'secretName is immutable: clients have mounted that Secret'
+              rule: has(self.secretName) == has(oldSelf.secretName) && (!has(self.secretName)
+                || self.secretName == oldSelf.secretName)
+            - fieldPath: .secretName
+              message: 'secretName is reserved for the cluster''s own Secrets or for
+                a keyspace''s CA: choose another'
+              rule: '!has(self.secretName) || !(self.secretName.endsWith(''-etcd-issuer'')
+                || (self.secretName.startsWith(self.clusterName + ''-'') && self.secretName.matches(''-(ca|client|pd-trust|user-.+|(pd|store)-[0-9]+-tls)$'')))'
+          status:
+            default:
+              observedGeneration: -1
+            description: RheaKeyspaceStatus is the most recently observed state of
+              the keyspace. Read-only.
+            properties:
+              conditions:
+                description: Current conditions, Ready and Stalled. They follow kstatus.
+                items:
+                  description: KeyspaceCondition describes one aspect of the keyspace's
+                    state and when it last changed.
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed (RFC 3339).
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details, and what to do.
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that this condition reflects.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason for the status, in CamelCase.
+                      type: string
+                    status:
+                      description: Whether the condition holds.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              endpoints:
+                description: URL for etcd's clients.
+                type: string
+              id:
+                description: ID of the keyspace that this object has created or adopted.
+                  A later keyspace of the same name has another.
+                format: int64
+                type: integer
+              issuerSecretName:
+                description: Secret with the CA that signs this keyspace's client
+                  certificates. Delete it to lock out all of them.
+                type: string
+              keys:
+                description: Number of keys, as of measuredAt.
+                format: int64
+                type: integer
+              measuredAt:
+                description: When revision, keys and size were last written (RFC 3339).
+                  While they change, that happens about every five minutes.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: The metadata.generation that this status reflects; -1
+                  until the operator has seen the object.
+                format: int64
+                type: integer
+              outOfSpace:
+                description: Whether the keyspace refuses writes because it has reached
+                  its quota.
+                type: boolean
+              quota:
+                description: The quota in force.
+                type: string
+              revision:
+                description: Newest revision, as of measuredAt.
+                format: int64
+                type: integer
+              secretName:
+                description: Secret with endpoints, ca.crt, tls.crt and tls.key.
+                type: string
+              size:
+                description: What counts against the quota, rounded up, as of measuredAt.
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: 'metadata.name must be 1 to 63 lower-case letters, digits and inner
+            dashes: it names the keyspace'
+          rule: self.metadata.name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Source: rhea/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
   name: rheastores.rheakv.io
 spec:
   group: rheakv.io
@@ -1639,13 +1919,13 @@ rules:
     resources: [storageclasses]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters]
+    resources: [rheaclusters, rheakeyspaces]
     verbs: [get, list, watch, patch]
   - apiGroups: [rheakv.io]
     resources: [rheastores]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status]
     verbs: [patch]
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims, services, secrets]
@@ -1675,7 +1955,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters]
+    resources: [rheaclusters, rheakeyspaces]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
@@ -1701,10 +1981,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheastores]
+    resources: [rheaclusters, rheastores, rheakeyspaces]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheaclusters/scale]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheaclusters/scale]
     verbs: [get]
 ---
 # Source: rhea/templates/rbac.yaml
@@ -1897,4 +2177,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 236fd6da68ca3a64afe2b516e868a1c456d2c6173e50e3799b0f456a2a352d98
+# checksum: 6d5cfe9069e7e116cb3244077ad3333089baa1d786a3d4b6131ea195f4ef33e0

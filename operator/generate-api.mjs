@@ -133,7 +133,7 @@ export const ${prefix}KIND = ${JSON.stringify(kind)};
 export const ${prefix}CEL_RULES: readonly CelRule[] = ${JSON.stringify(rulesOf(schema, ""), undefined, 2)};
 
 /** The OpenAPI schema of ${kind}. */
-export const ${prefix === "" ? "RHEA_CLUSTER" : "RHEA_STORE"}_SCHEMA: Readonly<Record<string, unknown>> = ${JSON.stringify(schema, undefined, 2)};
+export const RHEA_${prefix === "" ? "CLUSTER_" : prefix}SCHEMA: Readonly<Record<string, unknown>> = ${JSON.stringify(schema, undefined, 2)};
 `;
   writeFileSync(join(folder, output), text);
 }
@@ -165,3 +165,4 @@ export interface CelRule {
 mkdirSync(folder, { recursive: true });
 writeKind({ crd: "rheacluster.yaml", output: "rhea-cluster.ts", prefix: "" });
 writeKind({ crd: "rheastore.yaml", output: "rhea-store.ts", prefix: "STORE_" });
+writeKind({ crd: "rheakeyspace.yaml", output: "rhea-keyspace.ts", prefix: "KEYSPACE_" });

@@ -99,6 +99,12 @@ spec:
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }
+  etcd:
+    enabled: true # defaults to false
+    dnsNames: [etcd.example.com]
+    clientNamespaceSelector:
+      matchLabels:
+        control-plane: "true"
   plugins:
     configMap: plugins-1
     paths: [/opt/plugins] # in an image of your own

@@ -72,13 +72,13 @@ seccompProfile:
 {{/* The operator's permissions in watched namespaces. */}}
 {{- define "rhea.namespacedRules" -}}
 - apiGroups: [rheakv.io]
-  resources: [rheaclusters]
+  resources: [rheaclusters, rheakeyspaces]
   verbs: [get, list, watch, patch]
 - apiGroups: [rheakv.io]
   resources: [rheastores]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [rheakv.io]
-  resources: [rheaclusters/status, rheastores/status]
+  resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status]
   verbs: [patch]
 - apiGroups: [""]
   resources: [pods, persistentvolumeclaims, services, secrets]

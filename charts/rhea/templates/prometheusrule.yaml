@@ -139,6 +139,12 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has sent no heartbeat for {{ $value | humanizeDuration }}." | quote }}
+        - alert: RheaKeyspaceOutOfSpace
+          expr: rhea_store_keyspaces_out_of_space > 0
+          for: 2m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "A keyspace of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has reached its quota and refuses puts. kubectl get rheakeyspaces shows which." | quote }}
         - alert: RheaStoreBusy
           expr: avg_over_time(rhea_pd_store_busy[10m]) > 0.5
           for: 5m

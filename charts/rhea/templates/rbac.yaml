@@ -98,7 +98,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters]
+    resources: [rheaclusters, rheakeyspaces]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
@@ -119,10 +119,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheastores]
+    resources: [rheaclusters, rheastores, rheakeyspaces]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheaclusters/scale]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheaclusters/scale]
     verbs: [get]
 {{- end }}
 {{- end }}

@@ -87,7 +87,7 @@ describe("values of the chart", () => {
 
 describe("the operator in one file", () => {
   it("has the CRDs as they are", () => {
-    for (const file of ["rheacluster.yaml", "rheastore.yaml"]) {
+    for (const file of ["rheacluster.yaml", "rheastore.yaml", "rheakeyspace.yaml"]) {
       const crd = parse(read(`crds/${file}`)) as Manifest & { readonly spec: unknown };
       assert.deepEqual((named("CustomResourceDefinition", crd.metadata.name) as typeof crd).spec, crd.spec);
     }
@@ -139,6 +139,8 @@ describe("the operator in one file", () => {
       `policy/poddisruptionbudgets: ${WRITE}`,
       "rheakv.io/rheaclusters/status: patch",
       `rheakv.io/rheaclusters: ${READ} patch`,
+      "rheakv.io/rheakeyspaces/status: patch",
+      `rheakv.io/rheakeyspaces: ${READ} patch`,
       "rheakv.io/rheastores/status: patch",
       `rheakv.io/rheastores: ${WRITE}`,
       `storage.k8s.io/storageclasses: ${READ}`,

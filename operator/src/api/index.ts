@@ -1,5 +1,5 @@
 /**
- * api: the RheaCluster and RheaStore objects. Types, schemas and rules are generated from `crds/*.yaml`; here stands what a platform
+ * api: the RheaCluster, RheaStore and RheaKeyspace objects. Types, schemas and rules are generated from `crds/*.yaml`; here stands what a platform
  * without an API server needs beside them: reading a file, checking it as the API server would, filling in defaults. Called by the
  * process platform and by tools that check a file. It changes nothing and knows nothing of a running cluster.
  */
@@ -16,7 +16,7 @@ export {
 } from "./process-settings.js";
 export type { ProcessSettings } from "./process-settings.js";
 export { resolveCluster } from "./resolve.js";
-export type { DesiredCluster, PodDemand, StorageDemand } from "./resolve.js";
+export type { DesiredCluster, EtcdDemand, PodDemand, StorageDemand } from "./resolve.js";
 export { API_VERSION, KIND } from "./gen/rhea-cluster.js";
 export { STORE_KIND } from "./gen/rhea-store.js";
 export type {
@@ -29,5 +29,8 @@ export type {
   RheaClusterStatus,
   StoreStatus,
 } from "./gen/rhea-cluster.js";
+export { KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
+export type { RheaKeyspaceSpec, RheaKeyspaceStatus } from "./gen/rhea-keyspace.js";
+export { quantityBytes } from "./quantity.js";
 export { RULE_CASES } from "./rule-cases.js";
 export type { RheaStore, RheaStoreSpec, RheaStoreStatus } from "./gen/rhea-store.js";

@@ -22,6 +22,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "deletionPolicy",
   "tls",
   "users",
+  "etcd",
   "plugins.configMap",
   "procedures.configMap",
   "networkPolicy",

@@ -49,6 +49,14 @@ export interface AutoscaleDemand {
   readonly mode: "Auto" | "Plan";
 }
 
+/** How keyspaces are served. */
+export interface EtcdDemand {
+  /** For the stores' certificates, beside those of the Service. */
+  readonly dnsNames: readonly string[];
+  /** Absent: all namespaces. */
+  readonly clientNamespaceLabels: Readonly<Record<string, string>> | undefined;
+}
+
 /** A RheaCluster with every default filled in. What the plan reads; never written back. */
 export interface DesiredCluster {
   readonly name: string;
@@ -96,6 +104,8 @@ export interface DesiredCluster {
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
   readonly users: readonly UserSpec[];
+  /** Absent: no keyspace is served. */
+  readonly etcd?: EtcdDemand;
   readonly procedures: ProceduresSpec;
   readonly plugins: PluginsSpec;
   readonly networkPolicy: {
@@ -175,6 +185,7 @@ export function resolveCluster(
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
     users: cluster.spec.users ?? [],
+    ...(cluster.spec.etcd?.enabled === true ? { etcd: etcdOf(cluster.spec) } : {}),
     procedures: cluster.spec.procedures ?? {},
     plugins: cluster.spec.plugins ?? {},
     networkPolicy: {
@@ -221,6 +232,11 @@ function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): AutoscaleDemand 
     maxStep: spec.maxStep ?? 1,
     mode: spec.mode ?? "Auto",
   };
+}
+
+function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): EtcdDemand {
+  const selector = etcd?.clientNamespaceSelector ?? networkPolicy?.clientNamespaceSelector;
+  return { dnsNames: etcd?.dnsNames ?? [], clientNamespaceLabels: selector?.matchLabels };
 }
 
 function pauseOf({ until, reason = "" }: PauseSpec): NonNullable<DesiredCluster["pause"]> {

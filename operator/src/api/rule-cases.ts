@@ -1,4 +1,5 @@
 import { API_VERSION, KIND, type RheaCluster, type RheaClusterSpec } from "./gen/rhea-cluster.js";
+import { KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
 import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "./gen/rhea-store.js";
 
 /**
@@ -9,8 +10,8 @@ export interface RuleCase {
   /** What the row shows, unique. */
   readonly name: string;
   /** The object as it was accepted before; absent for a new one. */
-  readonly old?: RheaCluster | RheaStore;
-  readonly object: RheaCluster | RheaStore;
+  readonly old?: RheaCluster | RheaStore | RheaKeyspace;
+  readonly object: RheaCluster | RheaStore | RheaKeyspace;
   /** `accepted`; or `schema`, refused by type, range or form; or part of the message of the CEL rule that refuses it. */
   readonly outcome: string;
 }
@@ -33,6 +34,13 @@ const store = (spec: RheaStoreSpec, name = `${NAME}-store-0`): RheaStore => ({
   kind: STORE_KIND,
   metadata: { name },
   spec,
+});
+
+const keyspace = (spec: object, name = NAME): RheaKeyspace => ({
+  apiVersion: API_VERSION,
+  kind: KEYSPACE_KIND,
+  metadata: { name },
+  spec: { clusterName: "demo", ...spec },
 });
 
 const autoscale = (min: number | undefined, maxReplicas: number) => ({
@@ -303,6 +311,25 @@ const SPECS: Rows = [
   ],
   ["a grant without a prefix", undefined, { users: [{ name: "ada", grants: [{ access: "read" }] }] }, "schema"],
   ["an unknown log level", undefined, { config: { logLevel: "trace" } }, "schema"],
+  ["etcd turned on, with a name", {}, { etcd: { enabled: true, dnsNames: ["app-stores.example.com"] } }, ACCEPTED],
+  ["etcd without TLS", undefined, { etcd: { enabled: true }, tls: { enabled: false } }, "etcd.enabled requires TLS"],
+  ["neither etcd nor TLS", undefined, { etcd: { enabled: false }, tls: { enabled: false } }, ACCEPTED],
+  ["etcd under PD's name", undefined, { etcd: { dnsNames: ["rules-pd-0.rules-pd.ns.svc"] } }, "must not name stores"],
+  ["etcd under any name", undefined, { etcd: { dnsNames: ["*.example.com"] } }, "schema"],
+];
+
+const KEYSPACES: readonly (readonly [name: string, old: object | undefined, now: object, outcome: string])[] = [
+  ["with nothing but its cluster", undefined, {}, ACCEPTED],
+  ["with other settings", { quota: "1Mi" }, { quota: "16Gi", history: "0s", deletionPolicy: "Delete" }, ACCEPTED],
+  ["with too small a quota", undefined, { quota: "1M" }, "quota must be between"],
+  ["with too large a quota", undefined, { quota: "17Gi" }, "quota must be between"],
+  ["with a history without a unit", undefined, { history: "60" }, "schema"],
+  ["given to another cluster", {}, { clusterName: "other" }, "clusterName is immutable"],
+  ["given another Secret", { secretName: "a" }, { secretName: "b" }, "secretName is immutable"],
+  ["given a Secret later", {}, { secretName: "b" }, "secretName is immutable"],
+  ["that keeps its Secret", { secretName: "demo-etcd" }, { secretName: "demo-etcd", history: "5m" }, ACCEPTED],
+  ["with the Secret of a store", undefined, { secretName: "demo-store-7-tls" }, "secretName is reserved"],
+  ["with the Secret of a CA", undefined, { secretName: "other-etcd-issuer" }, "secretName is reserved"],
 ];
 
 export const RULE_CASES: readonly RuleCase[] = [
@@ -316,6 +343,19 @@ export const RULE_CASES: readonly RuleCase[] = [
   { name: "a name of forty-one characters", object: cluster({}, "d".repeat(41)), outcome: "at most 40 characters" },
   { name: "a name with a dot", object: cluster({}, "a.b"), outcome: "metadata.name must be lower-case letters" },
   { name: "a name that begins with a digit", object: cluster({}, "1a"), outcome: "metadata.name must be lower-case" },
+  ...KEYSPACES.map(([name, old, now, outcome]) => ({
+    name: `a keyspace ${name}`,
+    ...(old === undefined ? {} : { old: keyspace(old) }),
+    object: keyspace(now),
+    outcome,
+  })),
+  { name: "a keyspace of 63 characters", object: keyspace({}, "7".repeat(63)), outcome: ACCEPTED },
+  {
+    name: "a keyspace of 64 characters",
+    object: keyspace({}, "k".repeat(64)),
+    outcome: "metadata.name must be 1 to 63",
+  },
+  { name: "a keyspace with a dot", object: keyspace({}, "a.b"), outcome: "metadata.name must be 1 to 63" },
   { name: "a store", object: store({ clusterName: NAME, ordinal: 0 }), outcome: ACCEPTED },
   {
     name: "a store of another name",

@@ -1,22 +1,29 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { CEL_RULES, type CelRule } from "./gen/rhea-cluster.js";
+import { KEYSPACE_CEL_RULES, KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
 import { STORE_CEL_RULES, STORE_KIND } from "./gen/rhea-store.js";
 import { RULE_CASES, type RuleCase } from "./rule-cases.js";
 import { brokenRules } from "./rules.js";
-import { schemaIssues, storeSchemaIssues } from "./schema-check.js";
+import { keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./schema-check.js";
 
 const named = ({ path, rule }: { path: string; rule: string }) => `${path || "."}: ${rule}`;
 
+function checksOf({ kind }: RuleCase["object"]) {
+  if (kind === STORE_KIND) return { rules: STORE_CEL_RULES, issues: storeSchemaIssues };
+  if (kind === KEYSPACE_KIND) return { rules: KEYSPACE_CEL_RULES, issues: keyspaceSchemaIssues };
+  return { rules: CEL_RULES, issues: schemaIssues };
+}
+
 function broken({ object, old }: RuleCase): readonly CelRule[] {
-  return brokenRules(object.kind === STORE_KIND ? STORE_CEL_RULES : CEL_RULES, object, old);
+  return brokenRules(checksOf(object).rules, object, old);
 }
 
 /** The mistakes of form, without those of the name, which a CEL rule speaks of. */
 const issuesOf = ({ object }: RuleCase) =>
-  (object.kind === STORE_KIND ? storeSchemaIssues : schemaIssues)(JSON.parse(JSON.stringify(object))).filter(
-    ({ path }) => path[0] !== "metadata",
-  );
+  checksOf(object)
+    .issues(JSON.parse(JSON.stringify(object)))
+    .filter(({ path }) => path[0] !== "metadata");
 
 describe("CEL rules", () => {
   it("are never taken as kept when they cannot be evaluated", () => {
@@ -40,7 +47,7 @@ describe("table of rules", () => {
   it("has rows that break each rule", () => {
     const seen = new Set(RULE_CASES.flatMap(broken).map(named));
     assert.deepEqual(
-      [...CEL_RULES, ...STORE_CEL_RULES].map(named).filter((rule) => !seen.has(rule)),
+      [...CEL_RULES, ...STORE_CEL_RULES, ...KEYSPACE_CEL_RULES].map(named).filter((rule) => !seen.has(rule)),
       [],
     );
   });
@@ -70,11 +77,13 @@ describe("table of rules", () => {
 });
 
 describe("docs/kubernetes-status.md", () => {
-  it("names every refusal of a RheaCluster", () => {
+  it("names every refusal of a RheaCluster or a RheaKeyspace", () => {
     const text = readFileSync(new URL("../../../docs/kubernetes-status.md", import.meta.url), "utf8");
     const phrases = [...text.matchAll(/`([^`]+)`/g)].map(([, phrase = ""]) => phrase.replace(/^\.\.\./, ""));
     const long = phrases.filter((phrase) => phrase.length > 15);
-    const missing = CEL_RULES.filter(({ message }) => !long.some((phrase) => message.includes(phrase)));
+    const missing = [...CEL_RULES, ...KEYSPACE_CEL_RULES].filter(
+      ({ message }) => !long.some((phrase) => message.includes(phrase)),
+    );
     assert.deepEqual(
       missing.map(({ message }) => message),
       [],

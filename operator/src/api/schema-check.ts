@@ -1,5 +1,6 @@
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
 import { API_VERSION, KIND, RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
+import { KEYSPACE_KIND, RHEA_KEYSPACE_SCHEMA } from "./gen/rhea-keyspace.js";
 import { RHEA_STORE_SCHEMA, STORE_KIND } from "./gen/rhea-store.js";
 
 /** Something wrong in a cluster, at a place given by the keys that lead to it. */
@@ -88,6 +89,7 @@ function checkOf(schema: Schema): (object: unknown) => readonly SpecIssue[] {
 /** Returns everything that the schema finds wrong in a parsed RheaCluster; empty if it is well formed. */
 export const schemaIssues = checkOf(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, 40));
 export const storeSchemaIssues = checkOf(strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, 63));
+export const keyspaceSchemaIssues = checkOf(strictSchema(RHEA_KEYSPACE_SCHEMA, KEYSPACE_KIND, 63));
 
 function toIssue(error: ErrorObject): SpecIssue {
   const path = pathOf(error.instancePath);

@@ -80,6 +80,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     settings: { defaultImage: options.defaultImage },
     namespaces: options.watchNamespaces,
     workers: options.workers,
+    hasKeyspaces: true,
     identity: `${hostname()}_${nodeRng.bytes(4).toString("hex")}`,
     leaderElection: { namespace: options.leaderElectionNamespace ?? endpoint.namespace, name: "rhea-operator" },
     metrics: { runtime, platform },

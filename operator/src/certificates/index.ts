@@ -13,3 +13,5 @@ export { planCertificates } from "./plan-certificates.js";
 export type { CertificatePlan, Expiries } from "./plan-certificates.js";
 export { makeSecret } from "./execute.js";
 export type { SecretWrite } from "./execute.js";
+export { issueForKeyspace, judgeKeyspaceLeaf, makeKeyspaceCa, readKeyspaceCa, trustBundle } from "./keyspace-ca.js";
+export type { KeyspaceCa } from "./keyspace-ca.js";

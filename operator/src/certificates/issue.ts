@@ -58,11 +58,12 @@ function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
 }
 
 /**
- * Makes a self-signed authority. `name` shows in its subject, with a part of the serial number: two authorities never share a subject.
- * Valid from 5 minutes before `nowMs` to `validMs` after it.
+ * Makes a self-signed authority. `name` shows in its subject, with a part of the serial number: two authorities never share a subject,
+ * unless `isNameExact` makes `name` the whole common name. Valid from 5 minutes before `nowMs` to `validMs` after it.
  */
 export async function createCa(options: {
   readonly name: string;
+  readonly isNameExact?: boolean;
   readonly nowMs: number;
   readonly validMs: number;
   readonly rng: Rng;
@@ -74,7 +75,7 @@ export async function createCa(options: {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
       serialNumber: serial,
-      name: commonNameOf(`${name} ${serial.slice(0, 8)}`),
+      name: commonNameOf(options.isNameExact === true ? name : `${name} ${serial.slice(0, 8)}`),
       notBefore: new Date(nowMs - BACKDATE_MS),
       notAfter: new Date(nowMs + validMs),
       signingAlgorithm: ALGORITHM,
@@ -102,7 +103,9 @@ export interface CertificateRequest {
 
 /** Issues a certificate with a new key. It never outlives the authority: `validMs` is cut to that. Throws for an authority that cannot be read. */
 export async function issue(
-  request: CertificateRequest & {
+  request: Omit<CertificateRequest, "uri"> & {
+    /** Absent: it has no role in any cluster. */
+    readonly uri?: string;
     readonly ca: KeyPair;
     readonly validMs: number;
     readonly nowMs: number;
@@ -125,7 +128,7 @@ export async function issue(
   const names = [
     ...dnsNames.map((value) => ({ type: "dns", value }) as const),
     ...ipAddresses.map((value) => ({ type: "ip", value }) as const),
-    { type: "url", value: uri } as const,
+    ...(uri === undefined ? [] : [{ type: "url", value: uri } as const]),
   ];
   const certificate = await x509.X509CertificateGenerator.create(
     {
@@ -141,7 +144,7 @@ export async function issue(
         new x509.BasicConstraintsExtension(false, undefined, true),
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
         new x509.ExtendedKeyUsageExtension(purposes),
-        new x509.SubjectAlternativeNameExtension(names),
+        ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
         await x509.SubjectKeyIdentifierExtension.create(pair.publicKey, false, webcrypto),
         await x509.AuthorityKeyIdentifierExtension.create(authority, false, webcrypto),
       ],

@@ -47,7 +47,7 @@ function isSameSet(one: readonly string[], other: readonly string[]): boolean {
 }
 
 /** When it is to be renewed. One that already lasts as long as its authority gains nothing by it. */
-function dueMsOf(facts: CertificateFacts, active: Authority, renewBeforeRatio: number): number {
+export function dueMsOf(facts: CertificateFacts, active: Authority, renewBeforeRatio: number): number {
   if (facts.notAfterMs >= active.facts.notAfterMs - 1_000) return Infinity;
   return facts.notAfterMs - (facts.notAfterMs - facts.notBeforeMs) * renewBeforeRatio;
 }

@@ -144,10 +144,11 @@ function awaitedBy({ elsewhere = [] }: CertificateInput, next: Authority | undef
   const lacks = (trusted: readonly string[]) => !isSameBundle(trusted, bundle(trusted, next?.certificates ?? []));
   const missing = elsewhere.filter(({ pem }) => lacks(readable(pem))).map(({ who }) => who);
   if (missing.length === 0) return undefined;
-  return `the new CA is used once it has reached ${missing.join(", ")}: check that cluster's mode and status`;
+  return `the new CA is used once it has reached ${missing.join(", ")}: check the mode and status there`;
 }
 
-function caDueMs({ facts }: Authority, policy: CertificatePolicy): number {
+/** When an authority that was made here is to be followed by another. */
+export function caDueMs({ facts }: Authority, policy: CertificatePolicy): number {
   return facts.notAfterMs - (facts.notAfterMs - facts.notBeforeMs) * policy.renewBeforeRatio;
 }
 

@@ -48,6 +48,7 @@ export const RESOURCES = {
   ),
   pods: namespaced<Kube.Pod>("", "v1", "pods", "Pod"),
   rheaClusters: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheaclusters", "RheaCluster"),
+  rheaKeyspaces: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheakeyspaces", "RheaKeyspace"),
   rheaStores: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),
   secrets: namespaced<Kube.Secret>("", "v1", "secrets", "Secret"),
   services: namespaced<Kube.Service>("", "v1", "services", "Service"),

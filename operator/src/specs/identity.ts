@@ -29,6 +29,7 @@ export const PORTS = {
   pdStatus: 7401,
   store: 7410,
   storeStatus: 7411,
+  etcd: 2379,
   pdRaft: 7400 + RAFT_PORT_OFFSET,
   storeRaft: 7410 + RAFT_PORT_OFFSET,
 } as const;
@@ -110,6 +111,21 @@ export function ordinalOf(cluster: Named, component: Component, name: string): n
 /** Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's. */
 export function serviceName(cluster: Named, component: Component): string {
   return component === "pd" ? `${cluster.pdCluster ?? cluster.name}-pd` : `${cluster.name}-stores`;
+}
+
+/** Returns the name of the service at which keyspaces are served. */
+export function etcdServiceName(cluster: Named): string {
+  return `${cluster.name}-etcd`;
+}
+
+/** Returns its DNS name. */
+export function etcdHost(cluster: Place): string {
+  return `${etcdServiceName(cluster)}.${cluster.namespace}.svc`;
+}
+
+/** Returns what etcd's clients connect to. */
+export function etcdUrl(cluster: Place): string {
+  return `https://${etcdHost(cluster)}:${PORTS.etcd}`;
 }
 
 /** Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. */

@@ -20,6 +20,9 @@ export {
   claimAnnotations,
   claimName,
   clientSecretName,
+  etcdHost,
+  etcdServiceName,
+  etcdUrl,
   idOfNamedPlace,
   isCopiedFrom,
   labelsOf,
@@ -41,10 +44,20 @@ export type { ClusterIdentity, Component } from "./identity.js";
 export { describeDifference, intentOf, parseIntent } from "./intent.js";
 export type { Intent } from "./intent.js";
 export { buildDisruptionBudget } from "./disruption-budget.js";
+export {
+  KEYSPACE_CLUSTER_LABEL,
+  KEYSPACE_FINALIZER,
+  KEYSPACE_ID_ANNOTATION,
+  KEYSPACE_LABEL,
+  clientFilesOfKeyspace,
+  keyspaceLabels,
+  keyspaceOwner,
+  keyspaceSecretNames,
+} from "./keyspace.js";
 export { buildNetworkPolicy } from "./network-policy.js";
 export { buildPdPod, joinsOthers } from "./pd-pod.js";
 export { buildRheaStore } from "./rhea-store.js";
-export { buildSecret, clientFiles } from "./secrets.js";
-export { buildService } from "./services.js";
+export { buildSecret, clientFiles, secretData, secretTexts } from "./secrets.js";
+export { buildEtcdService, buildService } from "./services.js";
 export { buildStorePod } from "./store-pod.js";
 export { buildVolumeClaim } from "./volume-claim.js";

@@ -26,6 +26,7 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
     tolerations: textOf(demand.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
     ...asTexts(component === "pd" ? ofPd : ofStores),
+    ...(component === "store" && spec.etcd?.enabled === true ? { "etcd.enabled": "true" } : {}),
   };
 }
 
@@ -39,7 +40,8 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
  */
 export function describeDifference(made: Intent | undefined, image: string, wanted: Intent): string | undefined {
   const before: Intent = made === undefined ? { ...wanted, image } : { image, ...made };
-  const changes = Object.entries(wanted)
+  // Only pods that serve keyspaces have this key, so its absence is a wish too.
+  const changes = Object.entries({ "etcd.enabled": "", ...wanted })
     .filter(([key, value]) => (before[key] ?? "") !== value)
     .map(([key, value]) => `${key} ${shown(before[key])} -> ${shown(value)}`);
   return changes.length === 0 ? undefined : changes.join(", ");

@@ -1,3 +1,4 @@
+import type { EtcdDemand } from "../api/index.js";
 import type { NetworkPolicy } from "../kube/index.js";
 import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
 
@@ -10,11 +11,13 @@ const DNS_PORTS = [53, 5353];
  *
  * @param clientNamespaceLabels labels of the namespaces whose pods are clients; absent: all namespaces
  * @param guests names of the clusters that use this one's PD
+ * @param etcd present: its clients reach the port of keyspaces
  */
 export function buildNetworkPolicy(
   cluster: ClusterIdentity,
   clientNamespaceLabels: Readonly<Record<string, string>> | undefined,
   guests: readonly string[] = [],
+  etcd?: EtcdDemand,
 ): NetworkPolicy {
   const tcp = (port: number) => ({ protocol: "TCP", port });
   const clientPorts = [tcp(PORTS.pd), tcp(PORTS.store)];
@@ -24,7 +27,9 @@ export function buildNetworkPolicy(
     namespaceSelector: {},
     podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } },
   };
-  const namespaces = clientNamespaceLabels === undefined ? {} : { matchLabels: { ...clientNamespaceLabels } };
+  const namespaces = (labels: typeof clientNamespaceLabels) => ({
+    namespaceSelector: labels === undefined ? {} : { matchLabels: { ...labels } },
+  });
   const podsOf = (name: string, component: Component) => ({
     podSelector: { matchLabels: selectorOf({ name }, component) },
   });
@@ -38,9 +43,10 @@ export function buildNetworkPolicy(
       policyTypes: ["Ingress", "Egress"],
       ingress: [
         { from: [ownPods], ports: ownPorts },
-        { from: [{ namespaceSelector: namespaces }, operator], ports: clientPorts },
+        { from: [namespaces(clientNamespaceLabels), operator], ports: clientPorts },
         { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
         ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
+        ...(etcd === undefined ? [] : [{ from: [namespaces(etcd.clientNamespaceLabels)], ports: [tcp(PORTS.etcd)] }]),
       ],
       egress: [
         { to: [ownPods], ports: ownPorts },

@@ -157,6 +157,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       { name: "grpc", containerPort: PORTS[component], protocol: "TCP" },
       { name: "raft", containerPort: PORTS[`${component}Raft`], protocol: "TCP" },
       { name: "status", containerPort: PORTS[`${component}Status`], protocol: "TCP" },
+      ...(component === "store" && desired.etcd ? [{ name: "etcd", containerPort: PORTS.etcd, protocol: "TCP" }] : []),
     ],
     resources: { requests: { ...resources.requests }, ...(hasLimits ? { limits: { ...resources.limits } } : {}) },
     startupProbe: probe("/livez", { periodSeconds: 2, timeoutSeconds: 5, failureThreshold: STARTUP_SECONDS / 2 }),

@@ -14,10 +14,18 @@ export function buildSecret(
     kind: "Secret",
     metadata: annotations === undefined ? metadata : { ...metadata, annotations: { ...annotations } },
     type: "Opaque",
-    data: Object.fromEntries(
-      Object.entries(data).map(([key, text]) => [key, Buffer.from(text, "utf8").toString("base64")]),
-    ),
+    data: secretData(data),
   };
+}
+
+/** Encodes texts as a secret's `data`. */
+export function secretData(texts: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]));
+}
+
+/** Decodes a secret's `data`. */
+export function secretTexts({ data = {} }: Pick<Secret, "data">): Record<string, string> {
+  return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, "base64").toString()]));
 }
 
 /**

@@ -2,6 +2,7 @@ import type { Service } from "../kube/index.js";
 import {
   NEXT_ORDINAL_ANNOTATION,
   PORTS,
+  etcdServiceName,
   metadataOf,
   selectorOf,
   serviceName,
@@ -28,6 +29,20 @@ export function buildService(cluster: ClusterIdentity, component: Component, nex
       publishNotReadyAddresses: true,
       selector: selectorOf(cluster, component),
       ports: [port("grpc", PORTS[component]), port("status", PORTS[`${component}Status`])],
+    },
+  };
+}
+
+/** Builds the service of keyspaces, over the stores that are ready. The pods' port goes by name, which leaves out those that do not have it yet. */
+export function buildEtcdService(cluster: ClusterIdentity): Service {
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: metadataOf(cluster, etcdServiceName(cluster), "store"),
+    spec: {
+      type: "ClusterIP",
+      selector: selectorOf(cluster, "store"),
+      ports: [{ name: "etcd", port: PORTS.etcd, targetPort: "etcd", protocol: "TCP" }],
     },
   };
 }

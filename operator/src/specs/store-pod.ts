@@ -1,6 +1,6 @@
 import { storeSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
-import { serviceAddress } from "./identity.js";
+import { PORTS, serviceAddress } from "./identity.js";
 import { LOG_DIRECTORY, PROCEDURES_DIRECTORY, buildPod, type PodInput } from "./pod.js";
 
 /** Builds the pod of a store. `hasLogVolume` defaults to what the spec says. */
@@ -13,6 +13,7 @@ export function buildStorePod(input: PodInput & { readonly hasLogVolume?: boolea
     logDir: hasLogVolume ? LOG_DIRECTORY : undefined,
     labels: "host=$(NODE_NAME)",
     ...storeSettings(desired),
+    "etcd.address": desired.etcd === undefined ? undefined : `0.0.0.0:${PORTS.etcd}`,
     procedures: configMap === undefined ? paths : [...paths, PROCEDURES_DIRECTORY],
   };
   return buildPod({ ...input, component: "store", hasLogVolume, procedures: configMap, settings });

@@ -102,6 +102,9 @@ spec:
                 - rule: "!has(self.users) || self.users.size() == 0 || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled"
                   message: "users require TLS: users are identified by their certificates"
                   fieldPath: .users
+                - rule: "!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled"
+                  message: "etcd.enabled requires TLS: a client's certificate says which keyspace it may use"
+                  fieldPath: .etcd.enabled
                 - rule: "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)"
                   message: "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data"
                   fieldPath: .tls.enabled
@@ -736,6 +739,38 @@ spec:
                               description: Either read or write. Write access includes read access.
                               type: string
                               enum: [read, write]
+                etcd:
+                  description: EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces.
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores)[.][^.]+[.]svc'))"
+                      message: "etcd.dnsNames must not name stores or PD: every store gets these names, and could pass for another process"
+                      fieldPath: .dnsNames
+                  properties:
+                    enabled:
+                      description: Serves keyspaces on port 2379 of the Service NAME-etcd. Requires TLS. A change restarts the stores one at a time; turning it off keeps the data. Defaults to false.
+                      type: boolean
+                    dnsNames:
+                      description: More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      items:
+                        type: string
+                        maxLength: 253
+                        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                    clientNamespaceSelector:
+                      description: NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies.
+                      type: object
+                      properties:
+                        matchLabels:
+                          description: Labels a namespace must have. If unset, all namespaces match.
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          maxProperties: 20
+                          additionalProperties:
+                            type: string
+                            maxLength: 63
                 plugins:
                   description: PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time.
                   type: object
@@ -1014,6 +1049,9 @@ spec:
                       type: string
                     stores:
                       description: Address that resolves to all stores, as HOST:PORT.
+                      type: string
+                    etcd:
+                      description: URL at which keyspaces are served. Unset unless etcd.enabled is true.
                       type: string
                     clientSecret:
                       description: Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses.

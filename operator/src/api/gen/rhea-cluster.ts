@@ -263,6 +263,22 @@ export interface UserSpec {
   readonly grants: readonly GrantSpec[];
 }
 
+/** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
+export interface NamespaceSelector {
+  /** Labels a namespace must have. If unset, all namespaces match. */
+  readonly matchLabels?: Readonly<Record<string, string>>;
+}
+
+/** EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces. */
+export interface EtcdSpec {
+  /** Serves keyspaces on port 2379 of the Service NAME-etcd. Requires TLS. A change restarts the stores one at a time; turning it off keeps the data. Defaults to false. */
+  readonly enabled?: boolean;
+  /** More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart. */
+  readonly dnsNames?: readonly string[];
+  /** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
+  readonly clientNamespaceSelector?: NamespaceSelector;
+}
+
 /** PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time. */
 export interface PluginsSpec {
   /** Name of a ConfigMap in the cluster's namespace. Each of its keys that ends in .mjs is a module. Do not edit it; create one with a new name. Members cannot start without it. */
@@ -277,12 +293,6 @@ export interface ProceduresSpec {
   readonly configMap?: string;
   /** Modules, or folders of them, in the stores' own file system. On Kubernetes, they must be in the image. */
   readonly paths?: readonly string[];
-}
-
-/** NamespaceSelector selects the namespaces that clients may connect from. Defaults to all namespaces. Clients still need a certificate. */
-export interface NamespaceSelector {
-  /** Labels a namespace must have. If unset, all namespaces match. */
-  readonly matchLabels?: Readonly<Record<string, string>>;
 }
 
 /** NetworkPolicySpec controls network access to the pods. */
@@ -325,6 +335,8 @@ export interface RheaClusterSpec {
   readonly tls?: TlsSpec;
   /** Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart. */
   readonly users?: readonly UserSpec[];
+  /** EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces. */
+  readonly etcd?: EtcdSpec;
   /** PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time. */
   readonly plugins?: PluginsSpec;
   /** ProceduresSpec names the modules of the procedures that clients can execute. Stores load them when they start, and a change here restarts the stores one at a time. */
@@ -447,6 +459,8 @@ export interface EndpointsStatus {
   readonly pd?: string;
   /** Address that resolves to all stores, as HOST:PORT. */
   readonly stores?: string;
+  /** URL at which keyspaces are served. Unset unless etcd.enabled is true. */
+  readonly etcd?: string;
   /** Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses. */
   readonly clientSecret?: string;
 }
@@ -578,6 +592,12 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "spec",
+    "rule": "!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
+    "message": "etcd.enabled requires TLS: a client's certificate says which keyspace it may use",
+    "fieldPath": ".etcd.enabled"
+  },
+  {
+    "path": "spec",
     "rule": "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)",
     "message": "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data",
     "fieldPath": ".tls.enabled"
@@ -689,6 +709,12 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.issuerSecret) || !has(self.enabled) || self.enabled",
     "message": "tls.issuerSecret requires TLS: remove it, or enable TLS",
     "fieldPath": ".issuerSecret"
+  },
+  {
+    "path": "spec.etcd",
+    "rule": "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores)[.][^.]+[.]svc'))",
+    "message": "etcd.dnsNames must not name stores or PD: every store gets these names, and could pass for another process",
+    "fieldPath": ".dnsNames"
   }
 ];
 
@@ -761,6 +787,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "rule": "!has(self.users) || self.users.size() == 0 || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
           "message": "users require TLS: users are identified by their certificates",
           "fieldPath": ".users"
+        },
+        {
+          "rule": "!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
+          "message": "etcd.enabled requires TLS: a client's certificate says which keyspace it may use",
+          "fieldPath": ".etcd.enabled"
         },
         {
           "rule": "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)",
@@ -1731,6 +1762,50 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             }
           }
         },
+        "etcd": {
+          "description": "EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces.",
+          "type": "object",
+          "x-kubernetes-validations": [
+            {
+              "rule": "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores)[.][^.]+[.]svc'))",
+              "message": "etcd.dnsNames must not name stores or PD: every store gets these names, and could pass for another process",
+              "fieldPath": ".dnsNames"
+            }
+          ],
+          "properties": {
+            "enabled": {
+              "description": "Serves keyspaces on port 2379 of the Service NAME-etcd. Requires TLS. A change restarts the stores one at a time; turning it off keeps the data. Defaults to false.",
+              "type": "boolean"
+            },
+            "dnsNames": {
+              "description": "More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 16,
+              "items": {
+                "type": "string",
+                "maxLength": 253,
+                "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+              }
+            },
+            "clientNamespaceSelector": {
+              "description": "NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies.",
+              "type": "object",
+              "properties": {
+                "matchLabels": {
+                  "description": "Labels a namespace must have. If unset, all namespaces match.",
+                  "type": "object",
+                  "x-kubernetes-map-type": "atomic",
+                  "maxProperties": 20,
+                  "additionalProperties": {
+                    "type": "string",
+                    "maxLength": 63
+                  }
+                }
+              }
+            }
+          }
+        },
         "plugins": {
           "description": "PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time.",
           "type": "object",
@@ -2149,6 +2224,10 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             },
             "stores": {
               "description": "Address that resolves to all stores, as HOST:PORT.",
+              "type": "string"
+            },
+            "etcd": {
+              "description": "URL at which keyspaces are served. Unset unless etcd.enabled is true.",
               "type": "string"
             },
             "clientSecret": {

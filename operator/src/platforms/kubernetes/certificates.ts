@@ -16,9 +16,11 @@ import {
   clientFiles,
   clientSecretName,
   pdTrustSecretName,
+  secretTexts,
   userSecretName,
 } from "../../specs/index.js";
 import { isForeign, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
+import { trustOfKeyspaces } from "./keyspaces/trust.js";
 import { wantedLeaves } from "./leaves.js";
 import type { Pass } from "./pass.js";
 import { pdTrustOf, trustElsewhere } from "./sharing.js";
@@ -78,7 +80,8 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
   const live = secretsOf(pass, [caName, ...wanted.map(({ name }) => name)]);
   const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
     objects.object.metadata?.annotations ?? {};
-  const asked = { caName, wanted, rotateCa, rotateCertificates, elsewhere: trustElsewhere(deps, objects) };
+  const elsewhere = [...trustElsewhere(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
+  const asked = { caName, wanted, rotateCa, rotateCertificates, elsewhere };
   const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
   const basis = JSON.stringify([versions, asked, given?.content, desired.tls, identity.uid]);
   const known = memory.certificates;
@@ -138,10 +141,7 @@ function userSecretsOf({ deps: { caches }, objects: { identity } }: Pass): Map<s
 }
 
 function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
-  const data = Object.entries(secret.data ?? {}).map(
-    ([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")] as const,
-  );
-  return { data: Object.fromEntries(data), annotations: secret.metadata?.annotations ?? {} };
+  return { data: secretTexts(secret), annotations: secret.metadata?.annotations ?? {} };
 }
 
 async function writeSecret(

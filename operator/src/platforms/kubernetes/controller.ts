@@ -3,7 +3,7 @@ import type { Scheduler } from "@rhea/common";
 import { RESOURCES, Informer, type Change, type KubeObject, type Node, type Resource } from "../../kube/index.js";
 import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";
 import { CLUSTER_LABEL, MANAGED_BY, MANAGER } from "../../specs/index.js";
-import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
+import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
 
@@ -16,6 +16,8 @@ export interface ClusterControllerOptions extends Omit<PlatformDeps, "caches" | 
   readonly namespace: string | undefined;
   /** Clusters that are worked on at the same time. Default 4. */
   readonly workers?: number | undefined;
+  /** Hears every change of the caches. */
+  readonly onChange?: (resource: Resource<KubeObject>, change: Change<KubeObject>) => void;
   readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics } | undefined;
 }
 
@@ -24,6 +26,7 @@ export interface ClusterController {
   /** Starts to list and watch, and to reconcile once all caches are filled: then it resolves. */
   start(): Promise<void>;
   readonly hasSynced: boolean;
+  readonly caches: Caches;
   /** Ends the passes under way, then all else. */
   close(): Promise<void>;
 }
@@ -54,6 +57,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
 
   let isClosed = false;
   return {
+    caches,
     async start() {
       for (const each of informers) each.start();
       try {
@@ -89,10 +93,14 @@ function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
   };
   const informer = <T extends KubeObject>(
     resource: Resource<T>,
-    onChange?: (change: Change<T>) => void,
+    queueFor?: (change: Change<T>) => void,
     labelSelector?: string,
   ) => {
     const namespace = resource.namespaced ? options.namespace : undefined;
+    const onChange = (change: Change<T>) => {
+      queueFor?.(change);
+      options.onChange?.(resource, change);
+    };
     return new Informer({ client, resource, clock, scheduler, rng, logger, namespace, labelSelector, onChange });
   };
   const rheaclusters: Informer<RheaClusterObject> = informer(CLUSTERS, ({ key, object: { metadata, spec } }) => {

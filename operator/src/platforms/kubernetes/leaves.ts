@@ -3,6 +3,7 @@ import type { WantedLeaf } from "../../certificates/index.js";
 import { hasLeft, type Action, type Observed } from "../../plan/index.js";
 import {
   clientSecretName,
+  etcdHost,
   memberHost,
   serviceHost,
   tlsSecretName,
@@ -37,9 +38,10 @@ export function wantedLeaves(
   const isRolledOut = [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
+  const ofEtcd = desired.etcd === undefined ? [] : [...withDomain([etcdHost(identity)]), ...desired.etcd.dnsNames];
   return [
     ...namesOf(pds, "addPd").map((name) => memberLeaf(identity, "pd", name)),
-    ...namesOf(stores, "addStore").map((name) => memberLeaf(identity, "store", name)),
+    ...namesOf(stores, "addStore").map((name) => memberLeaf(identity, "store", name, ofEtcd)),
     clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
     ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
   ];
@@ -54,13 +56,23 @@ function clientLeaf(
   return { name: secret, commonName: name, dnsNames: [], uri: callerUri({ clusterId, role, name }), usages: "client" };
 }
 
-/** Members serve under their own name and under that of the service, with and without the usual domain of clusters. */
-function memberLeaf(cluster: ClusterIdentity, component: Component, name: string): WantedLeaf {
+/** With and without the usual domain of clusters. */
+function withDomain(hosts: readonly string[]): string[] {
+  return [...hosts, ...hosts.map((host) => `${host}.cluster.local`)];
+}
+
+/** Members serve under their own name, under that of the service, and under `more`. */
+function memberLeaf(
+  cluster: ClusterIdentity,
+  component: Component,
+  name: string,
+  more: readonly string[] = [],
+): WantedLeaf {
   const hosts = [memberHost(cluster, component, name), serviceHost(cluster, component)];
   return {
     name: tlsSecretName(name),
     commonName: name,
-    dnsNames: [...hosts, ...hosts.map((host) => `${host}.cluster.local`), ...LOCAL.dnsNames],
+    dnsNames: [...withDomain(hosts), ...LOCAL.dnsNames, ...more],
     ipAddresses: LOCAL.ipAddresses,
     uri: callerUri({ clusterId: cluster.clusterId, role: component, name }),
     usages: "both",

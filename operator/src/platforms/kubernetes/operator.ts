@@ -3,14 +3,20 @@ import { RheaError } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
 import { EventRecorder, LeaderElection } from "../../runtime/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "./controller.js";
+import { withKeyspaces } from "./keyspaces/controller.js";
 
 /** Everything that an operator takes from outside. */
-export interface OperatorOptions extends Omit<ClusterControllerOptions, "kube" | "isLeader" | "events" | "namespace"> {
+export interface OperatorOptions extends Omit<
+  ClusterControllerOptions,
+  "kube" | "isLeader" | "events" | "namespace" | "onChange"
+> {
   readonly client: KubeClient;
   /** Empty or absent: all namespaces. */
   readonly namespaces?: readonly string[];
   /** Never the same for two processes. */
   readonly identity: string;
+  /** Whether it looks after RheaKeyspaces too. Default false. */
+  readonly hasKeyspaces?: boolean;
   /** The Lease. */
   readonly leaderElection: { readonly namespace: string; readonly name: string };
 }
@@ -39,8 +45,9 @@ export function startOperator(options: OperatorOptions): Operator {
   const begin = () => {
     logger.log("info", "started leading", { identity });
     const namespaces = options.namespaces ?? [];
+    const create = options.hasKeyspaces === true ? withKeyspaces : createClusterController;
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
-      createClusterController({ ...options, kube: client, events, namespace, isLeader: () => election.isLeader() }),
+      create({ ...options, kube: client, events, namespace, isLeader: () => election.isLeader() }),
     );
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {

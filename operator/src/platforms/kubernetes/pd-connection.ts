@@ -2,7 +2,7 @@
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import type { PdView } from "../../plan/index.js";
-import { PORTS, clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
+import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -46,7 +46,7 @@ export async function pollPd(deps: Deps, objects: ClusterObjects, memory: Cluste
 }
 
 /** Says what went wrong in one line. That the time for repeating a call ran out is not it: what failed each time is. */
-function describeError(error: RheaError): string {
+export function describeError(error: RheaError): string {
   const { code, message } =
     error.code === "DEADLINE_EXCEEDED" && error.cause instanceof RheaError ? error.cause : error;
   const text = `${code}: ${message.replace(/\s+/g, " ").trim()}`;
@@ -71,7 +71,8 @@ export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ClusterMemo
   return calls;
 }
 
-function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
+/** Whether a member of PD runs, and there is a certificate to ask it with. */
+export function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
   const { pdPods, desired } = objects;
   if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
   return [...pdPods.values()].some(({ status }) => status?.containerStatuses?.[0]?.state?.running !== undefined);
@@ -87,7 +88,8 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): P
     dial: (address) => {
       const name = address.split(".", 1)[0] ?? "";
       const podIP = deps.caches.pods.store.get(`${identity.namespace}/${name}`)?.status?.podIP;
-      return podIP === undefined ? address : `${podIP.includes(":") ? `[${podIP}]` : podIP}:${PORTS.pd}`;
+      const port = address.slice(address.lastIndexOf(":"));
+      return podIP === undefined ? address : `${podIP.includes(":") ? `[${podIP}]` : podIP}${port}`;
     },
     tls: desired.tls.isEnabled ? credentialsOf(deps, objects) : undefined,
   };

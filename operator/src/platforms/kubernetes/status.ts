@@ -8,7 +8,7 @@ import type {
 } from "../../api/index.js";
 import { defined } from "../../defined.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
-import { clientSecretName, selectorOf, serviceAddress } from "../../specs/index.js";
+import { clientSecretName, etcdUrl, selectorOf, serviceAddress } from "../../specs/index.js";
 import { withTimes } from "../conditions.js";
 import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -41,7 +41,12 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
     conditions: withTimes(withBlocked(conditions, plan, blocked), live?.conditions ?? [], formatTime(times.wallMs)),
     pd: { ...pd, nextOrdinal: input.observed.nextPdOrdinal, list: pd.list.map((member) => pdMember(input, member)) },
     blocked: blockedStatus(blocked, live?.blocked ?? [], times),
-    endpoints: { pd: serviceAddress(identity, "pd"), stores: store, clientSecret: clientSecretName(identity) },
+    endpoints: {
+      pd: serviceAddress(identity, "pd"),
+      stores: store,
+      clientSecret: clientSecretName(identity),
+      ...defined({ etcd: objects.desired.etcd && etcdUrl(identity) }),
+    },
     ...defined({
       certificates: certificates && certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, times),

@@ -1,7 +1,7 @@
 /** Keeps the objects that follow from the RheaCluster alone: services, budgets, network policy. Writes only what differs. */
-import { RESOURCES, type KubeObject, type Resource } from "../../kube/index.js";
+import { RESOURCES, objectKey, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
-import { buildDisruptionBudget, buildNetworkPolicy, buildService } from "../../specs/index.js";
+import { buildDisruptionBudget, buildEtcdService, buildNetworkPolicy, buildService } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
 import { nameOf } from "./guests-of.js";
@@ -22,7 +22,11 @@ export async function syncServices(
 
 /** Makes the other live objects say what they should; returns what was refused. */
 export async function syncObjects(
-  { poddisruptionbudgets, networkpolicies }: Pick<Caches, "poddisruptionbudgets" | "networkpolicies">,
+  {
+    poddisruptionbudgets,
+    networkpolicies,
+    services,
+  }: Pick<Caches, "poddisruptionbudgets" | "networkpolicies" | "services">,
   { identity, desired, guests }: ClusterObjects,
   { disruptions }: Pick<Plan, "disruptions">,
   writer: Writer,
@@ -33,15 +37,26 @@ export async function syncObjects(
   ];
   const refused = await keepAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
   const { isEnabled, clientNamespaceLabels } = desired.networkPolicy;
-  const policies = isEnabled ? [buildNetworkPolicy(identity, clientNamespaceLabels, guests.map(nameOf))] : [];
-  const live = networkpolicies.store.get(`${identity.namespace}/${identity.name}`);
+  const policy = buildNetworkPolicy(identity, clientNamespaceLabels, guests.map(nameOf), desired.etcd);
+  const hasEtcd = desired.etcd !== undefined;
   return [
     ...refused,
-    ...(await keepAll(networkpolicies.store, RESOURCES.networkPolicies, policies, writer)),
-    ...(isEnabled || live === undefined
-      ? []
-      : await attempt(identity.name, () => writer.remove(RESOURCES.networkPolicies, live))),
+    ...(await keepIf(isEnabled, networkpolicies.store, RESOURCES.networkPolicies, policy, writer)),
+    ...(await keepIf(hasEtcd, services.store, RESOURCES.services, buildEtcdService(identity), writer)),
   ];
+}
+
+/** Keeps an object that is wanted, and removes one that is not. */
+async function keepIf<T extends KubeObject>(
+  isWanted: boolean,
+  store: ReadonlyMap<string, T>,
+  resource: Resource<T>,
+  object: NoInfer<T>,
+  writer: Writer,
+): Promise<readonly Blocked[]> {
+  if (isWanted) return keepAll(store, resource, [object], writer);
+  const live = store.get(objectKey(object));
+  return live === undefined ? [] : attempt(live.metadata?.name ?? "", () => writer.remove(resource, live));
 }
 
 async function keepAll<T extends KubeObject>(

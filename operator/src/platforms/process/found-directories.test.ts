@@ -33,7 +33,7 @@ describe("stores and PD members that an older copy of the operator's state does 
     put(join(layout.pdDir("demo-pd-1"), "x"));
     put(
       layout.configFile("demo-store-3"),
-      "name: demo-store-3\naddress: 127.0.0.1:7440\nstatusAddress: 127.0.0.1:7441\n",
+      "name: demo-store-3\naddress: 127.0.0.1:7440\nstatusAddress: 127.0.0.1:7441\netcd:\n  address: 127.0.0.1:2382\n",
     );
     const found = takeInFound(layout, state);
     assert.deepEqual(found.names, ["demo-pd-1", "demo-store-3", "demo-store-12"]);
@@ -45,6 +45,10 @@ describe("stores and PD members that an older copy of the operator's state does 
         ["demo-store-3", 7440, true],
         ["demo-store-12", 0, true],
       ],
+    );
+    assert.deepEqual(
+      stores.map(({ etcdPort }) => etcdPort),
+      [undefined, 2382, 0],
     );
     assert.deepEqual([pds.length, nextOrdinal, nextPdOrdinal], [1, 13, 2]);
   });

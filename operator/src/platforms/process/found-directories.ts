@@ -45,7 +45,7 @@ function find(layout: Layout, folder: string, prefix: string, known: readonly Pd
 }
 
 /** The ports by the process's settings, which may still run; 0 where they are gone: others are taken then. */
-function portsOf(layout: Layout, name: string): { readonly port: number; readonly statusPort: number } {
+function portsOf(layout: Layout, name: string): Pick<PdEntry, "port" | "statusPort" | "etcdPort"> {
   let text = "";
   try {
     text = readFileSync(layout.configFile(name), "utf8");
@@ -53,5 +53,5 @@ function portsOf(layout: Layout, name: string): { readonly port: number; readonl
     // gone with the newer state
   }
   const port = (key: string): number => Number(new RegExp(`^${key}: .*:(\\d+)$`, "m").exec(text)?.[1] ?? 0);
-  return { port: port("address"), statusPort: port("statusAddress") };
+  return { port: port("address"), statusPort: port("statusAddress"), etcdPort: port("etcd:\n +address") };
 }

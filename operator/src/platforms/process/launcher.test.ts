@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
-import { childEnvironment } from "./launcher.js";
+import { folderPerTest } from "@rhea/testkit";
+import { resolveCluster } from "../../api/index.js";
+import { childEnvironment, servesEtcd, withPorts } from "./launcher.js";
+import { layoutOf } from "./layout.js";
+import { BUILT_PROGRAMS } from "./platform-options.js";
+import { HOST } from "./ports.js";
+import { storeConfig } from "./process-config.js";
+import { newState, type ProcessEntry } from "./state-file.js";
 
 describe("the environment of a process that the operator starts", () => {
   it("has our options of Node and then the user's, which so win, and no settings of Rhea", () => {
@@ -8,5 +17,43 @@ describe("the environment of a process that the operator starts", () => {
     const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} ${given.NODE_OPTIONS}`;
     assert.deepEqual(childEnvironment(given), { ...MEMBER_ENVIRONMENT, NODE_OPTIONS, TZ: "UTC" });
     assert.deepEqual(childEnvironment({}), MEMBER_ENVIRONMENT);
+  });
+});
+
+describe("a local store's port for etcd's API", () => {
+  const at = folderPerTest();
+  const state = newState("demo", { spec: { stores: { replicas: 3 } } }, 7);
+  const earlier = { name: "demo-store-0", ordinal: 0, port: 0, statusPort: 0, initialised: true };
+  const configOf = (entry: ProcessEntry) =>
+    storeConfig(layoutOf(at()), state, entry, resolveCluster(state.accepted, 1));
+
+  it("is another where the usual one is taken, and is left out for a build that would refuse it", async () => {
+    const events: string[] = [];
+    const onEvent = (line: string) => void events.push(line);
+    const options = {
+      layout: layoutOf(at()),
+      state,
+      ports: "default",
+      programs: BUILT_PROGRAMS,
+      onEvent,
+      onEnd: () => undefined,
+    } as const;
+    const etcd = createServer();
+    await new Promise<void>((resolve) => etcd.listen(0, HOST, resolve));
+    const { port } = etcd.address() as AddressInfo;
+    const entry = await withPorts(options, state, earlier, port, port).finally(() => etcd.close());
+    assert.equal(events.at(-1), `port ${port} is in use: demo-store-0 takes ${entry.etcdPort} for its etcd clients`);
+    assert.ok(configOf(entry).includes(`etcd:\n  address: 127.0.0.1:${entry.etcdPort}\n`));
+    assert.doesNotMatch(configOf(await withPorts(options, state, entry, port)), /^etcd/m);
+  });
+
+  it("is known to the programs that list its flag", async function () {
+    this.timeout(60_000);
+    const knows = (key: string) => {
+      const flags = `  --${key}\n      host:port\n`;
+      writeFileSync(at("store.cjs"), `console.log(${JSON.stringify(flags)})`);
+      return servesEtcd(at("store.cjs"));
+    };
+    assert.deepEqual([await knows("etcd.address"), await knows("address")], [true, false]);
   });
 });

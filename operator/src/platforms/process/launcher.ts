@@ -1,24 +1,28 @@
 /** Starts processes: picks their ports, writes their settings. */
+import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { Layout } from "./layout.js";
-import type { PlatformOptions } from "./platform-options.js";
+import { BUILT_PROGRAMS, type PlatformOptions } from "./platform-options.js";
 import { pickPort } from "./ports.js";
 import type { OperatorState, ProcessEntry } from "./state-file.js";
 import type { Supervisor } from "./supervisor.js";
 
-/** Gives an entry ports that can be listened on now, the same as before where possible; `first` is the usual one for clients. */
+const HELP_TIMEOUT_MS = 30_000;
+
+/** Gives an entry ports that can be listened on now, the same as before where possible; `first` is the usual one for clients, `etcd` that for etcd's, if it serves them. */
 export async function withPorts(
   { ports, onEvent }: PlatformOptions,
   state: OperatorState,
   entry: ProcessEntry,
   first: number,
+  etcd?: number,
 ): Promise<ProcessEntry> {
   const others = [...state.pds, ...state.stores].filter(({ name }) => name !== entry.name);
-  const taken = new Set(others.flatMap(({ port, statusPort }) => [port, statusPort]));
+  const taken = new Set(others.flatMap(({ port, statusPort, etcdPort = 0 }) => [port, statusPort, etcdPort]));
   const pick = async (before: number, usual: number, what: string) => {
     const wanted = before !== 0 ? before : ports === "default" ? usual : 0;
     const port = await pickPort(wanted === 0 ? [] : [wanted], taken);
@@ -28,7 +32,22 @@ export async function withPorts(
     return port;
   };
   const port = await pick(entry.port, first, "clients");
-  return { ...entry, port, statusPort: await pick(entry.statusPort, first + 1, "status") };
+  const statusPort = await pick(entry.statusPort, first + 1, "status");
+  if (etcd !== undefined)
+    return { ...entry, port, statusPort, etcdPort: await pick(entry.etcdPort ?? 0, etcd, "etcd clients") };
+  return { ...entry, port, statusPort, ...(entry.etcdPort === undefined ? {} : { etcdPort: 0 }) };
+}
+
+/** Whether a store's program knows the key `etcd.address`: an older build would refuse to start with it. */
+export async function servesEtcd(script: string): Promise<boolean> {
+  if (script === BUILT_PROGRAMS.store) return true;
+  const options = { env: childEnvironment(process.env), timeout: HELP_TIMEOUT_MS };
+  // A program that cannot even say its flags is started all the same: its log then tells why.
+  return new Promise((resolve) =>
+    execFile(process.execPath, [script, "--help"], options, (_error, flags) =>
+      resolve(flags.includes("--etcd.address")),
+    ),
+  );
 }
 
 /** Starts a process of this name with these settings. */

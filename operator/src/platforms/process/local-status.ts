@@ -16,6 +16,8 @@ export interface ProcessRow {
   readonly pid: number | undefined;
   readonly address: string;
   readonly statusAddress: string;
+  /** Where a store serves etcd's API. */
+  readonly etcdAddress: string | undefined;
   readonly regions: number | undefined;
   readonly leaders: number | undefined;
   readonly dataPath: string;
@@ -46,12 +48,13 @@ export function describeCluster(
 ): LocalStatus {
   const conditions = withTimes(status.conditions, before?.cluster.conditions ?? [], new Date().toISOString());
   const { state, supervisor } = platform;
-  const rowOf = ({ name, port, statusPort }: ProcessEntry, word: string, store?: StoreStatus) => ({
+  const rowOf = ({ name, port, statusPort, etcdPort = 0 }: ProcessEntry, word: string, store?: StoreStatus) => ({
     name,
     state: word,
     pid: supervisor.identity(name)?.pid,
     address: addressOf(port),
     statusAddress: addressOf(statusPort),
+    etcdAddress: etcdPort === 0 ? undefined : addressOf(etcdPort),
     regions: store?.regions,
     leaders: store?.leaders,
     logPath: layout.logFile(name),

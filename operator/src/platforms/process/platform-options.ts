@@ -17,7 +17,7 @@ export const BUILT_PROGRAMS: Programs = {
 export interface PlatformOptions {
   readonly layout: Layout;
   readonly state: OperatorState;
-  /** `default`: 7400 and upwards, with a free one where such a port is busy; `free`: any free ones. */
+  /** `default`: 7400 and upwards (2379 for etcd's API), with a free one where such a port is busy; `free`: any free ones. */
   readonly ports: "default" | "free";
   readonly programs: Programs;
   /** Hears, in one line, what people may want to know. */

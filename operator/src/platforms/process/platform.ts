@@ -12,7 +12,7 @@ import {
 } from "../../plan/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
 import { directoryState, holdsRecords, requireDirectory, writeClusterFile } from "./data-files.js";
-import { launch, withPorts } from "./launcher.js";
+import { launch, servesEtcd, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
 import { describeDifference, pdConfig, storeConfig, startedWith } from "./process-config.js";
@@ -225,15 +225,16 @@ export class Platform {
     const { layout, programs } = this.#options;
     const before = this.#entryOf("store", name);
     if (before.initialised) requireDirectory(name, layout.storeDir(name));
-    const entry = await this.#takePorts(before, 7410 + 10 * before.ordinal);
+    const etcdPort = (await servesEtcd(programs.store)) ? 2379 + before.ordinal : undefined;
+    const entry = await this.#takePorts(before, 7410 + 10 * before.ordinal, etcdPort);
     const config = storeConfig(layout, this.#state, entry, desired);
     const process = await launch(layout, this.supervisor, name, programs.store, config);
     await this.#updateEntry(name, { process, settings: startedWith(this.#state, desired) });
     writeClusterFile(layout, this.#state);
   }
 
-  async #takePorts(before: ProcessEntry, usualPort: number): Promise<ProcessEntry> {
-    const entry = await withPorts(this.#options, this.#state, before, usualPort);
+  async #takePorts(before: ProcessEntry, usualPort: number, usualEtcdPort?: number): Promise<ProcessEntry> {
+    const entry = await withPorts(this.#options, this.#state, before, usualPort, usualEtcdPort);
     await this.#updateEntry(entry.name, entry);
     return entry;
   }

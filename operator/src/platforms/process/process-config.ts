@@ -52,8 +52,10 @@ export function storeConfig(
   entry: ProcessEntry,
   desired: DesiredCluster,
 ): string {
+  const { etcdPort = 0 } = entry;
   return asYaml({
     ...settingsOf(layout, state, entry),
+    "etcd.address": etcdPort === 0 ? undefined : `${HOST}:${etcdPort}`,
     clusterName: state.name,
     pd: pdAddresses(state),
     dataDir: layout.storeDir(entry.name),

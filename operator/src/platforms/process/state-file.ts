@@ -17,6 +17,8 @@ export interface ProcessEntry {
   readonly ordinal: number;
   readonly port: number;
   readonly statusPort: number;
+  /** Where a store serves etcd's API; absent or 0: it was last started without. */
+  readonly etcdPort?: number;
   /** Whether it has ever served: from then on an empty directory is a lost disk. */
   readonly initialised: boolean;
   /** The process that was started last, gone or not. */

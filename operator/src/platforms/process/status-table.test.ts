@@ -31,6 +31,7 @@ const STATUS: LocalStatus = {
       pid: 4711,
       address: "127.0.0.1:7410",
       statusAddress: "127.0.0.1:7411",
+      etcdAddress: "127.0.0.1:2379",
       regions: 1,
       leaders: 1,
       dataPath: "/home/ada/rhea/.rhea/stores/demo-store-0",
@@ -43,6 +44,7 @@ const STATUS: LocalStatus = {
       pid: undefined,
       address: "127.0.0.1:7420",
       statusAddress: "127.0.0.1:7421",
+      etcdAddress: undefined,
       regions: undefined,
       leaders: undefined,
       dataPath: "/data/stores/demo-store-1",
@@ -57,9 +59,9 @@ describe("status table", () => {
     assert.deepEqual(renderStatus(STATUS, "/home/ada/rhea"), [
       "demo: NotSettled; 1 of 2 stores serving",
       "",
-      "NAME          STATE  PID   ADDRESS         STATUS          REGIONS  LEADERS  DATA                       LOG",
-      "demo-store-0  Up     4711  127.0.0.1:7410  127.0.0.1:7411  1        1        .rhea/stores/demo-store-0  .rhea/logs/demo-store-0.log",
-      "demo-store-1  Down   -     127.0.0.1:7420  127.0.0.1:7421  -        -        /data/stores/demo-store-1  /data/logs/demo-store-1.log",
+      "NAME          STATE  PID   ADDRESS         STATUS          REGIONS  LEADERS  ETCD            DATA                       LOG",
+      "demo-store-0  Up     4711  127.0.0.1:7410  127.0.0.1:7411  1        1        127.0.0.1:2379  .rhea/stores/demo-store-0  .rhea/logs/demo-store-0.log",
+      "demo-store-1  Down   -     127.0.0.1:7420  127.0.0.1:7421  -        -        -               /data/stores/demo-store-1  /data/logs/demo-store-1.log",
       "",
       "  next: start demo-store-1 (it ended by SIGKILL 0.1 s ago)",
       "  ! the cluster file was rejected: c.yaml:7:5: unknown key spec.store",
@@ -87,6 +89,7 @@ describe("status table", () => {
     assert.match(hints, /kill -9 4711 /);
     const alone = renderHints(STATUS, undefined, "/d").join("\n");
     assert.match(alone, /without an operator.*\.\/rheactl --data-dir \/d put a 1/s);
+    for (const text of [hints, alone]) assert.match(text, /etcdctl --endpoints=127\.0\.0\.1:2379 put a 1/);
     assert.doesNotMatch(alone, /kill/);
     assert.match(alone, /npm start -- --data-dir \/d attaches one, npm start -- --data-dir \/d --stop stops it/);
   });

@@ -1,9 +1,11 @@
 import { relative } from "node:path";
 import type { LocalStatus, ProcessRow } from "./local-status.js";
 
-const HEADINGS = ["NAME", "STATE", "PID", "ADDRESS", "STATUS", "REGIONS", "LEADERS", "DATA", "LOG"] as const;
+const HEADINGS = ["NAME", "STATE", "PID", "ADDRESS", "STATUS", "REGIONS", "LEADERS", "ETCD", "DATA", "LOG"] as const;
 /** The columns of paths: where lines are narrow they stand in a table of their own. */
 const FIRST_PATH = HEADINGS.indexOf("DATA");
+/** Any store serves every keyspace, and three fit in a line. */
+const ENDPOINTS_SHOWN = 3;
 
 /**
  * Renders a cluster as lines: a heading, one row per process, what is planned, what is wrong. Pure.
@@ -42,7 +44,10 @@ export function renderHints(
   const found = `PD address: ${status.pd.join(", ")}; data, logs and settings are in ${status.dataDir}`;
   const start = where === "" ? "npm start" : `npm start --${where}`;
   const alone = `it keeps running without an operator: ${start} attaches one, npm start --${where} --stop stops it`;
-  if (file === undefined) return [found, alone, "", "to try:", first];
+  const endpoints = status.processes.flatMap(({ etcdAddress }) => etcdAddress ?? []).slice(0, ENDPOINTS_SHOWN);
+  const etcd =
+    endpoints.length === 0 ? [] : ["it speaks etcd too:", `  etcdctl --endpoints=${endpoints.join(",")} put a 1`];
+  if (file === undefined) return [found, alone, "", "to try:", first, ...etcd];
   const victim = status.processes.find(({ role, pid }) => role === "store" && pid !== undefined);
   return [
     found,
@@ -52,6 +57,7 @@ export function renderHints(
     `  for k in b g m r w; do ${rheactl} split --key $k; done`,
     `    then set stores.replicas to 5 in ${file} and save; later set it back to 3`,
     `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes continue, and it is restarted)`,
+    ...etcd,
   ];
 }
 
@@ -65,16 +71,21 @@ function cells(row: ProcessRow, from: string): readonly string[] {
     row.statusAddress,
     row.regions === undefined ? "-" : String(row.regions),
     row.leaders === undefined ? "-" : String(row.leaders),
+    row.etcdAddress ?? "-",
     shorten(row.dataPath),
     shorten(row.logPath),
   ];
 }
 
 function renderProcesses(rows: readonly (readonly string[])[], columns: number): readonly string[] {
+  const fits = (lines: readonly string[]) => lines.every((line) => line.length <= columns);
+  const upTo = (end: number) => renderTable(rows.map((row) => row.slice(0, end)));
   const whole = renderTable(rows);
-  if (whole.every((line) => line.length <= columns)) return whole;
+  if (fits(whole)) return whole;
   const paths = rows.map((row) => [row[0] ?? "", ...row.slice(FIRST_PATH)]);
-  return [...renderTable(rows.map((row) => row.slice(0, FIRST_PATH))), "", ...renderTable(paths)];
+  // The hints name etcd's addresses too, so that column is the one to go.
+  const first = fits(upTo(FIRST_PATH)) ? upTo(FIRST_PATH) : upTo(HEADINGS.indexOf("ETCD"));
+  return [...first, "", ...renderTable(paths)];
 }
 
 function renderTable(rows: readonly (readonly string[])[]): readonly string[] {

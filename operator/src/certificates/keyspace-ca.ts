@@ -1,0 +1,71 @@
+/**
+ * The CA of one keyspace, and the certificate of its root user. Only that keyspace trusts the CA, so its key may be handed to the tenant.
+ * Its Secret holds `ca.crt`, whose first certificate is the CA, `ca.key`, and after a rotation `old-ca.crt`, which is trusted until it expires.
+ */
+import { X509Certificate, createPrivateKey } from "node:crypto";
+import type { Rng } from "@rhea/common";
+import { readAuthority, readCertificates, type Authority } from "./authority.js";
+import { describe, isPair, isSignedBy, splitPem } from "./facts.js";
+import { DEFAULT_CERTIFICATE_POLICY as POLICY } from "./input.js";
+import { createCa, issue, type KeyPair } from "./issue.js";
+import { dueMsOf } from "./leaf.js";
+import { caDueMs } from "./plan-certificates.js";
+
+/** A keyspace's CA that can sign. */
+export interface KeyspaceCa extends KeyPair {
+  readonly authority: Authority;
+  /** What the keyspace is to trust, in DER. */
+  readonly trusted: readonly Uint8Array[];
+  /** Whether another is to follow it. */
+  readonly isDue: boolean;
+}
+
+/** Reads the Secret of the CA of the keyspace `name`. A string says what is wrong with it. */
+export function readKeyspaceCa(
+  name: string,
+  data: Readonly<Record<string, string>>,
+  nowMs: number,
+): KeyspaceCa | string {
+  const state = readAuthority({ data, annotations: {} }, undefined);
+  if (state.kind !== "present") return state.kind === "absent" ? "it is empty" : state.reason;
+  const { active, old } = state;
+  const [certPem = ""] = active.certificates;
+  if (active.keyPem === undefined) return "ca.key is missing";
+  const all = [certPem, ...old];
+  if (all.map((each) => describe(each)).some(({ isCa, subject }) => !isCa || subject !== `CN=${name}`))
+    return `it holds what is not a CA with the subject CN=${name}`;
+  return {
+    certPem,
+    keyPem: active.keyPem,
+    authority: active,
+    trusted: all.filter((each) => describe(each).notAfterMs > nowMs).map((each) => new X509Certificate(each).raw),
+    isDue: caDueMs(active, POLICY) <= nowMs,
+  };
+}
+
+/** Says whether a client's certificate can stay. `due`: it works, and is to be renewed. `other`: it is no certificate of this CA with its key. */
+export function judgeKeyspaceLeaf(
+  { certPem, keyPem }: KeyPair,
+  ca: KeyspaceCa,
+  nowMs: number,
+): "good" | "due" | "other" {
+  if (typeof readCertificates(certPem) === "string" || !isPair(certPem, keyPem)) return "other";
+  if (!isSignedBy(certPem, ca.certPem)) return "other";
+  return dueMsOf(describe(certPem), ca.authority, POLICY.renewBeforeRatio) <= nowMs ? "due" : "good";
+}
+
+/** Makes a CA. Its key is in the form "EC PRIVATE KEY", which more versions of Kamaji read than PKCS #8. */
+export async function makeKeyspaceCa(name: string, nowMs: number, rng: Rng): Promise<KeyPair> {
+  const { certPem, keyPem } = await createCa({ name, isNameExact: true, nowMs, validMs: POLICY.caValidMs, rng });
+  return { certPem, keyPem: createPrivateKey(keyPem).export({ type: "sec1", format: "pem" }).toString() };
+}
+
+/** Issues the certificate of etcd's user `root`. It names no role, so Rhea's own ports refuse it. */
+export function issueForKeyspace(ca: KeyPair, validMs: number, nowMs: number, rng: Rng): Promise<KeyPair> {
+  return issue({ ca, commonName: "root", dnsNames: [], usages: "client", validMs, nowMs, rng });
+}
+
+/** Writes the same certificates always as the same text: some clients restart when it changes. */
+export function trustBundle(pem: string): string {
+  return [...new Set(splitPem(pem))].sort().join("");
+}

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { RESOURCES } from "../../kube/index.js";
+import { record } from "../../plan/testing/plan-fixture.js";
+import { buildStorePod, describeDifference } from "../../specs/index.js";
+import { CLUSTERS } from "./deps.js";
+import { wantedLeaves } from "./leaves.js";
+import { syncObjects } from "./sync-objects.js";
+import { makeFixture } from "./testing/platform-fixture.js";
+
+describe("spec.etcd", () => {
+  it("brings the flag, the names, the Service and the policy's port, and takes them away again", async () => {
+    const fixture = makeFixture({ networkPolicy: { clientNamespaceSelector: { matchLabels: { a: "b" } } } });
+    const turn = async (enabled: boolean) => {
+      fixture.edit(CLUSTERS, "demo", { spec: { etcd: { enabled, dnsNames: ["etcd.example"] } } });
+      const objects = fixture.objects();
+      const { identity: cluster, desired, intents } = objects;
+      await syncObjects(
+        fixture.caches,
+        objects,
+        { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } },
+        fixture.writer,
+      );
+      const [store] =
+        buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", intent: intents.store }).spec?.containers ??
+        [];
+      const seen = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
+      const target = fixture.get(RESOURCES.services, "demo-etcd")?.spec?.ports?.[0]?.targetPort;
+      const rules = fixture.get(RESOURCES.networkPolicies, "demo")?.spec?.ingress;
+      const parts = [
+        store?.args?.filter((flag) => flag.includes("etcd")),
+        store?.ports?.filter(({ name }) => name === target).map(({ containerPort }) => containerPort),
+        wantedLeaves(objects, seen, [], () => false).flatMap(({ dnsNames }) =>
+          dnsNames.filter((name) => name.includes("etcd")),
+        ),
+        rules?.filter(({ ports }) => ports?.[0]?.port === 2379).flatMap(({ from }) => from),
+      ];
+      return { parts, target, intents };
+    };
+    const on = await turn(true);
+    assert.deepEqual(on.parts, [
+      ["--etcd.address=0.0.0.0:2379"],
+      [2379],
+      ["demo-etcd.ns.svc", "demo-etcd.ns.svc.cluster.local", "etcd.example"],
+      [{ namespaceSelector: { matchLabels: { a: "b" } } }],
+    ]);
+    const off = await turn(false);
+    assert.deepEqual([off.parts.flat(), off.target, off.intents.pd], [[], undefined, on.intents.pd]);
+    assert.equal(describeDifference(off.intents.store, "i", on.intents.store), "etcd.enabled default -> true");
+    assert.equal(describeDifference(on.intents.store, "i", off.intents.store), "etcd.enabled true -> default");
+  });
+});

@@ -1,0 +1,46 @@
+import type { KeyspaceAdmin } from "@rhea/client";
+import { isReady } from "../../conditions.js";
+import type { ClusterObjects } from "../cluster-objects.js";
+import { ClusterMemory } from "../memory.js";
+import { canAnswer, pdCalls } from "../pd-connection.js";
+
+type Deps = Parameters<typeof pdCalls>[0];
+
+/** One connection to each cluster, for all its keyspaces. It is not that of the cluster's own passes, which drop theirs at every failure. */
+export class Connections {
+  readonly #deps: Deps;
+  readonly #clusters = new Map<string, { readonly places: string; readonly memory: ClusterMemory }>();
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Undefined where nobody could answer: hundreds of keyspaces must not each wait to find that out. */
+  to(objects: ClusterObjects): KeyspaceAdmin | undefined {
+    const { key, identity, pods } = objects;
+    const stores = [...pods.store.values()];
+    if (!canAnswer(this.#deps, objects) || !stores.some(({ status }) => isReady(status))) return undefined;
+    // A channel keeps the address that a store's pod had when it was opened.
+    const places = [
+      identity.uid,
+      ...stores.map(({ metadata, status }) => `${metadata?.name ?? ""}=${status?.podIP ?? ""}`).sort(),
+    ].join();
+    let known = this.#clusters.get(key);
+    if (known?.places !== places) {
+      this.drop(key);
+      known = { places, memory: new ClusterMemory(identity.uid) };
+      this.#clusters.set(key, known);
+    }
+    return pdCalls(this.#deps, objects, known.memory).keyspaces;
+  }
+
+  /** @param key `namespace/name` of a cluster */
+  drop(key: string): void {
+    this.#clusters.get(key)?.memory.dropPd();
+    this.#clusters.delete(key);
+  }
+
+  close(): void {
+    for (const key of [...this.#clusters.keys()]) this.drop(key);
+  }
+}

@@ -1,0 +1,107 @@
+/** The informer and the workers of RheaKeyspaces, beside the controller of clusters and on its caches. */
+import { RheaError } from "@rhea/common";
+import { Informer, RESOURCES, delay, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
+import { WorkQueue, createController } from "../../../runtime/index.js";
+import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
+import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
+import { CLUSTERS } from "../deps.js";
+import { Connections } from "./connections.js";
+import { KEYSPACES } from "./observed.js";
+import { reconcileKeyspace } from "./reconcile.js";
+
+/** They mostly wait, and some may wait long for a keyspace without a quorum. */
+const WORKERS = 16;
+const ASK_AGAIN_MS = 30_000;
+const ADVICE: Readonly<Record<string, string>> = {
+  KUBE_NOT_FOUND:
+    "RheaKeyspaces are not served, because their CRD is not installed: kubectl apply --server-side -f crds/",
+  KUBE_FORBIDDEN:
+    "RheaKeyspaces are not served, because the operator may not list them: give it the chart's present roles",
+};
+
+/** Makes a controller of clusters that looks after their keyspaces too. Nothing about clusters waits for keyspaces, not even its readiness. */
+export function withKeyspaces(options: ClusterControllerOptions): ClusterController {
+  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
+  const metrics = options.metrics?.runtime;
+  const name = "rheakeyspace";
+  const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.queue(name) });
+  const onChange = ({ key }: Change<KubeObject>) => queue.add(key);
+  const informer = new Informer({ client, resource: KEYSPACES, clock, scheduler, rng, logger, namespace, onChange });
+  metrics?.informer(informer);
+  const clusters = createClusterController({
+    ...options,
+    onChange(resource, change) {
+      const { namespace: place = "", labels } = change.object.metadata ?? {};
+      const keyspace = resource === RESOURCES.secrets ? labels?.[KEYSPACE_LABEL] : undefined;
+      if (keyspace !== undefined) queue.add(`${place}/${keyspace}`);
+      if (resource === CLUSTERS && change.kind === "deleted") connections.drop(change.key);
+      const cluster = changedCluster(resource, change);
+      if (cluster === undefined) return;
+      for (const [key, { metadata, spec }] of informer.store)
+        if (metadata?.namespace === place && spec.clusterName === cluster) queue.add(key);
+    },
+  });
+  const { caches } = clusters;
+  const connections: Connections = new Connections({ ...options, caches });
+  const deps = { ...options, caches, connections, keyspaces: informer.store };
+  const reconcile = (key: string, signal: AbortSignal) => reconcileKeyspace(deps, key, signal);
+  const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
+  const closing = new AbortController();
+  return {
+    caches,
+    get hasSynced() {
+      return clusters.hasSynced;
+    },
+    async start() {
+      await clusters.start();
+      try {
+        await untilListed(options, closing.signal);
+        informer.start();
+        await informer.synced();
+        workers.start();
+      } catch (error) {
+        if (!closing.signal.aborted) throw error;
+      }
+    },
+    async close() {
+      closing.abort();
+      await Promise.all([clusters.close(), workers.close(), informer.close()]);
+      connections.close();
+    },
+  };
+}
+
+/** Names the cluster whose keyspaces a change concerns. A cluster's status changes every few seconds, and concerns none. */
+function changedCluster(
+  resource: Resource<KubeObject>,
+  { kind, object, previous }: Change<KubeObject>,
+): string | undefined {
+  const { name, labels, generation, deletionTimestamp } = object.metadata ?? {};
+  if (resource === RESOURCES.secrets) {
+    const cluster = labels?.[CLUSTER_LABEL];
+    return cluster !== undefined && name === caSecretName({ name: cluster }) ? cluster : undefined;
+  }
+  const isSame =
+    generation === previous?.metadata?.generation && deletionTimestamp === previous?.metadata?.deletionTimestamp;
+  return resource === CLUSTERS && (kind !== "updated" || !isSame) ? name : undefined;
+}
+
+/** Waits until RheaKeyspaces can be listed, and says once why they cannot. An operator may be newer than its CRDs and roles. */
+async function untilListed(
+  { kube, scheduler, logger, namespace }: ClusterControllerOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  let told = "";
+  for (;;) {
+    try {
+      await kube.list(KEYSPACES, { namespace, signal });
+      return;
+    } catch (thrown) {
+      if (signal.aborted) throw thrown;
+      const { code, message } = RheaError.from(thrown);
+      if (code !== told) logger.log("warn", ADVICE[code] ?? "RheaKeyspaces cannot be listed yet", { error: message });
+      told = code;
+    }
+    await delay(scheduler, ASK_AGAIN_MS, signal);
+  }
+}

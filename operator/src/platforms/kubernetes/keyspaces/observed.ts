@@ -1,0 +1,138 @@
+/** What is known of one RheaKeyspace, and what can be decided about it. */
+import type { KeyspaceInfo, KeyspaceRef, KeyspaceSettingsInit } from "@rhea/client";
+import { KEYSPACE_KIND, type RheaKeyspaceSpec, type RheaKeyspaceStatus } from "../../../api/index.js";
+import { trustBundle, type KeyPair } from "../../../certificates/index.js";
+import { RESOURCES, objectKey, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
+import { PORTS, etcdUrl, keyspaceLabels, secretTexts } from "../../../specs/index.js";
+import { isReady } from "../../conditions.js";
+import type { ClusterObjects } from "../cluster-objects.js";
+import type { Caches } from "../deps.js";
+import { authoritiesOf } from "../sharing.js";
+import { isSubset } from "../subset.js";
+
+/** A RheaKeyspace as the API server keeps it. */
+export interface RheaKeyspaceObject extends KubeObject {
+  readonly spec: RheaKeyspaceSpec;
+  readonly status?: RheaKeyspaceStatus;
+}
+
+export const KEYSPACES = RESOURCES.rheaKeyspaces as Resource<RheaKeyspaceObject>;
+
+/** What matters of a keyspace's cluster. */
+export interface ClusterFacts {
+  readonly isEtcdEnabled: boolean;
+  /** Its mode forbids changes. */
+  readonly isPaused: boolean;
+  /** Whether the Service leads to any store. */
+  readonly hasEndpoint: boolean;
+  readonly url: string;
+  /** The CAs of its stores, in PEM; empty while it has none. */
+  readonly trust: string;
+  readonly leafValidMs: number;
+}
+
+/** What the cluster says of the keyspace's name. `absent` is certain; `unknown` proves nothing. */
+export type Answer =
+  | { readonly kind: "found"; readonly info: KeyspaceInfo }
+  | { readonly kind: "absent" }
+  | { readonly kind: "unknown"; readonly why: string };
+
+export type SecretRole = "client" | "issuer";
+
+export interface ObservedKeyspace {
+  readonly object: RheaKeyspaceObject;
+  /** Undefined: it does not exist, or is being deleted. */
+  readonly cluster: ClusterFacts | undefined;
+  readonly answer: Answer;
+  /** Whatever has their names, ours or not. */
+  readonly secrets: Readonly<Record<SecretRole, Secret | undefined>>;
+  readonly wallMs: number;
+}
+
+/** One change. After it the plan is asked again. */
+export type Step =
+  /** Sets the finalizer, and the annotation where the id is given. */
+  | { readonly kind: "hold"; readonly id: number | undefined }
+  | { readonly kind: "create"; readonly settings: KeyspaceSettingsInit }
+  /** Writes the id into the status: from then on the keyspace is this object's. */
+  | { readonly kind: "record"; readonly info: KeyspaceInfo }
+  | { readonly kind: "configure"; readonly keyspace: KeyspaceRef; readonly settings: KeyspaceSettingsInit }
+  /** Makes a CA. `old`: the one before it, which stays trusted. */
+  | { readonly kind: "makeCa"; readonly old: string | undefined; readonly cluster: ClusterFacts }
+  | { readonly kind: "issue"; readonly ca: KeyPair; readonly cluster: ClusterFacts }
+  /** Sets entries of a Secret, and its labels and owner. */
+  | { readonly kind: "refresh"; readonly role: SecretRole; readonly texts: Readonly<Record<string, string>> }
+  | { readonly kind: "delete"; readonly keyspace: KeyspaceRef }
+  /** Takes the finalizer off. `warning`: what could not be done before. */
+  | { readonly kind: "release"; readonly warning?: string };
+
+/** The reasons of the condition Ready. `stalled`: only a person can help. docs/kubernetes-status.md explains each. */
+export const REASONS = {
+  Ready: "ready",
+  Preparing: "waiting",
+  Loading: "waiting",
+  ClusterNotFound: "waiting",
+  ClusterPaused: "waiting",
+  NoEndpoints: "waiting",
+  NoAnswer: "unknown",
+  ChangeFailed: "failing",
+  EtcdDisabled: "stalled",
+  KeyspaceMissing: "stalled",
+  KeyspaceReplaced: "stalled",
+  SecretConflict: "stalled",
+  IssuerDamaged: "stalled",
+  OutOfSpace: "stalled",
+} as const;
+
+/** How things stand when there is no step to do. */
+export interface Verdict {
+  readonly kind: "verdict";
+  readonly reason: keyof typeof REASONS;
+  readonly message: string;
+}
+
+export function verdict(reason: Verdict["reason"], message: string): Verdict {
+  return { kind: "verdict", reason, message };
+}
+
+/** How a keyspace names the object that has created it. */
+export function ownerText(object: RheaKeyspaceObject): string {
+  return `${KEYSPACE_KIND} ${objectKey(object)} ${object.metadata?.uid ?? ""}`;
+}
+
+/** Whose a Secret is. `leaving`: it is being deleted, or goes with an earlier object of the same name. `isMarked`: its labels and owner are right. */
+export type SecretState =
+  | { readonly kind: "absent" | "leaving" | "foreign" }
+  | { readonly kind: "ours"; readonly texts: Readonly<Record<string, string>>; readonly isMarked: boolean };
+
+/** One without an owner, as a backup restores it, is known by its labels. */
+export function secretState({ object, secrets }: ObservedKeyspace, role: SecretRole): SecretState {
+  const secret = secrets[role];
+  if (secret === undefined) return { kind: "absent" };
+  const { labels, ownerReferences, deletionTimestamp } = secret.metadata ?? {};
+  const owner = ownerReferences?.find(({ controller }) => controller === true);
+  const hasLabels = isSubset(keyspaceLabels(object), labels);
+  const isOfName =
+    owner === undefined ? hasLabels : owner.kind === KEYSPACE_KIND && owner.name === object.metadata?.name;
+  if (!isOfName) return { kind: "foreign" };
+  if (deletionTimestamp !== undefined || (owner !== undefined && owner.uid !== object.metadata?.uid))
+    return { kind: "leaving" };
+  return { kind: "ours", texts: secretTexts(secret), isMarked: hasLabels && owner !== undefined };
+}
+
+export function clusterFacts(caches: Pick<Caches, "secrets">, objects: ClusterObjects, wallMs: number): ClusterFacts {
+  const { desired, identity, pods } = objects;
+  const isPauseOver = desired.mode === "Paused" && (desired.pause?.untilMs ?? Infinity) <= wallMs;
+  return {
+    isEtcdEnabled: desired.etcd !== undefined,
+    isPaused: desired.mode !== "Reconcile" && !isPauseOver,
+    hasEndpoint: [...pods.store.values()].some(
+      ({ spec, status }) =>
+        isReady(status) &&
+        spec?.containers.some(({ ports = [] }) => ports.some((port) => port.containerPort === PORTS.etcd)),
+    ),
+    url: etcdUrl(identity),
+    trust: trustBundle(authoritiesOf(caches, objects)),
+    leafValidMs: desired.tls.leafValidMs,
+  };
+}

@@ -1,0 +1,87 @@
+/** The part of the plan that concerns a keyspace's two Secrets. Pure. */
+import { judgeKeyspaceLeaf, readKeyspaceCa, type KeyspaceCa } from "../../../certificates/index.js";
+import { clientFilesOfKeyspace, keyspaceSecretNames } from "../../../specs/index.js";
+import { isSubset } from "../subset.js";
+import {
+  secretState,
+  verdict,
+  type ClusterFacts,
+  type ObservedKeyspace,
+  type SecretRole,
+  type Step,
+  type Verdict,
+} from "./observed.js";
+
+/** A string says how its Secret is damaged. Undefined: no Secret of ours. */
+function caOf(seen: ObservedKeyspace): KeyspaceCa | string | undefined {
+  const state = secretState(seen, "issuer");
+  return state.kind === "ours" ? readKeyspaceCa(seen.object.metadata?.name ?? "", state.texts, seen.wallMs) : undefined;
+}
+
+function leafOf(seen: ObservedKeyspace) {
+  const state = secretState(seen, "client");
+  const { "tls.crt": certPem = "", "tls.key": keyPem = "" } = state.kind === "ours" ? state.texts : {};
+  return { certPem, keyPem };
+}
+
+/**
+ * The CAs that the keyspace is to trust. None once the CA's Secret is deleted, so the lock-out does not wait for a new one. Undefined where that
+ * Secret cannot be read or is not ours: that is no reason to lock anybody out.
+ */
+export function wantedCas(seen: ObservedKeyspace): readonly Uint8Array[] | undefined {
+  const { kind } = secretState(seen, "issuer");
+  if (kind === "absent" || kind === "leaving") return [];
+  const ca = caOf(seen);
+  return typeof ca === "object" ? ca.trusted : undefined;
+}
+
+/** Says why one of these Secrets cannot be written; undefined if all can. */
+export function obstacleOf(
+  seen: ObservedKeyspace,
+  roles: readonly SecretRole[] = ["issuer", "client"],
+): Verdict | undefined {
+  for (const role of roles) {
+    const { kind } = secretState(seen, role);
+    const secret = `Secret ${keyspaceSecretNames(seen.object)[role]}`;
+    if (kind === "leaving") return verdict("Preparing", `the earlier ${secret} is being deleted`);
+    if (kind === "foreign")
+      return verdict(
+        "SecretConflict",
+        `${secret} already exists and does not belong to this keyspace: delete or rename it`,
+      );
+  }
+  return undefined;
+}
+
+/** Brings in a CA and its certificate. Only for a keyspace that trusts {@link wantedCas}: no client gets a certificate that does not work yet. */
+export function planSecrets(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Verdict | undefined {
+  const ca = caOf(seen);
+  if (ca === undefined) return obstacleOf(seen, ["issuer"]) ?? { kind: "makeCa", old: undefined, cluster };
+  if (typeof ca === "string") {
+    const { issuer } = keyspaceSecretNames(seen.object);
+    return verdict("IssuerDamaged", `Secret ${issuer}: ${ca}: restore it, or delete it to get a new CA`);
+  }
+  if (ca.isDue) return { kind: "makeCa", old: ca.certPem, cluster };
+  const isGood = judgeKeyspaceLeaf(leafOf(seen), ca, seen.wallMs) === "good";
+  return obstacleOf(seen, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });
+}
+
+/** Keeps the Secrets that are there up to date. Nothing here changes which CA is in use, so the keyspace need not answer. */
+export function planUpkeep(seen: ObservedKeyspace, cluster: ClusterFacts): Step | undefined {
+  const refresh = (role: SecretRole, texts: Readonly<Record<string, string>>): Step | undefined => {
+    const state = secretState(seen, role);
+    if (state.kind !== "ours" || (state.isMarked && isSubset(texts, state.texts))) return undefined;
+    return { kind: "refresh", role, texts };
+  };
+  const [ca, leaf] = [caOf(seen), leafOf(seen)];
+  const ofClient = refresh("client", clientFilesOfKeyspace(cluster.url, cluster.trust, leaf.certPem, leaf.keyPem));
+  if (typeof ca !== "object") return ofClient;
+  if (judgeKeyspaceLeaf(leaf, ca, seen.wallMs) === "due") return { kind: "issue", ca, cluster };
+  // The cluster takes the clients' Secret for proof that both know its next CA, so that one comes last.
+  return refresh("issuer", { "ca.crt": issuerBundle(ca.certPem, cluster) }) ?? ofClient;
+}
+
+/** Kamaji signs with the first certificate of this entry, and checks the server against all of them. */
+export function issuerBundle(caPem: string, { trust }: ClusterFacts): string {
+  return caPem + trust;
+}

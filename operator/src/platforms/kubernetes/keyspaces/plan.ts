@@ -1,0 +1,133 @@
+/** Decides the next step for one RheaKeyspace. Pure. */
+import { KeyspaceState, type KeyspaceInfo, type KeyspaceSettingsInit } from "@rhea/client";
+import { quantityBytes, type RheaKeyspaceSpec } from "../../../api/index.js";
+import { defined } from "../../../defined.js";
+import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
+import {
+  ownerText,
+  verdict,
+  type ClusterFacts,
+  type ObservedKeyspace,
+  type RheaKeyspaceObject,
+  type Step,
+  type Verdict,
+} from "./observed.js";
+import { obstacleOf, planSecrets, planUpkeep, wantedCas } from "./plan-secrets.js";
+
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
+
+/** Returns the next step, or how things stand when there is none. */
+export function planKeyspace(seen: ObservedKeyspace): Step | Verdict {
+  const next = seen.object.metadata?.deletionTimestamp === undefined ? planLife(seen) : planDeletion(seen);
+  if (next.kind === "verdict" || next.kind === "release" || seen.cluster?.isPaused !== true) return next;
+  return verdict(
+    "ClusterPaused",
+    `a change waits until the mode of RheaCluster ${seen.object.spec.clusterName} is Reconcile`,
+  );
+}
+
+function planLife(seen: ObservedKeyspace): Step | Verdict {
+  const { cluster } = seen;
+  const named = `RheaCluster ${seen.object.spec.clusterName}`;
+  if (cluster === undefined)
+    return verdict("ClusterNotFound", `${named} does not exist in this namespace, or is being deleted`);
+  if (!cluster.isEtcdEnabled)
+    return verdict("EtcdDisabled", `${named} serves no keyspaces: set its spec.etcd.enabled to true`);
+  if (cluster.trust === "") return verdict("Preparing", `${named} has no CA yet`);
+  const next = planKeyspaceItself(seen, cluster);
+  // Certificates expire and the cluster's CA changes, whatever is the matter with the keyspace.
+  return next.kind === "verdict" ? (planUpkeep(seen, cluster) ?? next) : next;
+}
+
+function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Verdict {
+  const { object, answer } = seen;
+  if (answer.kind === "unknown") return verdict("NoAnswer", answer.why);
+  const noted = object.metadata?.annotations?.[KEYSPACE_ID_ANNOTATION];
+  const known = noted ?? object.status?.id?.toString();
+  const hold: Step | undefined = isHeld(object) ? undefined : { kind: "hold", id: undefined };
+  if (answer.kind === "absent" || answer.info.state === KeyspaceState.KEYSPACE_DELETING) {
+    if (known !== undefined) return missing(object, known);
+    if (answer.kind === "found") return verdict("Preparing", "an earlier keyspace of this name is being deleted");
+    return obstacleOf(seen) ?? hold ?? { kind: "create", settings: settingsOf(object.spec) };
+  }
+  const { info } = answer;
+  if (known !== undefined && known !== String(info.id)) return replaced(object, known, info);
+  if (info.state === KeyspaceState.KEYSPACE_LOADING)
+    return verdict("Loading", "the keyspace is adopted when its import or restore has ended");
+  if (object.status?.id !== info.id) return obstacleOf(seen) ?? hold ?? { kind: "record", info };
+  if (hold !== undefined || noted === undefined) return { kind: "hold", id: info.id };
+  return planSettings(seen, info) ?? planSecrets(seen, cluster) ?? judge(info, cluster);
+}
+
+function isHeld({ metadata }: RheaKeyspaceObject): boolean {
+  return metadata?.finalizers?.includes(KEYSPACE_FINALIZER) === true;
+}
+
+function missing({ spec }: RheaKeyspaceObject, known: string): Verdict {
+  const advice = `restore it; or, to get an empty one, delete this object and create it again without the annotation ${KEYSPACE_ID_ANNOTATION}`;
+  return verdict("KeyspaceMissing", `keyspace ${known} is no longer in RheaCluster ${spec.clusterName}: ${advice}`);
+}
+
+function replaced({ metadata }: RheaKeyspaceObject, known: string, { id, name }: KeyspaceInfo): Verdict {
+  const command = `kubectl annotate -n ${metadata?.namespace ?? ""} rheakeyspace ${name} --overwrite ${KEYSPACE_ID_ANNOTATION}=${id}`;
+  return verdict(
+    "KeyspaceReplaced",
+    `the keyspace of this name has the ID ${id}, not ${known}; to adopt it: ${command}`,
+  );
+}
+
+/** What the spec leaves out stays as it is: a default would cut the quota or the history of a keyspace that is adopted. */
+function settingsOf({ quota, history }: RheaKeyspaceSpec): { quotaBytes?: number; historyMs?: number } {
+  return defined({
+    quotaBytes: quota === undefined ? undefined : quantityBytes(quota),
+    historyMs:
+      history === undefined ? undefined : Number(history.slice(0, -1)) * (UNIT_MS[history.slice(-1)] ?? Number.NaN),
+  });
+}
+
+function planSettings(seen: ObservedKeyspace, info: KeyspaceInfo): Step | undefined {
+  const { quotaBytes, historyMs } = settingsOf(seen.object.spec);
+  const cas = wantedCas(seen);
+  const text = (list: readonly Uint8Array[]) =>
+    list
+      .map((der) => Buffer.from(der).toString("base64"))
+      .sort()
+      .join();
+  const settings: KeyspaceSettingsInit = defined({
+    quotaBytes: quotaBytes === info.settings?.quotaBytes ? undefined : quotaBytes,
+    historyMs: historyMs === info.settings?.historyMs ? undefined : historyMs,
+    clientCas: cas === undefined || text(cas) === text(casOf(info)) ? undefined : { certificates: cas },
+  });
+  return Object.keys(settings).length === 0 ? undefined : { kind: "configure", keyspace: info, settings };
+}
+
+function casOf({ settings }: KeyspaceInfo): readonly Uint8Array[] {
+  return settings?.clientCas?.certificates ?? [];
+}
+
+function judge(info: KeyspaceInfo, cluster: ClusterFacts): Verdict {
+  if (!cluster.hasEndpoint)
+    return verdict("NoEndpoints", "no store that is ready serves keyspaces yet: see the RheaCluster's status");
+  if (!info.isOutOfSpace) return verdict("Ready", `served at ${cluster.url}`);
+  return verdict(
+    "OutOfSpace",
+    "the keyspace has reached its quota and refuses writes: raise spec.quota, or delete keys and compact",
+  );
+}
+
+function planDeletion({ object, cluster, answer }: ObservedKeyspace): Step | Verdict {
+  if (!isHeld(object)) return verdict("Preparing", "it is being deleted");
+  if (cluster === undefined) {
+    const warning = `RheaCluster ${object.spec.clusterName} is gone: if its volumes are kept, they keep the keyspace and its trust in this CA`;
+    return { kind: "release", warning };
+  }
+  if (answer.kind === "unknown") return verdict("NoAnswer", answer.why);
+  if (answer.kind === "absent") return { kind: "release" };
+  const { info } = answer;
+  // The annotation is no proof: it comes along with a copied manifest.
+  const isOurs = info.id === object.status?.id || info.owner === ownerText(object);
+  if (!isOurs || info.state === KeyspaceState.KEYSPACE_DELETING) return { kind: "release" };
+  if (object.spec.deletionPolicy === "Delete") return { kind: "delete", keyspace: info };
+  if (casOf(info).length === 0) return { kind: "release" };
+  return { kind: "configure", keyspace: info, settings: { clientCas: { certificates: [] } } };
+}

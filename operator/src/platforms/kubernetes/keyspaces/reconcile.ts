@@ -1,0 +1,165 @@
+/** One pass over one RheaKeyspace: look, then plan and do one step after the other, then tell. */
+import { RheaError } from "@rhea/common";
+import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
+import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js";
+import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
+import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "../deps.js";
+import { describeError } from "../pd-connection.js";
+import { endsPass, isNamespaceEnding } from "../writer.js";
+import type { Connections } from "./connections.js";
+import { executeStep, writeStatus, type Means } from "./execute.js";
+import {
+  KEYSPACES,
+  REASONS,
+  clusterFacts,
+  verdict,
+  type Answer,
+  type ObservedKeyspace,
+  type RheaKeyspaceObject,
+  type Verdict,
+} from "./observed.js";
+import { planKeyspace } from "./plan.js";
+
+/** Time to the next look: a keyspace tells nobody when it changes. */
+const WAITING_MS = 3_000;
+const UNKNOWN_MS = 10_000;
+const SETTLED_MS = 60_000;
+const CALL_TIMEOUT_MS = 10_000;
+/** More than any plan takes: beyond it, a step does not have its effect. */
+const MAX_STEPS = 20;
+
+/** Everything that the passes over keyspaces use. */
+export interface KeyspaceDeps extends Pick<
+  PlatformDeps,
+  "kube" | "caches" | "clock" | "rng" | "logger" | "events" | "isLeader" | "settings"
+> {
+  /** The cache of RheaKeyspaces. */
+  readonly keyspaces: Pick<ReadonlyMap<string, RheaKeyspaceObject>, "get">;
+  readonly connections: Connections;
+}
+
+/**
+ * Brings a keyspace to what its object says.
+ *
+ * @param key `namespace/name` of the RheaKeyspace
+ * @returns when to look again if nothing changes; absent: never
+ * @throws {RheaError} what a step failed with, after the status has told it
+ */
+export async function reconcileKeyspace(
+  deps: KeyspaceDeps,
+  key: string,
+  signal: AbortSignal,
+): Promise<{ readonly requeueAfterMs?: number }> {
+  const object = deps.keyspaces.get(key);
+  if (object === undefined || isReleased(object)) return {};
+  const { namespace = "", name } = keyOf(object);
+  const cluster = gather(deps, deps.caches.rheaclusters.store.get(`${namespace}/${object.spec.clusterName}`));
+  const admin = () => {
+    const calls = cluster && deps.connections.to(cluster);
+    if (calls !== undefined) return calls;
+    throw new RheaError("UNAVAILABLE", `RheaCluster ${object.spec.clusterName} is not running: see its status`);
+  };
+  const means: Means = { ...deps, admin, limits: { timeoutMs: CALL_TIMEOUT_MS, signal } };
+  const answer = await ask(means, name);
+  const names = keyspaceSecretNames(object);
+  const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
+  const secrets = { client: cached(names.client), issuer: cached(names.issuer) };
+  const seen = observe(deps, cluster, { object, answer, secrets });
+  const next = planKeyspace(seen);
+  try {
+    if (next.kind === "verdict") return await conclude(means, seen, next);
+    const fresh = await lookAgain(deps, means, seen, cluster);
+    return fresh === undefined ? { requeueAfterMs: WAITING_MS } : await act(means, fresh);
+  } catch (error) {
+    if (isNamespaceEnding(error)) return { requeueAfterMs: UNKNOWN_MS }; // the object is about to be deleted
+    throw error;
+  }
+}
+
+function isReleased({ metadata }: RheaKeyspaceObject): boolean {
+  return metadata?.deletionTimestamp !== undefined && metadata.finalizers?.includes(KEYSPACE_FINALIZER) !== true;
+}
+
+function gather({ caches, settings }: KeyspaceDeps, object: RheaClusterObject | undefined): ClusterObjects | undefined {
+  if (object === undefined || object.metadata?.deletionTimestamp !== undefined) return undefined;
+  const { namespace = "", name } = keyOf(object);
+  return gatherObjects(`${namespace}/${name}`, object, caches, settings);
+}
+
+function observe(
+  { caches, clock }: KeyspaceDeps,
+  cluster: ClusterObjects | undefined,
+  rest: Pick<ObservedKeyspace, "object" | "answer" | "secrets">,
+): ObservedKeyspace {
+  const wallMs = clock.wallMs();
+  return { ...rest, cluster: cluster && clusterFacts(caches, cluster, wallMs), wallMs };
+}
+
+async function ask({ admin, limits }: Means, name: string): Promise<Answer> {
+  try {
+    const info = await admin().describe(name, limits);
+    return info === undefined ? { kind: "absent" } : { kind: "found", info };
+  } catch (error) {
+    if (limits.signal.aborted) throw error;
+    return { kind: "unknown", why: describeError(RheaError.from(error)) };
+  }
+}
+
+/**
+ * Reads from the API server all that a step rests on. The caches may show an earlier `deletionPolicy`, or a CA that was deleted to lock somebody
+ * out, and they lack Secrets without our labels. Undefined: the answer was about another object or cluster.
+ */
+async function lookAgain(
+  deps: KeyspaceDeps,
+  { kube, limits }: Means,
+  seen: ObservedKeyspace,
+  asked: ClusterObjects | undefined,
+): Promise<ObservedKeyspace | undefined> {
+  const key = keyOf(seen.object);
+  const find = <T extends KubeObject>(resource: Resource<T>, name: string) =>
+    kube.find(resource, { ...key, name }, limits);
+  const names = keyspaceSecretNames(seen.object);
+  const [object, live, client, issuer] = await Promise.all([
+    find(KEYSPACES, key.name),
+    find(CLUSTERS, seen.object.spec.clusterName),
+    find(RESOURCES.secrets, names.client),
+    find(RESOURCES.secrets, names.issuer),
+  ]);
+  if (object === undefined || object.metadata?.uid !== seen.object.metadata?.uid) return undefined;
+  const cluster = gather(deps, live);
+  if (cluster !== undefined && cluster.identity.uid !== asked?.identity.uid) return undefined;
+  return observe(deps, cluster, { object, answer: seen.answer, secrets: { client, issuer } });
+}
+
+async function act(means: Means, first: ObservedKeyspace): Promise<{ readonly requeueAfterMs?: number }> {
+  let seen = first;
+  for (let steps = 0; !isReleased(seen.object); steps++) {
+    const next = planKeyspace(seen);
+    if (next.kind === "verdict") return conclude(means, seen, next);
+    try {
+      if (steps === MAX_STEPS) throw new RheaError("INTERNAL", `still wanted after ${MAX_STEPS} steps`);
+      seen = await executeStep(means, seen, next);
+    } catch (thrown) {
+      const error = RheaError.from(thrown);
+      // Somebody was faster, which the next look shows.
+      const isRace = error.code === "KUBE_CONFLICT" || error.code === "ALREADY_EXISTS";
+      if (!isRace && !endsPass(error))
+        await writeStatus(means, seen, verdict("ChangeFailed", `${next.kind}: ${describeError(error)}`));
+      throw error;
+    }
+  }
+  return {};
+}
+
+async function conclude(
+  means: Means,
+  seen: ObservedKeyspace,
+  standing: Verdict,
+): Promise<{ readonly requeueAfterMs: number }> {
+  await writeStatus(means, seen, standing);
+  const kind = REASONS[standing.reason];
+  // A new cluster or mode is told by its watch.
+  if (standing.reason === "ClusterNotFound" || standing.reason === "ClusterPaused")
+    return { requeueAfterMs: SETTLED_MS };
+  return { requeueAfterMs: kind === "waiting" ? WAITING_MS : kind === "unknown" ? UNKNOWN_MS : SETTLED_MS };
+}

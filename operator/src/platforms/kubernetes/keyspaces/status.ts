@@ -1,0 +1,85 @@
+/** The status of a RheaKeyspace. Pure. */
+import type { KeyspaceInfo } from "@rhea/client";
+import type { RheaKeyspaceStatus } from "../../../api/index.js";
+import { defined } from "../../../defined.js";
+import { keyspaceSecretNames } from "../../../specs/index.js";
+import { withTimes } from "../../conditions.js";
+import { isSubset } from "../subset.js";
+import { formatTime } from "../times.js";
+import { withoutNumbers } from "../wording.js";
+import { REASONS, type ObservedKeyspace, type Verdict } from "./observed.js";
+
+/** Figures alone are worth a write no more often than this: a kube-apiserver changes the revision all the time. */
+const FIGURES_EVERY_MS = 300_000;
+const UNITS = [
+  ["Gi", 2 ** 30],
+  ["Mi", 2 ** 20],
+  ["Ki", 2 ** 10],
+] as const;
+
+/**
+ * Returns the status to write; undefined where the live one will do.
+ *
+ * @param id of the keyspace that is this object's. It is never taken out of the status
+ */
+export function keyspaceStatus(
+  seen: ObservedKeyspace,
+  standing: Verdict,
+  id = seen.object.status?.id,
+): RheaKeyspaceStatus | undefined {
+  const { object, cluster, answer, wallMs } = seen;
+  const live = object.status ?? {};
+  const info = answer.kind === "found" && answer.info.id === id ? answer.info : undefined;
+  const { client, issuer } = keyspaceSecretNames(object);
+  const state = defined({
+    observedGeneration: object.metadata?.generation,
+    conditions: conditionsOf(seen, standing),
+    id,
+    ...(id === undefined
+      ? {}
+      : { endpoints: cluster?.url ?? live.endpoints, secretName: client, issuerSecretName: issuer }),
+    quota: info === undefined ? live.quota : exactly(info.settings?.quotaBytes ?? 0),
+    outOfSpace: info?.isOutOfSpace ?? live.outOfSpace,
+  });
+  const { revision, keys, size, measuredAt } = live;
+  if (info === undefined)
+    return isSubset(state, live) ? undefined : { ...state, ...defined({ revision, keys, size, measuredAt }) };
+  const figures = figuresOf(info);
+  const isRecent = Math.abs(wallMs - Date.parse(measuredAt ?? "")) < FIGURES_EVERY_MS;
+  if (isSubset(state, live) && (isRecent || isSubset(figures, live))) return undefined;
+  return { ...state, ...figures, measuredAt: formatTime(wallMs) };
+}
+
+function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: fresh }: Verdict) {
+  const before = object.status?.conditions ?? [];
+  const told = before.find(({ type }) => type === "Ready")?.message ?? "";
+  const kind = REASONS[reason];
+  // An error names the store that happened to be asked, and times.
+  const isError = kind === "unknown" || kind === "failing";
+  const message = isError && withoutNumbers(told) === withoutNumbers(fresh) ? told : fresh;
+  const common = { reason, observedGeneration: object.metadata?.generation ?? 0 };
+  const isStalled = kind === "stalled";
+  return withTimes(
+    [
+      {
+        ...common,
+        type: "Ready",
+        status: kind === "ready" ? "True" : kind === "unknown" ? "Unknown" : "False",
+        message,
+      },
+      { ...common, type: "Stalled", status: isStalled ? "True" : "False", message: isStalled ? message : "" },
+    ],
+    before,
+    formatTime(wallMs),
+  );
+}
+
+function figuresOf({ revision, keys, bytes }: KeyspaceInfo) {
+  const [suffix, unit] = UNITS.find(([, each]) => bytes >= 10 * each) ?? ["", 1];
+  return { revision, keys, size: `${Math.ceil(bytes / unit)}${suffix}` };
+}
+
+function exactly(bytes: number): string {
+  const [suffix, unit] = UNITS.find(([, each]) => bytes % each === 0) ?? ["", 1];
+  return `${bytes / unit}${suffix}`;
+}

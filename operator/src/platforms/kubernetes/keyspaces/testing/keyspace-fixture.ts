@@ -1,0 +1,128 @@
+/** A running cluster `ns/demo` with the RheaKeyspace `a`. The API server and the keyspace are in memory; certificates are real. */
+import { KeyspaceState, type Admin, type KeyspaceAdmin, type KeyspaceInfo } from "@rhea/client";
+import { RheaError, silentLogger } from "@rhea/common";
+import { KeyspaceInfo as InfoCodec } from "@rhea/proto";
+import { createRandom } from "@rhea/testkit";
+import type { RheaKeyspaceSpec } from "../../../../api/index.js";
+import { createCa } from "../../../../certificates/index.js";
+import { RESOURCES, keyOf, type KubeClient, type KubeObject, type Resource } from "../../../../kube/index.js";
+import { buildSecret, secretTexts } from "../../../../specs/index.js";
+import { containerWith, makeFixture, metadataOf } from "../../testing/platform-fixture.js";
+import { Connections } from "../connections.js";
+import { KEYSPACES } from "../observed.js";
+import { reconcileKeyspace, type KeyspaceDeps } from "../reconcile.js";
+
+/** A keyspace `a` that serves, unless said otherwise. */
+export function infoOf(given: Parameters<typeof InfoCodec.encode>[0]): KeyspaceInfo {
+  const settings = { quotaBytes: 2 ** 31, ...given.settings };
+  return InfoCodec.decode(
+    InfoCodec.encode({ name: "a", state: KeyspaceState.KEYSPACE_SERVING, ...given, settings }).finish(),
+  );
+}
+
+/** What a test may read and change. */
+export class KeyspaceFixture {
+  readonly api = makeFixture({ etcd: { enabled: true } });
+  readonly writes = this.api.writes;
+  readonly events: string[] = [];
+  readonly rng = createRandom(1);
+  wallMs = Date.parse("2026-05-01T12:00:00Z");
+  info: KeyspaceInfo | undefined;
+  isSilent = false;
+  connects = 0;
+  /** The operator leads for so many more writes. */
+  writesLeft = Infinity;
+  /** What the cache of RheaKeyspaces shows instead of the truth. */
+  stale: ReturnType<KeyspaceFixture["object"]>;
+  readonly #deps = this.#makeDeps();
+
+  async start(spec: Partial<RheaKeyspaceSpec> = {}): Promise<this> {
+    const status = {
+      conditions: [{ type: "Ready", status: "True" }],
+      containerStatuses: [containerWith({ state: { running: {} } })],
+    };
+    const containers = [{ name: "store", ports: [{ containerPort: 2379 }] }];
+    for (const name of ["demo-pd-0", "demo-store-0"])
+      this.api.put(RESOURCES.pods, { metadata: metadataOf(name), spec: { containers }, status });
+    this.putOfCluster("demo-client", { "ca.crt": "x", "tls.crt": "x", "tls.key": "x" });
+    this.putOfCluster("demo-ca", { "ca.crt": await this.newCa() });
+    this.api.put(KEYSPACES, {
+      metadata: { name: "a", namespace: "ns", uid: "a-1", generation: 1 },
+      spec: { clusterName: "demo", ...spec },
+    });
+    return this;
+  }
+
+  async newCa(): Promise<string> {
+    return (await createCa({ name: "demo-ca", nowMs: this.wallMs, validMs: 1e12, rng: this.rng })).certPem;
+  }
+
+  putOfCluster(name: string, texts: Record<string, string>): void {
+    this.api.put(RESOURCES.secrets, buildSecret(this.api.objects().identity, name, texts));
+  }
+
+  object() {
+    return this.api.get(KEYSPACES, "a");
+  }
+
+  secret(name = "a-etcd"): Record<string, string> {
+    return secretTexts(this.api.get(RESOURCES.secrets, name) ?? {});
+  }
+
+  async remove(resource: Resource<KubeObject>, name: string): Promise<void> {
+    await this.api.kube.delete(resource, { namespace: "ns", name });
+  }
+
+  /** Makes one pass; returns the reason of Ready, or `released`. `writes` has those of this pass alone. */
+  async pass(): Promise<string | undefined> {
+    this.writes.splice(0);
+    await reconcileKeyspace(this.#deps, "ns/a", new AbortController().signal);
+    const { metadata, status } = this.object() ?? {};
+    return metadata?.finalizers?.length === 0 ? "released" : status?.conditions?.[0]?.reason;
+  }
+
+  #makeDeps(): KeyspaceDeps {
+    const { caches, kube: client } = this.api;
+    const clock = { monotonicMs: () => 0, wallMs: () => this.wallMs };
+    const mergePatch = (resource: Resource<KubeObject>, key: { name: string }, patch: KubeObject) =>
+      this.api.get(resource, key.name)?.metadata?.resourceVersion === patch.metadata?.resourceVersion
+        ? client.mergePatch(resource, key, patch)
+        : Promise.reject(new RheaError("KUBE_CONFLICT", "it has changed"));
+    const applyStatus = (resource: Resource<KubeObject>, object: KubeObject) =>
+      mergePatch(resource, keyOf(object), object);
+    const connectPd = () => {
+      this.connects++;
+      return { keyspaces: this.#admin(), close: () => undefined } as unknown as Admin;
+    };
+    return {
+      kube: { ...client, mergePatch, applyStatus } as KubeClient,
+      caches,
+      clock,
+      rng: this.rng,
+      logger: silentLogger,
+      events: { record: ({ reason }) => void this.events.push(reason) },
+      isLeader: () => this.writesLeft-- > 0,
+      settings: { defaultImage: "rhea:1" },
+      keyspaces: { get: () => this.stale ?? this.object() },
+      connections: new Connections({ caches, clock, connectPd, logger: silentLogger }),
+    };
+  }
+
+  #admin(): Pick<KeyspaceAdmin, "describe" | "create" | "configure" | "delete"> {
+    const change = (verb: string, info: KeyspaceInfo) => {
+      this.writes.push(`${verb} keyspace`);
+      return Promise.resolve((this.info = info));
+    };
+    return {
+      describe: () =>
+        this.isSilent ? Promise.reject(new RheaError("UNAVAILABLE", "no leader")) : Promise.resolve(this.info),
+      create: (_name, made) => change("create", infoOf({ ...made, id: 2 + this.rng.int(2 ** 30) })),
+      configure: (_ref, settings) =>
+        change("configure", infoOf({ ...this.info, settings: { ...this.info?.settings, ...settings } })),
+      delete: ({ id }) => {
+        if (this.info?.id === id) this.info = undefined;
+        return Promise.resolve();
+      },
+    };
+  }
+}

@@ -1,0 +1,25 @@
+import { KEYSPACE_KIND } from "../../../api/index.js";
+import type { CertificateInput } from "../../../certificates/index.js";
+import { KEYSPACE_CLUSTER_LABEL, secretTexts } from "../../../specs/index.js";
+import type { ClusterObjects } from "../cluster-objects.js";
+import type { Caches } from "../deps.js";
+
+/** The CAs by which the clients of keyspaces know a cluster's stores: a new CA is used only once they have it. Of equal ones, the first. */
+export function trustOfKeyspaces(
+  { secrets }: Pick<Caches, "secrets">,
+  { identity, desired }: ClusterObjects,
+): NonNullable<CertificateInput["elsewhere"]> {
+  if (desired.etcd === undefined) return [];
+  const found = new Map<string, { readonly who: string; readonly pem: string }>();
+  for (const { metadata = {}, data = {} } of secrets.store.values()) {
+    if (metadata.namespace !== identity.namespace || metadata.labels?.[KEYSPACE_CLUSTER_LABEL] !== identity.name)
+      continue;
+    // Nobody keeps an orphan, or one that is being deleted, up to date.
+    const owner = metadata.ownerReferences?.find(({ kind }) => kind === KEYSPACE_KIND);
+    if (owner === undefined || metadata.deletionTimestamp !== undefined || data["tls.crt"] === undefined) continue;
+    const encoded = data["ca.crt"] ?? "";
+    if (!found.has(encoded))
+      found.set(encoded, { who: `RheaKeyspace ${owner.name}`, pem: secretTexts({ data })["ca.crt"] ?? "" });
+  }
+  return [...found.values()];
+}

@@ -1,0 +1,44 @@
+/** What the objects of a RheaKeyspace are called, how they are marked, and what its clients' Secret holds. */
+import { API_VERSION, KEYSPACE_KIND, type RheaKeyspaceSpec } from "../api/index.js";
+import type { KubeObject } from "../kube/index.js";
+import { MANAGED_BY, MANAGER } from "./identity.js";
+
+/** Label of a keyspace's Secrets: its name. */
+export const KEYSPACE_LABEL = "rheakv.io/keyspace";
+/** Label of a keyspace's Secrets: its cluster. Not the cluster's own label, which would make them the cluster's to write. */
+export const KEYSPACE_CLUSTER_LABEL = "rheakv.io/keyspace-cluster";
+/** On a RheaKeyspace before anything is done to its keyspace: its deletion waits for the data to go, or for its certificates to be locked out. */
+export const KEYSPACE_FINALIZER = "rheakv.io/keyspace";
+/** On a RheaKeyspace: the id of its keyspace. It outlives a backup that drops the status, and a user changes it to adopt another. */
+export const KEYSPACE_ID_ANNOTATION = "rheakv.io/keyspace-id";
+
+type Keyspace = KubeObject & { readonly spec: RheaKeyspaceSpec };
+
+/** Returns the names of the Secrets of its clients and of its CA. The second does not end in `-ca`, as that of a cluster does. */
+export function keyspaceSecretNames({ metadata, spec }: Keyspace): Readonly<Record<"client" | "issuer", string>> {
+  const name = metadata?.name ?? "";
+  return { client: spec.secretName ?? `${name}-etcd`, issuer: `${name}-etcd-issuer` };
+}
+
+export function keyspaceLabels({ metadata, spec }: Keyspace): Record<string, string> {
+  return { [MANAGED_BY]: MANAGER, [KEYSPACE_LABEL]: metadata?.name ?? "", [KEYSPACE_CLUSTER_LABEL]: spec.clusterName };
+}
+
+/** Returns the reference by which a Secret goes when its RheaKeyspace goes. */
+export function keyspaceOwner({ metadata }: Keyspace) {
+  const { name = "", uid = "" } = metadata ?? {};
+  return { apiVersion: API_VERSION, kind: KEYSPACE_KIND, name, uid, controller: true };
+}
+
+/** Returns all that clients mount. HyperShift asks for the same three files under names of its own. */
+export function clientFilesOfKeyspace(url: string, ca: string, cert: string, key: string): Record<string, string> {
+  return {
+    endpoints: url,
+    "ca.crt": ca,
+    "tls.crt": cert,
+    "tls.key": key,
+    "etcd-client-ca.crt": ca,
+    "etcd-client.crt": cert,
+    "etcd-client.key": key,
+  };
+}

@@ -45,6 +45,8 @@ export interface CliEnvironment {
   /** Makes a client with connections of its own, where `connect` lends the same one to all. */
   connectAnother?(target: Target): Promise<RheaClient>;
   connectAdmin(target: Target): Promise<Admin>;
+  /** As {@link Target.dial}, for connections that a command makes itself. */
+  readonly dial?: Target["dial"];
   /** Loads the commands that look into a stopped store's directory; absent: there are none here. */
   offline?(): Promise<typeof OfflineCommands>;
   /** Milliseconds of a clock that never goes back. */

@@ -439,6 +439,14 @@ describe("rheactl", () => {
     assert.match((await rheactl(["regions"])).out, /1 7\(learner,pinned\) .* under-replicated/);
   });
 
+  it("shows a keyspace's region by its name", async () => {
+    const [startKey, endKey] = ["a/", "a0"].map((key) => Buffer.from(`\xff\xffetcd/${key}`, "latin1"));
+    const routes = [{ region: { regionId: 2, startKey, endKey, peers: [] }, leader: null }];
+    admin.regions = async () => ({ routes, health: [] }) as never;
+    assert.match((await rheactl(["regions"])).out, / 2 +\(keyspace a\) +- /);
+    assert.match((await rheactl(["regions", "-o", "json"])).out, /"keyspace": ?"a"/);
+  });
+
   it("changes the configuration with the right types and refuses unknown keys", async () => {
     let set: unknown;
     admin.setClusterConfig = async (config) => (set = config) as never;

@@ -6,7 +6,7 @@ import { findCluster } from "./cluster-file.js";
 import { createProgram, fail, outputOption, runProgram } from "./command-line.js";
 import { cancelDrain, cancelOperation, drain, merge, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
-import { optionalNumber, type CommandContext } from "./commands/context.js";
+import { lazy, optionalNumber, type CommandContext, type Runner } from "./commands/context.js";
 import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { endWait } from "./commands/end-wait.js";
@@ -20,6 +20,7 @@ import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
+import { addKeyspaceCommands } from "./keyspace-program.js";
 import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
 
@@ -35,11 +36,6 @@ interface GlobalOptions {
   readonly output: OutputFormat;
   readonly progress?: boolean;
 }
-
-/** Makes an action of a command, which gets the context, then its arguments, then its options. */
-type Runner = <A extends unknown[]>(
-  command: (context: CommandContext, ...args: A) => Promise<void>,
-) => (...args: A) => Promise<void>;
 
 /** Runs a command. It connects on demand, and what it opened is closed at the end. */
 async function runCommand(
@@ -101,6 +97,7 @@ function buildProgram(cli: CliEnvironment): Command {
   addTimestampCommand(program, run);
   addClusterCommands(program, run);
   addChangeCommands(program, run);
+  addKeyspaceCommands(program, run);
   addRepairCommands(program, run);
   addKeptCommands(program, run);
   addOfflineCommands(program, cli);
@@ -328,11 +325,6 @@ function addKeptCommands(program: Command, run: Runner): void {
     .option("--hours <n>", "only for this many hours from now")
     .action(run(keptKeep));
   kept.command("drop <store> <id>").description("delete the data now").action(run(keptDrop));
-}
-
-/** A command whose code is loaded only when it runs, so that the others start no slower. */
-function lazy<Options>(load: () => Promise<(context: CommandContext, options: Options) => Promise<void>>) {
-  return async (context: CommandContext, options: Options) => (await load())(context, options);
 }
 
 function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): void {

@@ -1,7 +1,8 @@
 /** Commands that show the cluster: cluster, stores, regions, operations. */
-import { RheaError } from "@rhea/common";
+import { RheaError, toLatin1 } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
+  keyspaceAt,
   peerRoleName,
   stepKindName,
   storeStateName,
@@ -166,10 +167,12 @@ export async function regions(context: CommandContext, options: RegionsOptions):
   }
   const rows = found.map(({ region, leader }) => {
     const state = health.get(region.regionId);
+    const keyspace = keyspaceOf(region);
     return [
       region.regionId,
-      keyText(region.startKey),
-      keyText(region.endKey),
+      ...(keyspace === undefined
+        ? [keyText(region.startKey), keyText(region.endKey)]
+        : [`(keyspace ${keyspace})`, "-"]),
       `${region.epoch?.confVer ?? 0}.${region.epoch?.version ?? 0}`,
       leader === null ? "-" : String(leader.storeId),
       peersText(region, state),
@@ -180,6 +183,10 @@ export async function regions(context: CommandContext, options: RegionsOptions):
   });
   const json = found.map(({ region, leader }) => regionJson({ region, leader }, health.get(region.regionId)));
   await print(context, json, ["ID", "START", "END", "EPOCH", "LEADER", "PEERS", "SIZE", "KEYS", "HEALTH"], rows);
+}
+
+function keyspaceOf(region: RegionRoute["region"]): string | undefined {
+  return region === null ? undefined : keyspaceAt(toLatin1(region.startKey), toLatin1(region.endKey));
 }
 
 function peersText(region: NonNullable<RegionRoute["region"]>, health: RegionHealth | undefined): string {
@@ -210,6 +217,7 @@ function regionJson(route: RegionRoute, health: RegionHealth | undefined): objec
     regionId: region?.regionId,
     startKey: keyText(region?.startKey ?? Buffer.alloc(0)),
     endKey: keyText(region?.endKey ?? Buffer.alloc(0)),
+    keyspace: keyspaceOf(region),
     epoch: region?.epoch,
     leader: leader === null ? null : { peerId: leader.peerId, storeId: leader.storeId },
     peers: region?.peers.map((peer) => ({ ...peer, role: peerRoleName(peer.role) })),

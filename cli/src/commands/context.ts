@@ -19,6 +19,16 @@ export interface CommandContext {
   admin(): Promise<Admin>;
 }
 
+/** Makes an action of a command, which gets the context, then its arguments, then its options. */
+export type Runner = <A extends unknown[]>(
+  command: (context: CommandContext, ...args: A) => Promise<void>,
+) => (...args: A) => Promise<void>;
+
+/** A command whose code is loaded only when it runs, so that the others start no slower. */
+export function lazy<A extends unknown[]>(load: () => Promise<(context: CommandContext, ...args: A) => Promise<void>>) {
+  return async (context: CommandContext, ...args: A) => (await load())(context, ...args);
+}
+
 /** Prints a result: the value as JSON or YAML, or the text. */
 export async function printText(
   { cli, output }: Pick<CommandContext, "cli" | "output">,

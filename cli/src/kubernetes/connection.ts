@@ -50,6 +50,7 @@ export async function connectCluster(context: PluginContext, name: string): Prom
   flags.push("-o", context.output);
   const tunnelled = {
     ...cli,
+    dial: target.dial,
     connect: () => kept.client(),
     connectAnother: () => cli.connect(target),
     connectAdmin: () => (pd.length > 0 ? kept.admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd))),

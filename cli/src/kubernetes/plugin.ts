@@ -24,6 +24,7 @@ const PASSED_ON: Readonly<Record<string, string>> = {
   regions: "list the regions in key order, with their health",
   operations: "list running operations",
   pd: "manage the placement driver: pd NAME rebuild after it has lost all its data",
+  keyspace: "manage etcd keyspaces: keyspace NAME list",
   verify: "compare the replicas of regions: verify NAME [REGION...]",
   top: "watch the stores, the busiest regions and running operations",
   bench: "measure throughput and latency, through the port-forward",

@@ -1,0 +1,53 @@
+/** The commands under `rheactl keyspace` and their options. Their code is in `keyspaces/`, and is loaded when one runs. */
+import type { Command } from "commander";
+import { lazy, type Runner } from "./commands/context.js";
+
+function withSettings(command: Command, isNew = true): Command {
+  const byDefault = (value: string): string => (isNew ? `; default: ${value}` : "");
+  return command
+    .option("--quota <size>", `how much it may hold, 1Mi to 16Gi${byDefault("2Gi")}`)
+    .option("--history <time>", `compact older revisions, 0: only when a client asks${byDefault("1h")}`)
+    .option("--progress-interval <time>", `between progress notifications to watches${byDefault("10m")}`)
+    .option("--client-ca <file>", "with TLS: the CAs of its clients, whose common name is the keyspace's name");
+}
+
+function withLoading(command: Command): Command {
+  return withSettings(command).option("--bump-revision <n>", "begin this far above the source's revision", "1");
+}
+
+export function addKeyspaceCommands(program: Command, run: Runner): void {
+  const manage = () => import("./keyspaces/manage.js");
+  const keyspace = program.command("keyspace").description("manage keyspaces, each of which is an etcd to its clients");
+  withSettings(keyspace.command("create <name>"))
+    .description("create an empty keyspace")
+    .action(run(lazy(async () => (await manage()).createKeyspace)));
+  keyspace
+    .command("list")
+    .description("list the keyspaces")
+    .action(run(lazy(async () => (await manage()).listKeyspaces)));
+  withSettings(keyspace.command("set <name>"), false)
+    .description("change the settings given")
+    .action(run(lazy(async () => (await manage()).setKeyspace)));
+  keyspace
+    .command("delete <name>")
+    .description("delete a keyspace with all its keys; asks first")
+    .option("--yes", "do not ask for confirmation")
+    .action(run(lazy(async () => (await manage()).deleteKeyspace)));
+  keyspace
+    .command("proxy <name>")
+    .description("without TLS: serve a keyspace on a port of its own and print its URL, until Ctrl-C")
+    .option("--listen <address>", "host:port; port 0 is any free one", "127.0.0.1:0")
+    .action(run(lazy(async () => (await import("./keyspaces/proxy.js")).proxy)));
+  withLoading(keyspace.command("restore <name> <file>"))
+    .description("create a keyspace from a file of etcdctl snapshot save")
+    .action(run(lazy(async () => (await import("./keyspaces/restore.js")).restore)));
+  withLoading(keyspace.command("import <name>"))
+    .description("create a keyspace from a running etcd; stop its writers first")
+    .requiredOption("--from <endpoints>", "its client URLs, with commas between them")
+    .option("--from-cacert <file>", "CA bundle to verify it with")
+    .option("--from-cert <file>", "your certificate for it")
+    .option("--from-key <file>", "that certificate's private key")
+    .option("--from-user <name[:password]>", "a user who may read all keys; default password: RHEA_FROM_PASSWORD")
+    .option("--force", "open the keyspace even if the source was written to meanwhile; those writes are missing")
+    .action(run(lazy(async () => (await import("./keyspaces/import.js")).importKeyspace)));
+}

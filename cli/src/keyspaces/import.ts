@@ -1,0 +1,116 @@
+/** `keyspace import`: a running etcd, read at one revision, as the source of a new keyspace. */
+import { RheaError } from "@rhea/common";
+import {
+  Empty,
+  EventType,
+  LeaseLeasesResponse,
+  LeaseRequest,
+  LeaseTimeToLiveResponse,
+  RangeRequest,
+  RangeResponse,
+  type KeyValue,
+  type RangeRequestInit,
+} from "@rhea/proto/etcd";
+import type { CommandContext } from "../commands/context.js";
+import type { Progress } from "../notes.js";
+import { EtcdClient, type FromOptions } from "./etcd-client.js";
+import { loadKeyspace, type LoadOptions, type Source } from "./load.js";
+
+interface ImportOptions extends LoadOptions, FromOptions {
+  readonly force?: boolean;
+}
+
+const ZERO = Buffer.of(0);
+const ALL_KEYS = { key: ZERO, rangeEnd: ZERO } as const;
+/** etcd builds a page in memory whatever its size, so pages begin small and grow while values are small. */
+const PAGE = { firstKeys: 16, maxKeys: 1_000, growth: 4, bytes: 8 << 20 };
+const LEASES_AT_ONCE = 32;
+
+export async function importKeyspace(context: CommandContext, name: string, options: ImportOptions): Promise<void> {
+  const etcd = new EtcdClient(context, options);
+  try {
+    await loadKeyspace(context, name, options, (progress) => openSource(etcd, progress, options.force === true));
+  } finally {
+    etcd.close();
+  }
+}
+
+const range = (etcd: EtcdClient, request: RangeRequestInit) =>
+  etcd.call("KV/Range", RangeRequest.encode(request), RangeResponse);
+
+async function openSource(etcd: EtcdClient, progress: Progress, isForced: boolean): Promise<Source> {
+  const isAuthEnabled = await etcd.logIn();
+  const { header, count } = await range(etcd, { ...ALL_KEYS, countOnly: true });
+  const { revision } = header;
+  progress.show("reading the leases");
+  // After the revision is fixed: a key's lease is then in the list, or gone.
+  const listed = await etcd.call("Lease/LeaseLeases", Empty.encode({}), LeaseLeasesResponse);
+  const ids = listed.leases.map(({ id }) => id);
+  return {
+    keyCount: count,
+    isAuthEnabled,
+    leases: await livingLeases(etcd, ids),
+    keys: () => keysAt(etcd, revision),
+    async finish() {
+      const newest = (await range(etcd, { key: ZERO, countOnly: true })).header.revision;
+      if (newest <= revision) return revision;
+      const finding = await writesBetween(etcd, revision, newest);
+      if (finding === undefined) return newest;
+      const what = `${finding}: it was read at revision ${revision} and is now at ${newest}`;
+      if (!isForced) throw new RheaError("OPERATION_REFUSED", `${what}: stop its writers first, or add --force`);
+      progress.warn(`WARNING: ${what}; the keyspace lacks those writes`, { revision, newest });
+      return newest;
+    },
+  };
+}
+
+async function livingLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<Source["leases"]> {
+  const leases = [];
+  for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
+    const ask = (id: bigint) =>
+      etcd.call("Lease/LeaseTimeToLive", LeaseRequest.encode({ id }), LeaseTimeToLiveResponse);
+    for (const { id, ttl, grantedTtl } of await Promise.all(ids.slice(at, at + LEASES_AT_ONCE).map(ask))) {
+      // etcd rounds down, and no lease may end early.
+      if (ttl >= 0) leases.push({ id, ttlSeconds: Math.max(1, Math.min(ttl + 1, grantedTtl)) });
+    }
+  }
+  return leases;
+}
+
+async function* keysAt(etcd: EtcdClient, revision: number): AsyncGenerator<KeyValue> {
+  let key: Uint8Array = ZERO;
+  for (let limit = PAGE.firstKeys; ;) {
+    let page: RangeResponse;
+    try {
+      page = await range(etcd, { key, rangeEnd: ZERO, revision, limit });
+    } catch (thrown) {
+      const { code, message } = RheaError.from(thrown);
+      if (code === "COMPACTED") throw new RheaError(code, `${message}: stop its writers first`, { cause: thrown });
+      if (limit === 1 || (code !== "BATCH_TOO_LARGE" && code !== "DEADLINE_EXCEEDED")) throw thrown;
+      limit = Math.ceil(limit / PAGE.growth ** 2);
+      continue;
+    }
+    yield* page.kvs;
+    const last = page.kvs.at(-1);
+    if (!page.more || last === undefined) return;
+    key = Buffer.concat([last.key, ZERO]);
+    const bytes = page.kvs.reduce((sum, one) => sum + one.key.length + one.value.length, 0);
+    limit = Math.min(PAGE.maxKeys, limit * PAGE.growth, Math.ceil((limit * PAGE.bytes) / bytes));
+  }
+}
+
+/** Undefined if only leases have ended, which they do without any writer, and will in the keyspace too. Else what happened, in words. */
+async function writesBetween(etcd: EtcdClient, revision: number, newest: number): Promise<string | undefined> {
+  // 0 stands for a put, and for the deletion of a key that had no lease.
+  const ended = new Set<bigint>();
+  try {
+    await etcd.watch({ ...ALL_KEYS, startRevision: revision + 1, prevKv: true }, (events) => {
+      for (const { type, prevKv } of events) ended.add(type === EventType.DELETE ? (prevKv?.lease ?? 0n) : 0n);
+      return !ended.has(0n) && (events.at(-1)?.kv?.modRevision ?? 0) < newest;
+    });
+    const isWritten = ended.has(0n) || (await livingLeases(etcd, [...ended])).length > 0;
+    return isWritten ? "the source was written to meanwhile" : undefined;
+  } catch (thrown) {
+    return `the source has changed meanwhile, and does not say how (${RheaError.from(thrown).message})`;
+  }
+}

@@ -1,0 +1,171 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo } from "node:net";
+import { PassThrough, Readable } from "node:stream";
+import type { Admin, KeyspaceAdmin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { snapshotFile } from "@rhea/etcd/files";
+import { KeyspaceState } from "@rhea/proto";
+import { KeyValue } from "@rhea/proto/etcd";
+import { folderPerTest } from "@rhea/testkit";
+import type { CliEnvironment } from "../environment.js";
+import { Keyboard, rheactl } from "../testing/command-run.js";
+import { mapKeyspaces } from "../testing/map-keyspaces.js";
+
+/** Its common name is "a". */
+const CA = `-----BEGIN CERTIFICATE-----
+MIIBLjCB4aADAgECAhRmtP+Ztw3KYXu5eySHihQzUzaFpDAFBgMrZXAwDDEKMAgG
+A1UEAwwBYTAgFw0yNjEyMjcwMDIxMjNaGA8yMTI2MTIwMzAwMjEyM1owDDEKMAgG
+A1UEAwwBYTAqMAUGAytlcAMhAJNowxmKe4afrVAWDmMuSTcPYPpCOq3J/rd7Fs+S
+vIWNo1MwUTAdBgNVHQ4EFgQUBTmzHJ9M7wo9sfwPHYuWL28FQ9gwHwYDVR0jBBgw
+FoAUBTmzHJ9M7wo9sfwPHYuWL28FQ9gwDwYDVR0TAQH/BAUwAwEB/zAFBgMrZXAD
+QQBZ9RfFUoHCX7CqOxr7ErQTfiVbcETMHyiW22N/XmE/SMNCOCR540Du06osU7Ty
+Z6sxlPz1XRpcqUoB9lu513MK
+-----END CERTIFICATE-----
+`;
+
+function cluster(urls: readonly string[] = []) {
+  const { held, keyspaces } = mapKeyspaces();
+  const stores = async () => urls.map((etcdUrl) => ({ store: { etcdUrl } }));
+  const run = (line: string, environment: Partial<CliEnvironment> = {}, calls: Partial<KeyspaceAdmin> = {}) => {
+    const admin = { keyspaces: { ...keyspaces, ...calls }, stores, close: () => undefined } as unknown as Admin;
+    return rheactl(`keyspace ${line}`, { connectAdmin: async () => admin, ...environment });
+  };
+  return { held, keyspaces, run };
+}
+
+const away = () => Promise.reject(new RheaError("UNAVAILABLE", "no store answers"));
+
+describe("rheactl keyspace", () => {
+  const at = folderPerTest();
+
+  /** 3,000 keys, of which some are large, one has a lease, and one a lease that is gone. */
+  async function snapshot(): Promise<string> {
+    const versions = Array.from({ length: 3_000 }, (_, index) => {
+      const revision = index + 2;
+      const [key, value] = [Buffer.from(`k${index}`), Buffer.alloc(index > 2_996 ? 1_500_000 : 5)];
+      const fields = { key, value, createRevision: 2, modRevision: revision, version: 3, lease: [8n, 9n][index] };
+      return { revision, sub: 0, isDeletion: false, keyValue: KeyValue.encode(fields).finish() };
+    });
+    const image = { revision: 3_001, compactedRevision: 0, leases: [{ id: 8n, ttlSeconds: 60 }] };
+    const blobs = [];
+    for await (const { blob } of snapshotFile({ ...image, versions: () => Readable.from([versions]) }))
+      blobs.push(blob);
+    writeFileSync(at("a.db"), Buffer.concat(blobs));
+    return at("a.db");
+  }
+
+  it("creates one with its settings, and refuses those that cannot be", async () => {
+    const { held, run } = cluster();
+    writeFileSync(at("ca.crt"), CA);
+    writeFileSync(at("ca.key"), `${CA}-----BEGIN PRIVATE KEY-----`);
+    const { out } = await run(
+      `create a --quota 1.5Gi --history 0 --progress-interval 5s --client-ca ${at("ca.crt")} -o json`,
+    );
+    const { state, settings } = JSON.parse(out) as { state: string; settings: { clientCas: string[] } };
+    const expected = { quotaBytes: 1.5 * 2 ** 30, historyMs: 0, progressMs: 5_000, clientCas: 1 };
+    assert.deepEqual([state, { ...settings, clientCas: settings.clientCas.length }], ["serving", expected]);
+    for (const [line, why] of [
+      ["create B", /cannot name a keyspace/],
+      ["create b --quota 17Gi", /from 1.0 MiB to 16.0 GiB/],
+      ["create b --quota much", /--quota: "much"/],
+      [`create b --client-ca ${at("ca.crt")}`, /must be the keyspace's name, b/],
+      [`create b --client-ca ${at("ca.key")}`, /private key/],
+      ["set a", /give --quota/],
+      ["set b --quota 1Gi", /NOT_FOUND/],
+      ["import b --from nowhere", /expected http:/],
+      ["restore b /", /no plain file/],
+    ] as const)
+      assert.match((await run(line)).err, why);
+    assert.deepEqual([...held.keys()], ["a"]);
+  });
+
+  it("lists the others when one does not answer, and then fails", async () => {
+    const { keyspaces, run } = cluster();
+    for (const name of ["a", "b"]) await run(`create ${name} --quota 2Gi`);
+    const describe = (name: string) => (name === "a" ? away() : keyspaces.describe(name));
+    const { code, out } = await run("list", {}, { describe });
+    assert.match(out, /\na +unknown\nb +serving +1 +0 +0 B of 2.0 GiB +4\n$/);
+    assert.equal(code, 4);
+  });
+
+  it("deletes one only when its name is typed, and names its owner", async () => {
+    const { held, keyspaces, run } = cluster();
+    await keyspaces.create("a", { owner: "RheaKeyspace team/a" });
+    const { code, err } = await run("delete a", { stdin: Readable.from(["yes\n"]) });
+    assert.match(err, /^keyspace a belongs to RheaKeyspace team\/a/);
+    assert.deepEqual([code, held.size], [130, 1]);
+    assert.deepEqual([(await run("delete a", { stdin: Readable.from(["a\n"]) })).code, held.size], [0, 0]);
+  });
+
+  it("restores a file above its revision, counts keys without a lease, and leaves an existing keyspace alone", async () => {
+    const { held, run } = cluster();
+    const file = await snapshot();
+    const { out, err } = await run(`restore a ${file} --bump-revision 1000`);
+    assert.match(out + err, /serves 2999 keys and 1 leases at revision 4001; 1 keys were left out/);
+    const { info, keys, leases } = held.get("a")!;
+    assert.deepEqual([keys[0]?.lease, keys[1]?.modRevision, leases], [8n, 4, [{ id: 8n, ttl: 60 }]]);
+    assert.match((await run(`restore a ${file}`)).err, /ALREADY_EXISTS: keyspace a exists, and was not changed/);
+    assert.equal(held.get("a")?.info, info);
+  });
+
+  it("leaves nothing that serves after Ctrl-C, lost keys or a failure", async () => {
+    const { held, keyspaces, run } = cluster();
+    const [line, keyboard] = [`restore a ${await snapshot()}`, new Keyboard()];
+    const interrupting: KeyspaceAdmin["load"] = (...args) =>
+      keyspaces.load(...args).finally(() => keyboard.interrupt());
+    assert.equal((await run(line, { onInterrupt: keyboard.onInterrupt }, { load: interrupting })).code, 130);
+    const losing: KeyspaceAdmin["load"] = (to, rows) => keyspaces.load(to, { ...rows, keys: rows.keys!.slice(1) });
+    assert.match((await run(line, {}, { load: losing })).err, /do not add up.*never served and is removed/);
+    assert.equal(held.size, 0);
+    assert.match((await run(line, {}, { load: away, delete: away })).err, /begin anew after rheactl keyspace delete a/);
+    assert.equal(held.get("a")?.info.state, KeyspaceState.KEYSPACE_LOADING);
+    assert.match((await run(line)).err, /is loading: .* rheactl keyspace delete a/);
+  });
+
+  it("does not delete what may have been opened", async () => {
+    const { held, keyspaces, run } = cluster();
+    const open: KeyspaceAdmin["open"] = (...args) => keyspaces.open(...args).then(away);
+    assert.match((await run(`restore a ${await snapshot()}`, {}, { open })).err, /shows whether a serves/);
+    assert.equal(held.get("a")?.info.state, KeyspaceState.KEYSPACE_SERVING);
+  });
+
+  it("proxies to the living stores in turn, naming the keyspace first", async () => {
+    const servers = ["one ", "two "].map((name) =>
+      createServer((socket) => {
+        socket.on("error", () => undefined).write(name);
+        socket.pipe(socket);
+      }).listen(0, "127.0.0.1"),
+    );
+    await Promise.all(servers.map((server) => once(server, "listening")));
+    const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    const { run } = cluster(["http://127.0.0.1:1", "", ...urls]);
+    const [stdout, keyboard] = [new PassThrough(), new Keyboard()];
+    await run("create a");
+    const running = run("proxy a", { stdout, onInterrupt: keyboard.onInterrupt });
+    try {
+      const [, port] = /^http:\/\/127\.0\.0\.1:(\d+)\n$/.exec(String(await once(stdout, "data"))) ?? [];
+      const heard = new Set<string>();
+      for (let count = 0; count < 3; count++) {
+        const socket = connect(Number(port), "127.0.0.1");
+        socket.write("hello");
+        let text = "";
+        for await (const chunk of socket) if ((text += String(chunk)).endsWith("hello")) break;
+        heard.add(text);
+      }
+      assert.deepEqual([...heard].sort(), ["one KEYSPACE a\nhello", "two KEYSPACE a\nhello"]);
+    } finally {
+      keyboard.interrupt();
+      for (const server of servers) server.close();
+    }
+    const { code, err } = await running;
+    assert.deepEqual([code, err.match(/is skipped/g)?.length], [0, 1]);
+  });
+
+  it("has no proxy for a keyspace that does not exist, or with TLS", async () => {
+    const { run } = cluster(["https://store-0:2379"]);
+    assert.match((await run("proxy a")).err, /NOT_FOUND/);
+    assert.match((await run("proxy default")).err, /connect to https:\/\/store-0:2379/);
+  });
+});

@@ -1,0 +1,101 @@
+/** `keyspace create`, `list`, `set` and `delete`. */
+import { X509Certificate } from "node:crypto";
+import type { KeyspaceAdmin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
+import { ask, print, type CommandContext } from "../commands/context.js";
+import { warn } from "../notes.js";
+import { bytesText } from "../output.js";
+import { settingsOf, type SettingsOptions } from "./settings.js";
+
+const HEADERS = ["NAME", "STATE", "REVISION", "KEYS", "SIZE", "LEADER", "ALARM"];
+const STATES = {
+  [KeyspaceState.KEYSPACE_ABSENT]: "absent",
+  [KeyspaceState.KEYSPACE_SERVING]: "serving",
+  [KeyspaceState.KEYSPACE_LOADING]: "loading",
+  [KeyspaceState.KEYSPACE_DELETING]: "deleting",
+} as const;
+const ASKED_AT_ONCE = 32;
+
+/** A keyspace for programs. */
+export function recordOf(info: KeyspaceInfo) {
+  const { settings, state, ...rest } = info;
+  const { clientCas, ...numbers } = settings ?? { clientCas: null };
+  const pems = (clientCas?.certificates ?? []).map((der) => new X509Certificate(der).toString());
+  return { ...rest, state: STATES[state], settings: { ...numbers, clientCas: pems } };
+}
+
+function rowOf({ name, state, revision, keys, bytes, settings, leaderStoreId, isOutOfSpace }: KeyspaceInfo) {
+  const size = `${bytesText(bytes)} of ${bytesText(settings?.quotaBytes ?? 0)}`;
+  return [name, STATES[state], revision, keys, size, leaderStoreId, isOutOfSpace ? "NOSPACE" : ""];
+}
+
+/** Throws NOT_FOUND. */
+export async function existing(keyspaces: KeyspaceAdmin, name: string): Promise<KeyspaceInfo> {
+  const info = await keyspaces.describe(name);
+  if (info !== undefined) return info;
+  throw new RheaError("NOT_FOUND", `keyspace ${name} does not exist: see rheactl keyspace list`);
+}
+
+export async function createKeyspace(context: CommandContext, name: string, options: SettingsOptions): Promise<void> {
+  const settings = settingsOf(context.cli.cwd, name, options);
+  const info = await (await context.admin()).keyspaces.create(name, { settings });
+  await print(context, recordOf(info), HEADERS, [rowOf(info)]);
+}
+
+/** One that does not answer hides no other: it is listed as unknown, and its error is thrown at the end. */
+export async function listKeyspaces(context: CommandContext): Promise<void> {
+  const { keyspaces } = await context.admin();
+  const names = await keyspaces.names();
+  const answers = new Map<string, KeyspaceInfo | RheaError | undefined>();
+  const waiting = names.values();
+  const askOn = async (): Promise<void> => {
+    for (const name of waiting)
+      answers.set(name, await keyspaces.describe(name).catch((thrown: unknown) => RheaError.from(thrown)));
+  };
+  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askOn));
+  const records: unknown[] = [];
+  const rows: (string | number)[][] = [];
+  let failure: RheaError | undefined;
+  for (const name of names) {
+    const answer = answers.get(name);
+    if (answer instanceof RheaError) {
+      failure ??= new RheaError(answer.code, `keyspace ${name} did not answer: ${answer.message}`, { cause: answer });
+      records.push({ name, state: "unknown", problem: answer.message });
+      rows.push([name, "unknown", "", "", "", "", ""]);
+    } else if (answer !== undefined) {
+      records.push(recordOf(answer));
+      rows.push(rowOf(answer));
+    }
+  }
+  await print(context, records, HEADERS, rows);
+  if (failure !== undefined) throw failure;
+}
+
+export async function setKeyspace(context: CommandContext, name: string, options: SettingsOptions): Promise<void> {
+  const settings = settingsOf(context.cli.cwd, name, options);
+  if (Object.values(settings).every((value) => value === undefined))
+    throw new RheaError("INVALID_ARGUMENT", "give --quota, --history, --progress-interval or --client-ca");
+  const { keyspaces } = await context.admin();
+  const info = await keyspaces.configure(await existing(keyspaces, name), settings);
+  const { owner } = info;
+  if (owner !== "") warn(context, `keyspace ${name} belongs to ${owner}, which may undo this: set it there`, { owner });
+  await print(context, recordOf(info), HEADERS, [rowOf(info)]);
+}
+
+export async function deleteKeyspace(
+  context: CommandContext,
+  name: string,
+  { yes = false }: { readonly yes?: boolean },
+): Promise<void> {
+  const { keyspaces } = await context.admin();
+  // Its id goes with the deletion, so a keyspace that takes the name while the question stands is safe.
+  const info = await existing(keyspaces, name);
+  const { owner, keys } = info;
+  if (owner !== "") warn(context, `keyspace ${name} belongs to ${owner}, which should delete it itself`, { owner });
+  const question = `Keyspace ${name} and its ${keys} keys will be gone for good. Type its name to continue: `;
+  if (!yes && (await ask(context.cli, question)) !== name)
+    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  await keyspaces.delete(info);
+  await print(context, { name, deleted: true }, ["RESULT"], [[`keyspace ${name} is deleted`]]);
+}

@@ -1,0 +1,44 @@
+/** `keyspace restore`: a snapshot file as the source of a new keyspace. */
+import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import { resolve } from "node:path";
+import { RheaError } from "@rhea/common";
+import { readSnapshot } from "@rhea/etcd/files";
+import type { CommandContext } from "../commands/context.js";
+import { loadKeyspace, type LoadOptions } from "./load.js";
+
+export async function restore(context: CommandContext, name: string, file: string, options: LoadOptions) {
+  const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `${file}: ${why}`);
+  const onDisk = <T>(call: () => T): T => {
+    try {
+      return call();
+    } catch (thrown) {
+      throw refuse(RheaError.from(thrown).message);
+    }
+  };
+  // Opening a pipe would wait for its writer.
+  const fd = onDisk(() => openSync(resolve(context.cli.cwd, file), constants.O_RDONLY | constants.O_NONBLOCK));
+  const read = (position: number, length: number): Buffer => {
+    const bytes = Buffer.allocUnsafe(length);
+    const count = onDisk(() => readSync(fd, bytes, 0, length, position));
+    return bytes.subarray(0, count);
+  };
+  try {
+    const before = fstatSync(fd);
+    if (!before.isFile()) throw refuse("it is no plain file: give a snapshot, or a stopped member's member/snap/db");
+    await loadKeyspace(context, name, options, async (progress) => {
+      progress.show(`checking ${file}`);
+      const snapshot = readSnapshot({ name: file, size: before.size, read });
+      if (!snapshot.hasHash)
+        progress.warn(`${file} has no hash: damaged values go unnoticed, and a member's file may lack its last writes`);
+      return {
+        ...snapshot,
+        async finish() {
+          if (fstatSync(fd).mtimeMs === before.mtimeMs) return snapshot.revision;
+          throw refuse("it has changed while it was read: stop etcd, or use etcdctl snapshot save");
+        },
+      };
+    });
+  } finally {
+    closeSync(fd);
+  }
+}

@@ -1,0 +1,71 @@
+/** A keyspace's settings, from flags. */
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { RheaError } from "@rhea/common";
+import { KEYSPACE_SETTINGS, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
+import { durationMs } from "../commands/duration.js";
+import { bytesText } from "../output.js";
+
+export interface SettingsOptions {
+  readonly quota?: string;
+  readonly history?: string;
+  readonly progressInterval?: string;
+  readonly clientCa?: string;
+}
+
+const UNIT_BYTES: Readonly<Record<string, number>> = { Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, k: 1e3, M: 1e6, G: 1e9 };
+
+/** Those that are not given are undefined. Throws INVALID_ARGUMENT, also for the name. */
+export function settingsOf(cwd: string, name: string, options: SettingsOptions): KeyspaceSettingsInit {
+  const flaw = flawOfKeyspaceName(name);
+  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+  const { quota, history, progressInterval, clientCa } = options;
+  const time = (text: string | undefined, flag: string, { min, max }: { min: number; max: number }) =>
+    text === undefined ? undefined : durationMs(text === "0" ? "0s" : text, flag, { minMs: min, maxMs: max });
+  return {
+    quotaBytes: quota === undefined ? undefined : quotaBytes(quota),
+    historyMs: time(history, "--history", KEYSPACE_SETTINGS.historyMs),
+    progressMs: time(progressInterval, "--progress-interval", KEYSPACE_SETTINGS.progressMs),
+    clientCas: clientCa === undefined ? undefined : { certificates: authorities(cwd, clientCa, name) },
+  };
+}
+
+function quotaBytes(text: string): number {
+  const { min, max } = KEYSPACE_SETTINGS.quotaBytes;
+  const [, count, unit] = /^(\d+(?:\.\d+)?)(?:([KMG]i|[kMG])B?)?$/.exec(text) ?? [];
+  const bytes = Math.floor(Number(count) * (UNIT_BYTES[unit ?? ""] ?? 1));
+  if (bytes >= min && bytes <= max) return bytes;
+  const expected = `a size such as 512Mi or 2Gi, from ${bytesText(min)} to ${bytesText(max)}`;
+  throw new RheaError("INVALID_ARGUMENT", `--quota: ${JSON.stringify(text)} given, expected ${expected}`);
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function fileOfFlag(cwd: string, flag: string, path: string): Buffer {
+  try {
+    return readFileSync(resolve(cwd, path));
+  } catch (cause) {
+    throw new RheaError("INVALID_ARGUMENT", `${flag} ${path}: ${RheaError.from(cause).message}`, { cause });
+  }
+}
+
+function authorities(cwd: string, path: string, name: string): Buffer[] {
+  const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--client-ca ${path}: ${why}`);
+  const text = fileOfFlag(cwd, "--client-ca", path).toString();
+  if (text.includes("PRIVATE KEY")) throw refuse("it holds a private key: give the CA's certificate alone");
+  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g);
+  if (blocks === null) throw refuse("it holds no certificate in PEM");
+  return blocks.map((block, index) => {
+    let certificate: X509Certificate;
+    try {
+      certificate = new X509Certificate(block);
+    } catch (thrown) {
+      throw refuse(`certificate ${index + 1} cannot be read: ${RheaError.from(thrown).message}`);
+    }
+    if (!certificate.ca) throw refuse(`certificate ${index + 1} is not that of a CA`);
+    // Node has no text for an empty subject.
+    if (!((certificate.subject as string | undefined) ?? "").split("\n").includes(`CN=${name}`))
+      throw refuse(`the common name of certificate ${index + 1} must be the keyspace's name, ${name}`);
+    return certificate.raw;
+  });
+}

@@ -84,8 +84,10 @@ export class Invariants {
     }
     for (const name of this.#sinceMs.keys()) if (!alive.some((each) => each.name === name)) this.#sinceMs.delete(name);
     for (const { storeId, lifecycle } of census.stores) if (lifecycle === "up") this.#upMs.set(storeId, queue.nowMs);
-    for (const { peerId } of this.#regions.flatMap(({ peers }) => peers))
-      if (!this.#peerSinceMs.has(peerId)) this.#peerSinceMs.set(peerId, queue.nowMs);
+    const peerIds = new Set(this.#regions.flatMap(({ peers }) => peers.map(({ peerId }) => peerId)));
+    for (const peerId of peerIds) if (!this.#peerSinceMs.has(peerId)) this.#peerSinceMs.set(peerId, queue.nowMs);
+    // A new leader's records may have a peer again that is long removed: that is news too.
+    if (peerIds.size > 0) for (const id of this.#peerSinceMs.keys()) if (!peerIds.has(id)) this.#peerSinceMs.delete(id);
   }
 
   /** As PD's leader has them. */

@@ -1,5 +1,6 @@
 /** mutants: bugs that are planted to see whether the worlds notice them. Tests only; the product has no switch for any of them. */
 import { CORE_MUTANTS } from "./core-mutants.js";
+import { KEYSPACE_MUTANTS } from "./keyspace-mutants.js";
 import { LOG_MUTANTS } from "./log-mutants.js";
 import { NODE_MUTANTS } from "./node-mutants.js";
 import type { Mutant, TestedMutant } from "./mutant.js";
@@ -23,4 +24,9 @@ export const MUTANTS: readonly Mutant[] = [
 ];
 
 /** Every mutant that names its test. */
-export const TESTED_MUTANTS: readonly TestedMutant[] = [...RARE_MUTANTS, ...WATCH_MUTANTS, ...TIMESTAMP_MUTANTS];
+export const TESTED_MUTANTS: readonly TestedMutant[] = [
+  ...RARE_MUTANTS,
+  ...WATCH_MUTANTS,
+  ...TIMESTAMP_MUTANTS,
+  ...KEYSPACE_MUTANTS,
+];

@@ -77,7 +77,7 @@ export const ADMIN_FAULTS = {
 } satisfies Record<string, Fault>;
 
 /** A refused call is no finding: leaders move, epochs differ, PD is away. */
-function attempt({ count }: Site, name: string, call: Promise<unknown>): void {
+export function attempt({ count }: Site, name: string, call: Promise<unknown>): void {
   call.then(
     () => count(name),
     () => count(`${name}Refused`),

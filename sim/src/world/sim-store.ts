@@ -22,7 +22,9 @@ export interface StoreSetting extends Stage {
   /** What a store loads at this start; default: nothing. */
   procedures?(): readonly Procedure[];
   /** Further flags of the stores, without their dashes. */
-  readonly flags?: Readonly<Record<string, number>> | undefined;
+  readonly flags?: Readonly<Record<string, number | string>> | undefined;
+  /** What a store gets at this start beside the usual, or in its place. */
+  readonly equip?: ((store: SimStore, life: Life) => Partial<Parameters<typeof startStore>[1]>) | undefined;
   /** A peer of this store begins to lead. */
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
@@ -56,7 +58,8 @@ export class SimStore extends SimProcess<RunningStore> {
     return this.running?.engine;
   }
 
-  protected async open({ env, isOver, onFatal }: Life): Promise<void> {
+  protected async open(life: Life): Promise<void> {
+    const { env, isOver, onFatal } = life;
     const running = await startStore(configOf(this.#setting, this.node), {
       env,
       openKv: (directory) => openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }),
@@ -65,6 +68,7 @@ export class SimStore extends SimProcess<RunningStore> {
       statusAddress: `${this.node}:7411`,
       onFatal,
       engine: { raft: this.#setting.raft, observer: this.#observer() },
+      ...this.#setting.equip?.(this, life),
     });
     this.storeId = running.storeId;
     if (!isOver()) this.running = running;

@@ -15,6 +15,7 @@ interface SmallSiteOptions {
   readonly storeCount: number;
   readonly raft: StoreSetting["raft"];
   readonly flags?: StoreSetting["flags"];
+  readonly equip?: StoreSetting["equip"];
   readonly procedures?: StoreSetting["procedures"];
   readonly settings?: PdSetting["settings"];
   readonly onEntries?: StoreSetting["onEntries"];
@@ -47,13 +48,15 @@ export async function startSmallSite(stage: Stage, options: SmallSiteOptions): P
     settings = {},
     limitMs = 90_000,
     onEntries,
+    equip,
     compareMs = 0,
   } = options;
   const { net, walls } = stage;
   net.faults.unreliable = [RaftMethods.Messages.path];
   const member = new SimPd({ ...stage, settings, clusterId: 1 }, 1);
   const pd = [member.address];
-  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft, flags, procedures, compareMs, onEntries };
+  const safety = new ConsensusChecker();
+  const setting = { ...stage, safety, pd, raft, flags, procedures, compareMs, onEntries, equip };
   const stores = Array.from({ length: storeCount }, (_, i) => new SimStore(setting, `s${i + 1}`));
   const nobody = new Clients({ ...stage, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
   const admin = createSimAdmin(stage, pd);

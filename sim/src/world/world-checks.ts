@@ -1,9 +1,13 @@
 /** Checks over all stores at once: ranges, epochs, convergence. */
 import type { Operation, ScanRegionsResponse } from "@rhea/client";
-import { crc32, InvariantError } from "@rhea/common";
-import { PeerRole } from "@rhea/proto";
+import { crc32, fromLatin1, InvariantError } from "@rhea/common";
+import type { Row } from "@rhea/etcd";
+import { PeerRole, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import { descriptorFromProto, type RegionDescriptor, type RegionHandle } from "@rhea/store";
 import type { SimStore } from "./sim-store.js";
+
+/** The engine's namespace for the rows of keyspaces (docs/design/0001-formats.md). */
+const KEYSPACES = "e";
 
 /** What is looked at of a store. */
 export type SeenStore = Pick<SimStore, "node" | "storeId" | "engine">;
@@ -124,6 +128,17 @@ export function compareWithPd(
   return "";
 }
 
+/** The rows that a store has of a keyspace, whether or not a replica there owns them. */
+export async function keyspaceRows({ engine }: SeenStore, name: string): Promise<Row[]> {
+  const [anyRegion] = engine?.internals() ?? [];
+  const { start, end } = keyspaceRange(name);
+  const walk = anyRegion?.context.overlay.iterate({ start: KEYSPACES + start, end: KEYSPACES + end });
+  const rows = [];
+  for (let slice = await walk?.next(512); slice?.length; slice = await walk?.next(512)) rows.push(...slice);
+  await walk?.close();
+  return rows;
+}
+
 /** Compares the data of every region on all its peers, byte for byte. Call when {@link isConverged} says so. Throws InvariantError. */
 export async function compareReplicas(stores: readonly SeenStore[]): Promise<void> {
   const seen = new Map<number, { storeId: number; crc: number }>();
@@ -133,13 +148,17 @@ export async function compareReplicas(stores: readonly SeenStore[]): Promise<voi
       if (region.isLeader) for (const peer of region.descriptor.peers) members.add(`${region.regionId}/${peer.peerId}`);
     }
   }
-  for (const { storeId, engine } of stores) {
+  for (const store of stores) {
+    const { storeId, engine } = store;
     for (const region of engine?.regions() ?? []) {
       // A removed peer that was cut off keeps its old state until PD tells it.
       if (!members.has(`${region.regionId}/${region.peerId}`)) continue;
       const rows = await region.scanLocal(Buffer.alloc(0), Buffer.alloc(0), 100_000);
       let crc = 0;
       for (const { key, value } of rows) crc = crc32(value, crc32(key, crc));
+      const name = keyspaceAt(region.descriptor.start, region.descriptor.end);
+      for (const { key, value } of name === undefined ? [] : await keyspaceRows(store, name))
+        crc = crc32(value, crc32(fromLatin1(key), crc));
       const known = seen.get(region.regionId);
       if (known !== undefined && known.crc !== crc) {
         throw new InvariantError(

@@ -47,7 +47,13 @@ export interface HistoryEntry {
 }
 
 /** Kinds whose `metadata.generation` counts changes of the spec. */
-const WITH_GENERATION = new Set(["rheaclusters", "rheastores", "poddisruptionbudgets", "networkpolicies"]);
+const WITH_GENERATION = new Set([
+  "rheaclusters",
+  "rheastores",
+  "rheakeyspaces",
+  "poddisruptionbudgets",
+  "networkpolicies",
+]);
 /** Changes that a watch can still begin at, for each kind. */
 const HISTORY_LIMIT = 5_000;
 

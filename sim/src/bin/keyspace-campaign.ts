@@ -1,0 +1,5 @@
+/** Runs many keyspace worlds in this process: `keyspace-campaign.ts FROM COUNT STEP [PACE]`, a line of JSON per world on standard output. */
+import { runCampaign } from "../env-node/campaign-program.js";
+import { PACES, runKeyspaceWorld } from "../keyspaces/keyspace-world.js";
+
+await runCampaign(PACES, runKeyspaceWorld);

@@ -1,0 +1,117 @@
+/** etcd's clients that watch: at any store, asking for progress, and going on elsewhere from where they were. */
+import { InvariantError, sleep } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
+import { drawKeys } from "./callers.js";
+import { drawPort, type KeyspaceSite } from "./keyspace-site.js";
+import type { Ledger, Notes } from "./ledger.js";
+import { ALL_KEYS, type Keys } from "./model.js";
+import { CODE, type Line, type Port } from "./ports.js";
+import { keysOf, kvOf } from "./wire.js";
+
+const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
+
+/** It begins at once. */
+export class Watcher {
+  readonly #site: KeyspaceSite;
+  readonly #ledger: Ledger;
+  /** It watches all keys, and no compaction passes it. */
+  readonly #isChronicler: boolean;
+  readonly #keys: Keys;
+  /** The keyspace that it believes to watch. A replica that lags may still have an earlier one. */
+  #notes: Notes;
+  /** In each keyspace: the first revision that it has not had. 0: it takes what comes from now on. */
+  readonly #next = new Map<Notes, number>();
+  #isClosed = false;
+
+  constructor(site: KeyspaceSite, ledger: Ledger, isChronicler: boolean) {
+    this.#site = site;
+    this.#ledger = ledger;
+    this.#isChronicler = isChronicler;
+    this.#keys = isChronicler ? ALL_KEYS : drawKeys(site.random);
+    this.#notes = ledger.latest;
+    this.#keepWatching().catch(site.onViolation);
+  }
+
+  /** Says what it has not had yet. */
+  get missing(): string {
+    const { latest, name } = this.#ledger;
+    const next = this.#next.get(latest) ?? 1;
+    return next > latest.newest ? "" : `a watcher of ${name} waits for revision ${next} of ${latest.newest}`;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #keepWatching(): Promise<void> {
+    const { random, scheduler } = this.#site;
+    while (!this.#isClosed) {
+      const port = drawPort(this.#site);
+      if (port !== undefined) await this.#follow(port);
+      await sleep(scheduler, random.between(5, this.#isChronicler ? 50 : random.pick([50, 1_000])));
+    }
+  }
+
+  /** Resolves when the stream has ended. Once all is healed it stays, so a stream that is stuck is a finding. */
+  #follow(port: Port): Promise<void> {
+    const { random, scheduler, count } = this.#site;
+    const restRatio = this.#isChronicler ? 0 : random.pick([0, 0.02, 0.2]);
+    const isHealed = (): boolean => this.#site.phase === "healed";
+    return new Promise((resolve) => {
+      const line = port.call(this.#ledger.name, "Watch/Watch", {
+        requiresLeader: random.chance(0.5),
+        restMs: () => (!isHealed() && random.chance(restRatio) ? random.between(1, random.pick([20, 2_000])) : 0),
+        onMessage: (bytes) => this.#take(WatchResponse.decode(bytes), line),
+        onEnd: ({ code, message }) => {
+          asking.cancel();
+          const isGone = code === CODE.notFound && this.#ledger.absence.fromMs < Infinity;
+          if (code !== CODE.unavailable && !isGone) this.#fail(`ends with ${code}: ${message}`);
+          count("watchResumed");
+          resolve();
+        },
+      });
+      const ask = (): void => {
+        line.send(PROGRESS);
+        asking = scheduler.setTimer(random.between(1, 600), ask);
+      };
+      let asking = scheduler.setTimer(random.between(1, 100), ask);
+      scheduler.setTimer(random.between(100, 4_000), () => isHealed() || line.cancel());
+      const startRevision = this.#next.get(this.#notes) ?? 1;
+      line.send(toBytes(WatchRequest, { createRequest: { ...keysOf(this.#keys), startRevision, prevKv: true } }));
+    });
+  }
+
+  #take({ header, created, canceled, compactRevision, events }: WatchResponse, line: Line): void {
+    const { queue, random, count } = this.#site;
+    const { clusterId = 0, revision = 0 } = header ?? {};
+    const notes = this.#ledger.hear(clusterId, revision, queue.nowMs);
+    const from = this.#next.get(notes) ?? 1;
+    if (notes !== this.#notes) {
+      if (!created) this.#fail("goes on in another keyspace");
+      this.#notes = notes;
+      line.cancel();
+    } else if (canceled) {
+      if (this.#isChronicler || compactRevision <= from || compactRevision > notes.compacted.asked)
+        this.#fail(`from ${from} is cancelled, with a compaction at ${compactRevision}`);
+      this.#next.set(notes, random.pick([0, compactRevision]));
+      count("watchCompacted");
+      line.cancel();
+    } else if (created) this.#next.set(notes, from === 0 ? revision + 1 : from);
+    else {
+      const changes = events.flatMap(({ kv, prevKv }) =>
+        kv === null ? [] : [{ kv: kvOf(kv), previous: prevKv === null ? undefined : kvOf(prevKv) }],
+      );
+      const to = changes.at(-1)?.kv.modRevision ?? revision;
+      if ((changes[0]?.kv.modRevision ?? revision + 1) < from) this.#fail(`goes back from ${from} to ${to}`);
+      notes.sights.push({ ...this.#keys, from, to, changes });
+      if (this.#isChronicler) notes.chronicle.push(...changes);
+      if (changes.length === 0) count("watchProgress");
+      this.#next.set(notes, to + 1);
+    }
+  }
+
+  #fail(what: string): void {
+    this.#site.onViolation(new InvariantError(`keyspace ${this.#ledger.name}: a watch ${what}`));
+  }
+}

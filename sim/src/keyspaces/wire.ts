@@ -1,0 +1,74 @@
+/** The model's requests and responses as etcd's messages. */
+import { toBytes } from "@rhea/proto";
+import {
+  CompareTarget,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  TxnRequest,
+  TxnResponse,
+  type KeyValue,
+  type RequestOpInit,
+  type ResponseOp,
+} from "@rhea/proto/etcd";
+import type { Keys, Kv, Request, Response, Step } from "./model.js";
+
+export const keysOf = ({ key, end }: Keys) => ({ key: Buffer.from(key), rangeEnd: Buffer.from(end) });
+
+/** A value that ends in `+N` travels as N bytes. */
+const padded = (value: string): Buffer => Buffer.from(value.padEnd(Number(value.split("+")[1] ?? 0)));
+
+export function kvOf({ key, value, createRevision, modRevision, version, lease }: KeyValue): Kv {
+  const blank = value.indexOf(32);
+  const [name, words] = [Buffer.from(key).toString(), Buffer.from(blank < 0 ? value : value.subarray(0, blank))];
+  return { key: name, value: words.toString(), createRevision, modRevision, version, lease: Number(lease) };
+}
+
+function operationOf(step: Step, serializable = false): RequestOpInit {
+  if (step.kind === "delete") return { requestDeleteRange: { ...keysOf(step), prevKv: true } };
+  if (step.kind === "range")
+    return { requestRange: { ...keysOf(step), revision: step.revision, limit: step.limit, serializable } };
+  const { key, value, lease } = step;
+  return { requestPut: { key: Buffer.from(key), value: padded(value), lease: BigInt(lease), prevKv: true } };
+}
+
+function resultOf({ responseRange, responseDeleteRange, responsePut }: Partial<ResponseOp>): Response["results"][0] {
+  if (responseRange) return { kvs: responseRange.kvs.map(kvOf), count: responseRange.count };
+  if (responseDeleteRange) return { kvs: responseDeleteRange.prevKvs.map(kvOf), count: responseDeleteRange.deleted };
+  return { kvs: responsePut?.prevKv ? [kvOf(responsePut.prevKv)] : [], count: 1 };
+}
+
+interface Encoded {
+  readonly method: string;
+  readonly bytes: Uint8Array;
+  readonly read: (answer: Uint8Array) => Response;
+}
+
+function alone(method: string, bytes: Uint8Array, read: (answer: Uint8Array) => Partial<ResponseOp>): Encoded {
+  return { method, bytes, read: (answer) => ({ succeeded: true, results: [resultOf(read(answer))] }) };
+}
+
+export function encode({ guard, success, failure = [], isSerializable }: Request): Encoded {
+  const operations = success.map((step) => operationOf(step, isSerializable));
+  const { requestRange, requestPut, requestDeleteRange } = (!guard && operations.length === 1 && operations[0]) || {};
+  if (requestRange)
+    return alone("KV/Range", toBytes(RangeRequest, requestRange), (b) => ({ responseRange: RangeResponse.decode(b) }));
+  if (requestPut)
+    return alone("KV/Put", toBytes(PutRequest, requestPut), (b) => ({ responsePut: PutResponse.decode(b) }));
+  if (requestDeleteRange) {
+    const bytes = toBytes(DeleteRangeRequest, requestDeleteRange);
+    return alone("KV/DeleteRange", bytes, (b) => ({ responseDeleteRange: DeleteRangeResponse.decode(b) }));
+  }
+  const compare = guard ? [{ ...guard, key: Buffer.from(guard.key), target: CompareTarget.MOD }] : [];
+  return {
+    method: "KV/Txn",
+    bytes: toBytes(TxnRequest, { compare, success: operations, failure: failure.map((step) => operationOf(step)) }),
+    read(answer) {
+      const { succeeded, responses } = TxnResponse.decode(answer);
+      return { succeeded, results: responses.map(resultOf) };
+    },
+  };
+}

@@ -1,0 +1,40 @@
+/** Planted bugs in keyspaces. */
+import type { TestedMutant } from "./mutant.js";
+
+const KEYSPACE_WORLDS = ["sim/src/keyspaces/keyspace-world.test.ts", "keep every acknowledged write"] as const;
+
+/** The few keyspace worlds of `npm test` must notice each. */
+export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
+  {
+    name: "keyspaceReadsAtOnce",
+    file: "store/src/keyspaces/region-group.ts",
+    find: "return this.#region.requireNode().readIndex();",
+    replace: "return Promise.resolve();",
+    breaks: "a keyspace's replica answers a linearizable read with what it has",
+    test: KEYSPACE_WORLDS,
+  },
+  {
+    name: "keyspaceStoresHalfAnEntry",
+    file: "store/src/keyspaces/region-group.ts",
+    find: "this.#region.revision + 1));",
+    replace: "this.#region.revision + 1)); this.#region.context.overlay.put(key, this.#pending.get(key));",
+    breaks: "the engine gets a keyspace's rows before their entry is whole",
+    test: KEYSPACE_WORLDS,
+  },
+  {
+    name: "keyspaceOutlivesSnapshot",
+    file: "store/src/region/snapshot-load.ts",
+    find: "context.keyspaces.forget(region);",
+    replace: "",
+    breaks: "a keyspace keeps its index and its watchers when a snapshot replaces its rows",
+    test: KEYSPACE_WORLDS,
+  },
+  {
+    name: "keyspaceRepeatsWrites",
+    file: "etcd/src/front/routed.ts",
+    find: "(code === CODE.unavailable && this.method.isRepeatable)",
+    replace: "code === CODE.unavailable",
+    breaks: "a store sends a keyspace's write again that may have been applied",
+    test: KEYSPACE_WORLDS,
+  },
+];

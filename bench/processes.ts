@@ -20,9 +20,12 @@ export function cpuMicroseconds(pid: number): number | undefined {
   return (Number(fields[11]) + Number(fields[12])) * TICK_MICROSECONDS;
 }
 
+/** Anonymous memory is a process's own. Pages of mapped files, such as LevelDB's tables, are the kernel's cache, which it takes back when it needs room. */
+const RESIDENT_FIELDS = { all: "VmRSS", anonymous: "RssAnon", files: "RssFile" } as const;
+
 /** Resident memory in bytes; undefined where it is not known. */
-export function residentBytes(pid: number): number | undefined {
-  const kib = /^VmRSS:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/status`) ?? "")?.[1];
+export function residentBytes(pid: number, part: keyof typeof RESIDENT_FIELDS = "all"): number | undefined {
+  const kib = new RegExp(`^${RESIDENT_FIELDS[part]}:\\s+(\\d+) kB$`, "m").exec(read(`/proc/${pid}/status`) ?? "")?.[1];
   return kib === undefined ? undefined : Number(kib) * 1024;
 }
 

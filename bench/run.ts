@@ -15,6 +15,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   regions: () => import("./regions.js"),
   snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
+  etcd: () => import("./etcd.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),
   "raft-idle": () => import("./raft-idle.js"),

@@ -72,16 +72,23 @@ async function watch(name: string, running: Running): Promise<() => Promise<void
     return Number((await running.says(new RegExp(`stall ${nth}: ([\\d.]+) ms`)))[1]);
   };
   await stallMs(1);
-  const mib = (): number => (residentBytes(running.pid) ?? NaN) / MIB;
-  const before = mib();
-  let most = before;
-  const timer = setInterval(() => (most = Math.max(most, mib())), 100).unref();
+  const parts = (["anonymous", "files"] as const).map((part) => {
+    const mib = (): number => (residentBytes(running.pid, part) ?? NaN) / MIB;
+    const before = mib();
+    return { part, mib, before, most: before };
+  });
+  const timer = setInterval(() => {
+    for (const one of parts) one.most = Math.max(one.most, one.mib());
+  }, 100).unref();
   return async () => {
     clearInterval(timer);
     const measured = await stallMs(2);
     row({ name: `${name}: longest stall`, unit: "ms of CPU", measured, goal: GOAL.stallMs, better: "less" });
-    const memory = `${name}: most memory above ${number(before)} MiB`;
-    row({ name: memory, unit: "MiB", measured: most - before, goal: GOAL.growthMiB, better: "less" });
+    for (const { part, before, most } of parts) {
+      const [what, goal] = part === "files" ? ["mapped files", undefined] : ["anonymous memory", GOAL.growthMiB];
+      const memory = `${name}: ${what} above ${number(before)} MiB`;
+      row({ name: memory, unit: "MiB", measured: most - before, goal, better: "less" });
+    }
   };
 }
 

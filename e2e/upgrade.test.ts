@@ -1,6 +1,6 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. What is new (a merge)
+ * comes into force with the last process and not before, and all replicas are equal in the end. What is new (a region for a keyspace)
  * is refused while an old process runs, and works afterwards on regions that old stores wrote. The old programs come from the repository's
  * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
@@ -12,8 +12,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
-import { RheaError } from "@rhea/common";
-import { FEATURE_LEVEL } from "@rhea/proto";
+import { RheaError, silentLogger } from "@rhea/common";
+import { memberNet } from "@rhea/common/env-node";
+import { FEATURE_LEVEL, PdMethods } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
 import { startCounters } from "./judge/counters.js";
@@ -48,8 +49,21 @@ function previousLevel(): string | undefined {
   return raised === undefined ? undefined : git("rev-parse", "--verify", "--quiet", `${raised}^1^{commit}`);
 }
 
-/** A call that needs the new level: the last region is to be merged into the one before it. */
-async function novelty(admin: Admin) {
+/** A call that needs the new level: as a store, it asks PD's leader for a keyspace's region. 0: not yet. */
+async function novelty(admin: Admin, clusterKeyFile: string): Promise<number> {
+  const { address = "" } = (await admin.members()).find(({ isLeader }) => isLeader) ?? {};
+  const self = { name: "store-0", address: "127.0.0.1:0", advertiseAddress: undefined, clusterKeyFile };
+  const channel = memberNet(self, "store", silentLogger).pdNet.connect(address);
+  try {
+    const request = { header: { clusterId: 1 }, name: "new" };
+    return (await channel.unary(PdMethods.PlaceKeyspace, request, { timeoutMs: 10_000 })).regionId;
+  } finally {
+    channel.close();
+  }
+}
+
+/** The last region is to be merged into the one before it. */
+async function mergeLast(admin: Admin) {
   const { routes } = await admin.regions();
   return admin.merge(routes.at(-1)?.region?.regionId ?? 0);
 }
@@ -65,6 +79,7 @@ function isRefused(call: Promise<unknown>): Promise<boolean> {
 describe("an upgrade from the feature level before", function () {
   this.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "rhea-upgrade-"));
+  const keyFile = join(folder, "key");
   const checkout = join(folder, "before");
   const old = { pd: join(checkout, "pd/dist/bin/rhea-pd.js"), store: join(checkout, "store/dist/bin/rhea-store.js") };
   const parts = new Map<string, Part>();
@@ -82,7 +97,7 @@ describe("an upgrade from the feature level before", function () {
     const built = await run(join(ROOT, "images/check-out.mjs"), [commit, checkout, "pd"], { timeoutMs: 500_000 });
     assert.equal(built.code, 0, built.err);
     assert(existsSync(old.store));
-    writeFileSync(join(folder, "key"), "of this cluster alone");
+    writeFileSync(keyFile, "of this cluster alone");
   });
   after(async () => {
     admin?.close();
@@ -101,7 +116,7 @@ describe("an upgrade from the feature level before", function () {
     const process = launch(isStore ? programs.store : programs.pd, [
       ...["--name", name, "--data-dir", join(folder, name), "--cluster-id", "1"],
       ...["--address", addressOf(name), "--status-address", "127.0.0.1:0"],
-      ...["--cluster-key-file", join(folder, "key")],
+      ...["--cluster-key-file", keyFile],
       ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
     const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, 60_000);
@@ -167,7 +182,8 @@ describe("an upgrade from the feature level before", function () {
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
-      if (name === order.at(-1)) await until("PD refuses what is new", () => isRefused(novelty(calls())), 60_000);
+      if (name === order.at(-1))
+        await until("PD refuses what is new", () => isRefused(novelty(calls(), keyFile)), 60_000);
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
       await start(name, PROGRAMS);
@@ -184,7 +200,7 @@ describe("an upgrade from the feature level before", function () {
         const { routes } = await calls().regions();
         if (routes.length === 1 && routes[0]?.region?.endKey.length === 0) return true;
         // Refused while the merge before it runs, or a peer is behind: asked again.
-        await novelty(calls()).catch(() => undefined);
+        await mergeLast(calls()).catch(() => undefined);
         return undefined;
       },
       120_000,
@@ -198,6 +214,9 @@ describe("an upgrade from the feature level before", function () {
     const { calls: counted, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
     assert(counted > COUNTERS, `only ${counted} calls`);
+    const placed = async () => (await novelty(calls(), keyFile).catch(() => 0)) || undefined;
+    await until("a keyspace has its region", placed, 60_000);
+    assert.deepEqual(await calls().keyspaces.names(), ["new"]);
     await untilHealthy(calls(), 3, 60_000);
     await until("all stores have applied the same", async () => {
       const [first, ...others] = await Promise.all(STORES.map(appliedBy));

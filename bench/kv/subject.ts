@@ -28,11 +28,11 @@ export interface LocalSubject extends Subject {
 }
 
 /** Also stops on Ctrl-C, which does not reach the operator's processes. */
-async function runThenStop(run: () => Promise<void>, stop: () => Promise<void>): Promise<void> {
+export async function runThenStop<T>(run: () => Promise<T>, stop: () => Promise<void>): Promise<T> {
   const onSignal = (signal: NodeJS.Signals) => void stop().finally(() => process.exit(128 + constants.signals[signal]));
   process.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   try {
-    await run();
+    return await run();
   } finally {
     await stop();
     process.off("SIGINT", onSignal).off("SIGTERM", onSignal);

@@ -7,6 +7,7 @@ const USAGE = `usage: npm run test:kube -- [options]
   --lanes N        spec files at once, but those named *.alone.kube.ts (default 2)
   --nodes N        nodes of the cluster (default 3)
   --cluster NAME   use the cluster NAME, which is made if it is not up, and keep it: a second run starts in seconds
+  --on-rhea        a new cluster's API server keeps its state in a keyspace of Rhea, not in etcd
   --no-build       take the build as it is
   --keep           leave the cluster of this run up, and what a failed story made
 With KUBECONFIG set, that cluster is used, with the image RHEA_IMAGE, which its nodes must have or can pull.
@@ -14,7 +15,7 @@ Upgrades begin at the commit RHEA_UPGRADE_FROM (default: the one before this).
 `;
 
 /**
- * @typedef {{ only: string[], grep: string | undefined, lanes: number, nodes: number, cluster: string | undefined, keep: boolean, build: boolean }} Options
+ * @typedef {{ only: string[], grep: string | undefined, lanes: number, nodes: number, cluster: string | undefined, keep: boolean, build: boolean, isOnRhea: boolean }} Options
  */
 
 /**
@@ -32,6 +33,7 @@ export function readOptions() {
         nodes: { type: "string", default: "3" },
         cluster: { type: "string" },
         keep: { type: "boolean", default: false },
+        "on-rhea": { type: "boolean", default: false },
         "no-build": { type: "boolean", default: false },
         help: { type: "boolean", short: "h", default: false },
       },
@@ -51,7 +53,16 @@ export function readOptions() {
     }
     const isKept = keep || cluster !== undefined;
     const build = !values["no-build"];
-    return { only, grep, lanes: whole("lanes"), nodes: whole("nodes"), cluster, keep: isKept, build };
+    return {
+      only,
+      grep,
+      lanes: whole("lanes"),
+      nodes: whole("nodes"),
+      cluster,
+      keep: isKept,
+      build,
+      isOnRhea: values["on-rhea"],
+    };
   } catch (error) {
     process.stderr.write(`test:kube: ${/** @type {Error} */ (error).message}\n${USAGE}`);
     process.exit(2);

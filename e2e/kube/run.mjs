@@ -22,6 +22,8 @@ const TEST_LIMIT_MS = 5 * 60_000;
 const OWN_NAME = /^rhea(\d+)$/;
 
 const options = readOptions();
+if (options.isOnRhea)
+  process.env.KUBE_E2E_ETCD = `"${process.execPath}" "${join(ROOT, "operator/dist/bin/rhea-local.js")}"`;
 const given = process.env.KUBECONFIG;
 const name = options.cluster ?? `rhea${process.pid}`;
 const started = performance.now();

@@ -1,0 +1,110 @@
+/** As much of an etcd client as tests and benchmarks need, on Node's HTTP/2: it can name a keyspace, and throw answers away unread. */
+import { connect, type ClientHttp2Session, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
+import {
+  PutRequest,
+  RangeRequest,
+  RangeResponse,
+  WatchRequest,
+  WatchResponse,
+  type WatchCreateRequestInit,
+} from "@rhea/proto/etcd";
+import { dial } from "./proxy.js";
+
+const PREFIX_BYTES = 5;
+/** With HTTP/2's own 64 KiB, the client would set the pace of a list. */
+const WINDOW_BYTES = 16 << 20;
+
+interface Encoded {
+  finish(): Uint8Array;
+}
+
+function frame(message: Encoded): Buffer {
+  const framed = Buffer.concat([Buffer.alloc(PREFIX_BYTES), message.finish()]);
+  framed.writeUInt32BE(framed.length - PREFIX_BYTES, 1);
+  return framed;
+}
+
+/** Resolves when a call has ended well, rejects with its status otherwise. */
+function outcomeOf(stream: ClientHttp2Stream): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let last: IncomingHttpHeaders = {};
+    const note = (headers: IncomingHttpHeaders) => (last = headers);
+    stream.on("response", note).on("trailers", note).on("error", reject);
+    stream.once("close", () => {
+      if (last["grpc-status"] === "0") resolve();
+      else reject(new Error(String(last["grpc-message"] ?? "the call ended without a status")));
+    });
+  });
+}
+
+/** All keys that begin with `name/`. */
+export function below(name: string): { readonly key: Buffer; readonly rangeEnd: Buffer } {
+  return { key: Buffer.from(`${name}/`), rangeEnd: Buffer.from(`${name}0`) };
+}
+
+export class Connection {
+  readonly #session: ClientHttp2Session;
+
+  constructor(address: string, keyspace?: string) {
+    this.#session = connect(`http://${address}`, {
+      createConnection: () => dial(address, keyspace),
+      settings: { initialWindowSize: WINDOW_BYTES },
+      maxSessionMemory: 256,
+    });
+    this.#session.once("connect", () => this.#session.setLocalWindowSize(WINDOW_BYTES));
+    this.#session.on("error", () => undefined); // its calls get it too
+  }
+
+  put(key: string, value: Buffer): Promise<void> {
+    return this.#call("KV/Put", PutRequest.encode({ key: Buffer.from(key), value }), () => undefined);
+  }
+
+  /** A linearizable read. */
+  async get(key: string): Promise<string | undefined> {
+    const chunks: Buffer[] = [];
+    await this.#call("KV/Range", RangeRequest.encode({ key: Buffer.from(key) }), (chunk) => chunks.push(chunk));
+    const [found] = RangeResponse.decode(Buffer.concat(chunks).subarray(PREFIX_BYTES)).kvs;
+    return found && Buffer.from(found.value).toString();
+  }
+
+  /** Lists the keys {@link below} a name in one answer, and gives its bytes. */
+  async list(name: string): Promise<number> {
+    let bytes = 0;
+    await this.#call("KV/Range", RangeRequest.encode(below(name)), ({ length }) => (bytes += length));
+    return bytes;
+  }
+
+  /** Resolves when `count` watchers are created on one stream. Without `onResponse`, what follows is not decoded. */
+  watch(request: WatchCreateRequestInit, count: number, onResponse?: (response: WatchResponse) => void): Promise<void> {
+    const stream = this.#open("Watch/Watch");
+    stream.write(Buffer.concat(Array<Buffer>(count).fill(frame(WatchRequest.encode({ createRequest: request })))));
+    return new Promise((resolve, reject) => {
+      let [created, rest] = [0, Buffer.alloc(0)];
+      outcomeOf(stream).then(() => reject(new Error("the watch has ended")), reject);
+      stream.on("data", (chunk: Buffer) => {
+        if (created === count && onResponse === undefined) return;
+        rest = Buffer.concat([rest, chunk]);
+        for (let end; rest.length >= PREFIX_BYTES && rest.length >= (end = PREFIX_BYTES + rest.readUInt32BE(1));) {
+          const response = WatchResponse.decode(rest.subarray(PREFIX_BYTES, end));
+          rest = rest.subarray(end);
+          if (response.canceled) reject(new Error(`a watcher was refused: ${response.cancelReason}`));
+          else if (!response.created) onResponse?.(response);
+          else if (++created === count) resolve();
+        }
+      });
+    });
+  }
+
+  close(): void {
+    this.#session.destroy();
+  }
+
+  #call(method: string, request: Encoded, onData: (chunk: Buffer) => void): Promise<void> {
+    return outcomeOf(this.#open(method).on("data", onData).end(frame(request)));
+  }
+
+  #open(method: string): ClientHttp2Stream {
+    const grpc = { "content-type": "application/grpc", te: "trailers" };
+    return this.#session.request({ ":method": "POST", ":path": `/etcdserverpb.${method}`, ...grpc });
+  }
+}

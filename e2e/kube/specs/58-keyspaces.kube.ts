@@ -1,0 +1,130 @@
+/** Two tenants get an etcd each, which only their own certificates open; their data stay or go as the policy says. */
+import assert from "node:assert/strict";
+import { randomBytes, randomInt } from "node:crypto";
+import { on } from "node:events";
+import { Client, credentials, status } from "@grpc/grpc-js";
+import { createCa, issue } from "@rhea/operator";
+import { PutRequest, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "@rhea/proto/etcd";
+import { conditionOf, until, useLane, type RheaClusterObject, type Secret } from "../harness/index.js";
+
+type Files = Readonly<Record<string, string>>;
+const key = Buffer.from("k");
+const bytes = (encoded: { finish(): Uint8Array }) => Buffer.from(encoded.finish());
+const deadline = () => ({ deadline: Date.now() + 15_000 });
+
+function connect(files: Files): Client {
+  const pem = (name: string) => Buffer.from(files[name] ?? "");
+  return new Client(
+    new URL(files["endpoints"] ?? "").host,
+    credentials.createSsl(pem("ca.crt"), pem("tls.key"), pem("tls.crt")),
+  );
+}
+
+function call(files: Files, method: string, request: { finish(): Uint8Array }): Promise<Buffer> {
+  const client = connect(files);
+  return new Promise((resolve, reject) => {
+    client.makeUnaryRequest(
+      `/etcdserverpb.KV/${method}`,
+      bytes,
+      (answer) => answer,
+      request,
+      deadline(),
+      (error, answer) => {
+        client.close();
+        if (error === null) resolve(answer ?? Buffer.alloc(0));
+        else reject(error);
+      },
+    );
+  });
+}
+
+const put = (files: Files, value: string) => call(files, "Put", PutRequest.encode({ key, value: Buffer.from(value) }));
+
+async function get(files: Files): Promise<string[]> {
+  const { kvs } = RangeResponse.decode(await call(files, "Range", RangeRequest.encode({ key })));
+  return kvs.map(({ value }) => Buffer.from(value).toString());
+}
+
+/** A refusal may also end the connection, so whoever calls this shows next to it that the Service answers others. */
+function assertRefused(files: Files): Promise<void> {
+  const codes = [status.PERMISSION_DENIED, status.UNAUTHENTICATED, status.NOT_FOUND, status.UNAVAILABLE];
+  return assert.rejects(get(files), ({ code }: { code: status }) => codes.includes(code));
+}
+
+describe("keyspaces", () => {
+  const lane = useLane({ operator: true });
+  const demo = () => lane.rheaCluster("demo");
+  let a: Files, b: Files;
+
+  async function keyspace(name: string, spec: object = {}): Promise<Files> {
+    await lane.apply({
+      apiVersion: "rheakv.io/v1alpha1",
+      kind: "RheaKeyspace",
+      metadata: { name },
+      spec: { clusterName: "demo", ...spec },
+    });
+    const ready = async () => conditionOf(await lane.get<RheaClusterObject>("RheaKeyspace", name), "Ready");
+    await until(`${name} is Ready`, async () => (await ready())?.status === "True", 60_000, {
+      describe: async () => JSON.stringify(await ready()),
+    });
+    const { data = {} } = (await lane.get<Secret>("Secret", `${name}-etcd`)) ?? {};
+    const files = Object.fromEntries(
+      Object.entries(data).map(([file, text]) => [file, Buffer.from(text, "base64").toString()]),
+    );
+    await until("the Service leads to it", () => get(files), 20_000);
+    return files;
+  }
+
+  it("each tenant puts, gets and watches its own keys through the Service", async () => {
+    await demo().apply({
+      pd: { replicas: 1, storage: { size: "1Gi" } },
+      stores: { replicas: 3, storage: { size: "1Gi" } },
+      etcd: { enabled: true },
+    });
+    await demo().untilReady(120_000);
+    [a, b] = await Promise.all([keyspace("a"), keyspace("b", { deletionPolicy: "Delete" })]);
+    const client = connect(a);
+    const stream = client.makeBidiStreamRequest(
+      "/etcdserverpb.Watch/Watch",
+      bytes,
+      (answer) => WatchResponse.decode(answer),
+      deadline(),
+    );
+    stream.on("error", () => undefined); // cancelled below
+    stream.write(WatchRequest.encode({ createRequest: { key } }));
+    for await (const [{ created, events }] of on(stream, "data") as AsyncIterable<[WatchResponse]>) {
+      if (created) await put(b, "of b").then(() => put(a, "of a"));
+      if (events.length === 0) continue;
+      assert.equal(Buffer.from(events[0]?.kv?.value ?? []).toString(), "of a");
+      break;
+    }
+    stream.cancel();
+    client.close();
+    assert.deepEqual([await get(a), await get(b)], [["of a"], ["of b"]]);
+  });
+
+  it("a self-made CA of a keyspace's name is refused", async () => {
+    const made = {
+      nowMs: Date.now(),
+      validMs: 3_600_000,
+      rng: { int: (bound: number) => randomInt(bound), bytes: (length: number) => randomBytes(length) },
+    };
+    const ca = await createCa({ ...made, name: "b", isNameExact: true });
+    const { certPem, keyPem } = await issue({ ...made, ca, commonName: "root", dnsNames: [], usages: "client" });
+    await assertRefused({ ...a, "tls.crt": certPem, "tls.key": keyPem });
+    assert.deepEqual(await get(b), ["of b"]);
+  });
+
+  it("Retain locks the certificate out, and the next object adopts the data", async () => {
+    await lane.remove("RheaKeyspace", "a", { waitMs: 30_000 });
+    await assertRefused(a);
+    assert.deepEqual(await get(await keyspace("a")), ["of a"]);
+    await assertRefused(a);
+  });
+
+  it("Delete removes the data", async () => {
+    await lane.remove("RheaKeyspace", "b", { waitMs: 30_000 });
+    assert.deepEqual(await get(await keyspace("b")), []);
+    await assertRefused(b);
+  });
+});

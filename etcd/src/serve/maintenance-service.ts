@@ -1,6 +1,6 @@
 /** etcd's Maintenance and Cluster services, and what administrators of the cluster ask of a keyspace. A member is a store with a replica. */
 import { fromLatin1 } from "@rhea/common";
-import { KeyspaceAction, KeyspaceInfo, ManageKeyspaceRequest, toBytes } from "@rhea/proto";
+import { DEFAULT_KEYSPACE, KeyspaceAction, KeyspaceInfo, ManageKeyspaceRequest, toBytes } from "@rhea/proto";
 import {
   AlarmAction,
   AlarmRequest,
@@ -104,9 +104,17 @@ export function* listMembers(exchange: Exchange): Work<Reply> {
   (yield* exchange.begin(true)).requireUser();
   const { group, host } = exchange.replica;
   const stores = host.stores();
+  // Without a certificate the stores' URLs lead to the default keyspace: a client that followed them would read and write there.
+  const isProxied = exchange.outbox.call.caller?.authority === "" && exchange.replica.name !== DEFAULT_KEYSPACE;
   const members = group.members.map(({ storeId: id, isLearner }) => {
     const { name = "", address = "", etcdUrl = "" } = stores.find(({ storeId }) => storeId === id) ?? {};
-    return { id, name, isLearner, peerUrls: [`rhea://${address}`], clientUrls: etcdUrl === "" ? [] : [etcdUrl] };
+    return {
+      id,
+      name,
+      isLearner,
+      peerUrls: [`rhea://${address}`],
+      clientUrls: isProxied || etcdUrl === "" ? [] : [etcdUrl],
+    };
   });
   return exchange.reply(MemberListResponse, { members });
 }

@@ -121,6 +121,16 @@ describe("a keyspace with auth on", () => {
   });
 });
 
+describe("the list of members", () => {
+  it("has client URLs only where they lead the caller to the same keyspace", async () => {
+    const rig = await Rig.start(trusting(OLD));
+    const urlsFor = async (caller: Caller) => (await caller.must("MemberList", {})).members?.[0]?.clientUrls;
+    assert.deepEqual(await urlsFor(await certified(rig, 4, "ada")), ["http://s1:2"]);
+    assert.deepEqual(await urlsFor(rig.at(4, "default")), ["http://s1:2"]);
+    assert.equal(await urlsFor(rig.at(4)), undefined);
+  });
+});
+
 describe("a client CA that is removed", () => {
   it("takes its open calls and connections with it, and no others", async () => {
     const rig = await Rig.start(trusting(OLD, NEW));

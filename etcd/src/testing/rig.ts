@@ -15,7 +15,12 @@ import { Caller, waitForHashes } from "./caller.js";
 import { MemoryLog, MemoryPeer } from "./memory-group.js";
 
 const CLUSTER_ID = 9;
-const STORES = [1, 2, 3, 4].map((storeId) => ({ storeId, name: `s${storeId}`, address: `s${storeId}:1`, etcdUrl: "" }));
+const STORES = [1, 2, 3, 4].map((storeId) => ({
+  storeId,
+  name: `s${storeId}`,
+  address: `s${storeId}:1`,
+  etcdUrl: `http://s${storeId}:2`,
+}));
 
 export const ALL = { key: "\0", rangeEnd: "\0" } as const;
 export const keysUpTo = (count: number): string[] =>

@@ -39,7 +39,7 @@ export type {
   StoreWait,
 } from "./admin/admin.js";
 export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";
-export type { KeyspaceAdmin, KeyspaceRef, NewKeyspace } from "./admin/keyspaces.js";
+export type { KeyspaceAdmin, KeyspaceChange, KeyspaceRef, NewKeyspace } from "./admin/keyspaces.js";
 export type { StoreKept } from "./admin/store-kept.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
 export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState } from "@rhea/proto";

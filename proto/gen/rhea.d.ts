@@ -80,7 +80,7 @@ export interface ManageKeyspaceRequest {
   action: KeyspaceAction;
   id: number;
   settings: KeyspaceSettings | null;
-  owner: string;
+  owner: string | null;
   forLoading: boolean;
   leases: Uint8Array[];
   keys: Uint8Array[];
@@ -92,7 +92,7 @@ export interface ManageKeyspaceRequestInit {
   readonly action?: KeyspaceAction | undefined;
   readonly id?: number | undefined;
   readonly settings?: KeyspaceSettingsInit | null | undefined;
-  readonly owner?: string | undefined;
+  readonly owner?: string | null | undefined;
   readonly forLoading?: boolean | undefined;
   readonly leases?: readonly Uint8Array[] | undefined;
   readonly keys?: readonly Uint8Array[] | undefined;

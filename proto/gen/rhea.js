@@ -110,7 +110,7 @@ function readManageKeyspaceRequest(r) {
   let $action = 0;
   let $id = 0;
   let $settings = null;
-  let $owner = "";
+  let $owner = null;
   let $forLoading = false;
   let $leases = [];
   let $keys = [];
@@ -139,7 +139,7 @@ function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action
   if ($action != null && $action !== 0) w.uint32(24).int32($action);
   if ($id != null && $id !== 0) w.uint32(32).uint64($id);
   if ($settings != null) writeKeyspaceSettings($settings, w.uint32(42).fork()).ldelim();
-  if ($owner != null && $owner !== "") w.uint32(50).string($owner);
+  if ($owner != null) w.uint32(50).string($owner);
   if ($forLoading != null && $forLoading !== false) w.uint32(56).bool($forLoading);
   if ($leases != null) for (let i = 0; i < $leases.length; i++) w.uint32(66).bytes($leases[i]);
   if ($keys != null) for (let i = 0; i < $keys.length; i++) w.uint32(74).bytes($keys[i]);

@@ -25,10 +25,16 @@ export interface KeyspaceRef {
 /** What a keyspace is created with. */
 export interface NewKeyspace {
   readonly settings?: KeyspaceSettingsInit | undefined;
-  /** Who makes it; shown to all who look at it. */
+  /** Who manages it; shown to all who look at it. */
   readonly owner?: string | undefined;
   /** It serves nobody until {@link KeyspaceAdmin.open}. */
   readonly forLoading?: boolean | undefined;
+}
+
+/** What is left out stays as it is. */
+export interface KeyspaceChange extends KeyspaceSettingsInit {
+  /** Who manages it from now on; empty: nobody. */
+  readonly owner?: string | undefined;
 }
 
 /** Calls reject with INVALID_ARGUMENT, VERSION_UNSUPPORTED (the cluster is not upgraded yet), or the last store's error when their time is over. */
@@ -39,8 +45,8 @@ export interface KeyspaceAdmin {
   describe(name: string, options?: CallOptions): Promise<KeyspaceInfo | undefined>;
   /** The names that PD has a region for, in order. One that was just deleted may be among them. */
   names(options?: CallOptions): Promise<string[]>;
-  /** Changes the settings given. Rejects with NOT_FOUND. */
-  configure(keyspace: KeyspaceRef, settings: KeyspaceSettingsInit, options?: CallOptions): Promise<KeyspaceInfo>;
+  /** Rejects with NOT_FOUND. */
+  configure(keyspace: KeyspaceRef, change: KeyspaceChange, options?: CallOptions): Promise<KeyspaceInfo>;
   /** Resolves when it serves nobody any more; its rows go in the background. One that is gone already is fine. */
   delete(keyspace: KeyspaceRef, options?: CallOptions): Promise<void>;
   /**
@@ -75,8 +81,8 @@ export function keyspaceCalls(pd: PdClient, within: Within, means: Means): Keysp
       return info.state === KeyspaceState.KEYSPACE_ABSENT ? undefined : info;
     },
     names: (options) => listNames(pd, within(options)),
-    configure: ({ name, id }, settings, options) =>
-      manage({ name, id, action: KeyspaceAction.KEYSPACE_CONFIGURE, settings }, options),
+    configure: ({ name, id }, { owner, ...settings }, options) =>
+      manage({ name, id, action: KeyspaceAction.KEYSPACE_CONFIGURE, settings, owner }, options),
     async delete({ name, id }, options) {
       await manage({ name, id, action: KeyspaceAction.KEYSPACE_DELETE }, options);
     },

@@ -17,6 +17,16 @@ import { numberOf, type Action } from "./commands.js";
 const { KEYSPACE_CREATE: CREATE, KEYSPACE_DELETE: DELETE, KEYSPACE_LOAD: LOAD, KEYSPACE_OPEN: OPEN } = KeyspaceAction;
 const ABSENT = /^5 rhea: this keyspace does not exist/;
 
+describe("a keyspace's owner", () => {
+  it("changes only when one is given", async () => {
+    const rig = await Rig.start();
+    const owners = [];
+    for (const owner of ["ada", undefined, ""])
+      owners.push((await rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, owner })).owner);
+    assert.deepEqual(owners, ["ada", "ada", ""]);
+  });
+});
+
 describe("a keyspace that is deleted", () => {
   it("ends its calls, leaves no row, and shows nothing in the next of its name", async () => {
     const rig = await Rig.start();

@@ -32,7 +32,8 @@ export function checkManagement(request: ManageKeyspaceRequest): void {
   if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);
   if (action !== KeyspaceAction.KEYSPACE_DESCRIBE && (id < 1 || !Number.isSafeInteger(id)))
     throw invalid(request, `${id} is no id`);
-  if (owner.length > MOST.ownerLength) throw invalid(request, `its owner may have ${MOST.ownerLength} characters`);
+  if ((owner ?? "").length > MOST.ownerLength)
+    throw invalid(request, `its owner may have ${MOST.ownerLength} characters`);
   if (keys.length + leases.length > MOST.loadedRows) throw invalid(request, `load ${MOST.loadedRows} rows at a time`);
   if (revision > MOST.revision) throw invalid(request, `revision ${revision} is above ${MOST.revision}`);
   for (const setting of NUMBERS) {
@@ -67,7 +68,7 @@ export function* manage({ state, request: bytes, stamp }: Application): Work<voi
   }
   if (!isThere) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
   if (request.action === KeyspaceAction.KEYSPACE_CONFIGURE) {
-    state.update({ settings: merged(record.settings, request.settings) });
+    state.update({ settings: merged(record.settings, request.settings), owner: request.owner ?? record.owner });
     if (record.isOutOfSpace && !state.isNearQuota) state.update({ isOutOfSpace: false });
   } else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, stamp);
   else yield* open(state, request, stamp);
@@ -77,7 +78,7 @@ function create(state: KeyspaceState, { name, id, owner, settings, forLoading }:
   const { record } = state;
   if (record.state === Phase.KEYSPACE_ABSENT) {
     const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
-    state.update({ state: phase, id, owner, settings: merged(null, settings), authRevision: 1 });
+    state.update({ state: phase, id, owner: owner ?? "", settings: merged(null, settings), authRevision: 1 });
   } else if (record.id !== id || record.state === Phase.KEYSPACE_DELETING) {
     const how = record.state === Phase.KEYSPACE_DELETING ? "is still being deleted: retry soon" : "exists already";
     throw new EtcdError(CODE.alreadyExists, `keyspace ${name} ${how}`);

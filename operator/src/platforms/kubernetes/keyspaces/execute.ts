@@ -61,8 +61,8 @@ export async function executeStep(means: Means, seen: ObservedKeyspace, step: St
       return after;
     }
     case "configure": {
-      const info = await leading(means).admin().configure(step.keyspace, step.settings, limits);
-      if (step.settings.clientCas?.certificates?.length === 0)
+      const info = await leading(means).admin().configure(step.keyspace, step.change, limits);
+      if (step.change.clientCas?.certificates?.length === 0)
         tell(means, seen, "LockedOut", "no earlier certificate opens the keyspace any more");
       return answered(info);
     }

@@ -1,5 +1,5 @@
 /** What is known of one RheaKeyspace, and what can be decided about it. */
-import type { KeyspaceInfo, KeyspaceRef, KeyspaceSettingsInit } from "@rhea/client";
+import type { KeyspaceChange, KeyspaceInfo, KeyspaceRef, KeyspaceSettingsInit } from "@rhea/client";
 import { KEYSPACE_KIND, type RheaKeyspaceSpec, type RheaKeyspaceStatus } from "../../../api/index.js";
 import { trustBundle, type KeyPair } from "../../../certificates/index.js";
 import { RESOURCES, objectKey, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
@@ -56,7 +56,7 @@ export type Step =
   | { readonly kind: "create"; readonly settings: KeyspaceSettingsInit }
   /** Writes the id into the status: from then on the keyspace is this object's. */
   | { readonly kind: "record"; readonly info: KeyspaceInfo }
-  | { readonly kind: "configure"; readonly keyspace: KeyspaceRef; readonly settings: KeyspaceSettingsInit }
+  | { readonly kind: "configure"; readonly keyspace: KeyspaceRef; readonly change: KeyspaceChange }
   /** Makes a CA. `old`: the one before it, which stays trusted. */
   | { readonly kind: "makeCa"; readonly old: string | undefined; readonly cluster: ClusterFacts }
   | { readonly kind: "issue"; readonly ca: KeyPair; readonly cluster: ClusterFacts }
@@ -95,7 +95,7 @@ export function verdict(reason: Verdict["reason"], message: string): Verdict {
   return { kind: "verdict", reason, message };
 }
 
-/** How a keyspace names the object that has created it. */
+/** How a keyspace names the object that has created or adopted it. */
 export function ownerText(object: RheaKeyspaceObject): string {
   return `${KEYSPACE_KIND} ${objectKey(object)} ${object.metadata?.uid ?? ""}`;
 }

@@ -1,5 +1,5 @@
 /** Decides the next step for one RheaKeyspace. Pure. */
-import { KeyspaceState, type KeyspaceInfo, type KeyspaceSettingsInit } from "@rhea/client";
+import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
 import { quantityBytes, type RheaKeyspaceSpec } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
@@ -93,12 +93,14 @@ function planSettings(seen: ObservedKeyspace, info: KeyspaceInfo): Step | undefi
       .map((der) => Buffer.from(der).toString("base64"))
       .sort()
       .join();
-  const settings: KeyspaceSettingsInit = defined({
+  const owner = ownerText(seen.object);
+  const change: KeyspaceChange = defined({
+    owner: owner === info.owner ? undefined : owner,
     quotaBytes: quotaBytes === info.settings?.quotaBytes ? undefined : quotaBytes,
     historyMs: historyMs === info.settings?.historyMs ? undefined : historyMs,
     clientCas: cas === undefined || text(cas) === text(casOf(info)) ? undefined : { certificates: cas },
   });
-  return Object.keys(settings).length === 0 ? undefined : { kind: "configure", keyspace: info, settings };
+  return Object.keys(change).length === 0 ? undefined : { kind: "configure", keyspace: info, change };
 }
 
 function casOf({ settings }: KeyspaceInfo): readonly Uint8Array[] {
@@ -128,6 +130,6 @@ function planDeletion({ object, cluster, answer }: ObservedKeyspace): Step | Ver
   const isOurs = info.id === object.status?.id || info.owner === ownerText(object);
   if (!isOurs || info.state === KeyspaceState.KEYSPACE_DELETING) return { kind: "release" };
   if (object.spec.deletionPolicy === "Delete") return { kind: "delete", keyspace: info };
-  if (casOf(info).length === 0) return { kind: "release" };
-  return { kind: "configure", keyspace: info, settings: { clientCas: { certificates: [] } } };
+  if (casOf(info).length === 0 && info.owner === "") return { kind: "release" };
+  return { kind: "configure", keyspace: info, change: { owner: "", clientCas: { certificates: [] } } };
 }

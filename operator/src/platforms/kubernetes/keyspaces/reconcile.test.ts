@@ -98,6 +98,14 @@ describe("a RheaKeyspace", () => {
     );
   });
 
+  it("owns a keyspace from its adoption until it is retained", async () => {
+    const world = await start();
+    world.info = infoOf({ id: 7 });
+    assert.deepEqual([await world.pass(), world.info.owner], ["Ready", "RheaKeyspace ns/a a-1"]);
+    await world.remove(KEYSPACES, "a");
+    assert.deepEqual([await world.pass(), world.info.owner], ["released", ""]);
+  });
+
   it("reports a keyspace that is gone or another, even without its status, and adopts only when told", async () => {
     const world = await ready();
     world.info = undefined;

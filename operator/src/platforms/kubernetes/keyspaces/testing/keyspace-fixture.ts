@@ -117,8 +117,8 @@ export class KeyspaceFixture {
       describe: () =>
         this.isSilent ? Promise.reject(new RheaError("UNAVAILABLE", "no leader")) : Promise.resolve(this.info),
       create: (_name, made) => change("create", infoOf({ ...made, id: 2 + this.rng.int(2 ** 30) })),
-      configure: (_ref, settings) =>
-        change("configure", infoOf({ ...this.info, settings: { ...this.info?.settings, ...settings } })),
+      configure: (_ref, { owner = this.info?.owner, ...settings }) =>
+        change("configure", infoOf({ ...this.info, owner, settings: { ...this.info?.settings, ...settings } })),
       delete: ({ id }) => {
         if (this.info?.id === id) this.info = undefined;
         return Promise.resolve();

@@ -61,10 +61,10 @@ export class Exchange implements CallListener {
   }
 
   /** Has a command applied, and returns its response. */
-  write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES): Work<Reply> {
+  write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, copies = 0): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
-    return waitFor(this.replica.proposals.submit({ action: numberOf(action), request, caller, secret }));
+    return waitFor(this.replica.proposals.submit({ action: numberOf(action), request, caller, secret }, copies));
   }
 
   /** A response with the present header. */

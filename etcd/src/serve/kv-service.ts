@@ -1,5 +1,5 @@
 /** etcd's KV and Lease services. */
-import { fromLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import {
   CompactionRequest,
@@ -20,6 +20,7 @@ import {
   putOperation,
   rangeOperation,
   readTransaction,
+  sumOver,
   type Operation,
 } from "../state/requests.js";
 import { Rights } from "../state/rights.js";
@@ -76,6 +77,8 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
   return yield* isLong(operation) ? asList(exchange, work) : work;
 }
 
+const copiesOf = (one: Operation): number => Number(one.kind === "put" && one.request.ignoreValue);
+
 function requireDisk({ replica }: Exchange): void {
   if (replica.group.isShortOfSpace) throw ERRORS.noSpace;
 }
@@ -83,9 +86,9 @@ function requireDisk({ replica }: Exchange): void {
 export const range: Service = (exchange, request) => read(exchange, rangeOperation(decode(RangeRequest, request)));
 
 export const put: Service = (exchange, request) => {
-  putOperation(decode(PutRequest, request));
+  const operation = putOperation(decode(PutRequest, request));
   requireDisk(exchange);
-  return exchange.write("put", request);
+  return exchange.write("put", request, EMPTY_BYTES, copiesOf(operation));
 };
 
 export const deleteRange: Service = (exchange, request) => {
@@ -100,7 +103,7 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
   if (puts) requireDisk(exchange);
-  return yield* exchange.write("txn", request);
+  return yield* exchange.write("txn", request, EMPTY_BYTES, sumOver(transaction, copiesOf));
 }
 
 const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boolean =>

@@ -8,15 +8,20 @@ import { Queue } from "../work.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
+/** A put that keeps its value counts as so many bytes under way. How many it copies is known only when it is applied. */
+const COPY_BYTES = 256 << 10;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 const COST_MS = { command: 0.01, byte: 10 / 2 ** 20 } as const;
 
 export class Proposal implements Proposer {
   readonly command: Uint8Array;
+  /** What it counts as while it is under way. */
+  readonly bytes: number;
   #settle: ((answer: Reply | EtcdError) => void) | undefined;
 
-  constructor(command: Uint8Array, settle: (answer: Reply | EtcdError) => void) {
+  constructor(command: Uint8Array, bytes: number, settle: (answer: Reply | EtcdError) => void) {
     this.command = command;
+    this.bytes = bytes;
     this.#settle = settle;
   }
 
@@ -45,20 +50,21 @@ export class Proposals {
     this.#share = share;
   }
 
-  /** Resolves to the command's response. Rejects with an EtcdError. */
-  submit(init: KeyspaceCommandInit): Promise<Reply> {
+  /** Resolves to the command's response. Rejects with an EtcdError. `copies`: its puts that keep their values. */
+  submit(init: KeyspaceCommandInit, copies = 0): Promise<Reply> {
     if (this.#waiting.length >= WAITING.commands || this.#waitingBytes >= WAITING.bytes)
       return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);
+    const bytes = command.length + copies * COPY_BYTES;
     return new Promise((resolve, reject) => {
       const settle = (answer: Reply | EtcdError): void => {
         this.#underWay--;
-        this.#underWayBytes -= command.length;
+        this.#underWayBytes -= bytes;
         if (answer instanceof Error) reject(answer);
         else resolve(answer);
         this.#feed();
       };
-      this.#waiting.push(new Proposal(command, settle));
+      this.#waiting.push(new Proposal(command, bytes, settle));
       this.#waitingBytes += command.length;
       this.#feed();
     });
@@ -77,7 +83,7 @@ export class Proposals {
       const { length } = proposal.command;
       this.#waitingBytes -= length;
       this.#underWay++;
-      this.#underWayBytes += length;
+      this.#underWayBytes += proposal.bytes;
       this.#share.charge(COST_MS.command + length * COST_MS.byte);
       this.#group.propose(proposal.command, proposal);
     }

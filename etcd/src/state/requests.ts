@@ -78,6 +78,15 @@ export function has(operation: Operation, kind: "put" | "delete"): boolean {
   return operation.success.some((one) => has(one, kind)) || operation.failure.some((one) => has(one, kind));
 }
 
+/** Adds up `measure` of it and of all that is inside it, in both branches. */
+export function sumOver(operation: Operation, measure: (one: Operation) => number): number {
+  let sum = measure(operation);
+  if (operation.kind !== "txn") return sum;
+  for (const one of operation.success) sum += sumOver(one, measure);
+  for (const one of operation.failure) sum += sumOver(one, measure);
+  return sum;
+}
+
 interface Written {
   readonly puts: Set<string>;
   readonly deletions: Span[];

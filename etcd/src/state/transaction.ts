@@ -15,6 +15,8 @@ import { single } from "./span.js";
 const RESPONSE_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
 /** A deletion costs as much as looking at many keys. */
 const STEP_DELETIONS = 32;
+/** The rows of an entry are in memory together, and a put of a few bytes can copy a whole value. All replicas must have the same number. */
+const MAX_GROWTH = 16 << 20;
 const ABSENT = { revision: 0, createRevision: 0, count: 0, lease: 0n } as const;
 
 /** An operation with its comparisons decided. */
@@ -46,6 +48,7 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
   // etcd looks at the lease of a put first, unless it is inside a transaction.
   if (operation.kind === "put") requireGranted(run.state, operation.request.lease);
   const step = operation.kind === "txn" ? yield* decide(run, operation) : check(run, operation);
+  if (run.growth > MAX_GROWTH) throw ERRORS.requestTooLarge;
   if (run.growth > 0) run.state.requireRoom(run.growth);
   yield* carryOut(run, step, reply);
   if (run.hasWritten) run.state.endRevision();

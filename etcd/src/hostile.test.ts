@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { encodeRequest } from "./testing/api.js";
 import { Rig, keysUpTo } from "./testing/rig.js";
 
 const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
+const TOO_MANY = "etcdserver: too many requests";
 const MEBIBYTE = "x".repeat(1 << 20);
 
 describe("a hostile tenant", function () {
@@ -25,5 +27,48 @@ describe("a hostile tenant", function () {
     const success = keysUpTo(17).map((key) => ({ requestPut: { key, ignoreValue: true } }));
     assert.equal((await caller.ask("Txn", { success })).error, "3 etcdserver: request is too large");
     assert.equal((await caller.must("Txn", { success: success.slice(2) })).header?.revision, 19);
+  });
+
+  it("cannot pile up transactions that wait, cancelled or not", async () => {
+    const rig = await Rig.start();
+    const wide = { success: times(63, () => ({ requestTxn: { compare: times(64, () => ({ key: "k" })) } })) };
+    const request = encodeRequest("Txn", wide);
+    const begin = () => rig.at(1).open("Txn").sendBytes(request);
+    for (const call of times(64, begin)) call.cancel();
+    assert.equal(begin().status?.message, TOO_MANY);
+    await rig.time.advance(100);
+    await rig.at(1).must("Txn", wide);
+  });
+
+  for (const [where, isAnswered] of [
+    ["for another attempt", false],
+    ["behind unread answers", true],
+  ] as const) {
+    it(`cannot pile up the requests of watches ${where}`, async () => {
+      const rig = await Rig.start();
+      await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
+      // 1.75 MiB in an unknown field, which get no answer.
+      const padding = Buffer.concat([Buffer.of(0x7a, 0x80, 0x80, 0x70), Buffer.alloc(0x70 << 14)]);
+      const first = isAnswered ? { createRequest: { key: "k", startRevision: 1 } } : {};
+      const flood = async () => {
+        const calls = times(160, () => rig.at(1).begin("Watch", first, { readMs: Infinity }));
+        await rig.time.advance(100);
+        const taken = calls.filter((call) => call.sendBytes(padding).status === undefined);
+        assert.equal(calls.at(-1)?.status?.message, TOO_MANY);
+        for (const call of taken) call.cancel();
+        return taken.length;
+      };
+      assert.equal(await flood(), await flood());
+    });
+  }
+
+  it("cannot pile up renewals on many streams", async () => {
+    const rig = await Rig.start();
+    const calls = times(40, () => rig.at(1).begin("LeaseKeepAlive", {}, { readMs: Infinity }));
+    await rig.time.advance(100);
+    for (const call of calls) times(1_000, () => call.send({}));
+    assert.equal(calls.at(-1)?.status?.message, TOO_MANY);
+    for (const call of calls) call.cancel();
+    await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
   });
 });

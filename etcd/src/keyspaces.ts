@@ -6,6 +6,7 @@ import {
   type KeyspaceInfoInit,
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
+import { Loan } from "./budget.js";
 import type { Call, CallListener, ClientCertificate, Door, Entrance } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
@@ -150,6 +151,7 @@ export class Keyspaces implements Door, Front {
 
   #entrance(keyspace: string, user: string, authority: string): Entrance {
     const withoutToken = { keyspace, caller: { user, authority, token: "" } };
+    const share = this.#turns.shareOf(keyspace);
     const serve = (call: Call): CallListener => {
       const { path, token } = call;
       const method = METHODS.get(path);
@@ -159,13 +161,15 @@ export class Keyspaces implements Door, Front {
         return DEAF;
       }
       const origin = token === "" ? withoutToken : { keyspace, caller: { user, authority, token } };
-      if (path !== KEEP_ALIVE_PATH) return new Routed(this, call, origin, method);
+      if (!isStream) return new Routed(this, call, origin, method);
+      const loan = new Loan(share.budget);
+      if (path === WATCH_PATH) return new Routed(this, call, origin, method, loan);
       const route = (one: Call) => new Routed(this, one, origin, method);
-      const renewals: Renewals = new Renewals(call, route, () => this.#renewals.delete(renewals));
+      const renewals: Renewals = new Renewals(call, route, loan, () => this.#renewals.delete(renewals));
       this.#renewals.add(renewals);
       return renewals;
     };
-    return { keyspace, share: this.#turns.shareOf(keyspace), serve };
+    return { keyspace, share, serve };
   }
 
   #serveRelayed(call: Handed): CallListener {

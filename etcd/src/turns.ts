@@ -3,6 +3,7 @@
  * also rests between its slices, so that the neighbour's calls find the loop, and the machine, free.
  */
 import type { Clock, Scheduler } from "@rhea/common";
+import type { Budget } from "./budget.js";
 import type { Share } from "./call.js";
 import { Queue, type Work } from "./work.js";
 
@@ -98,6 +99,7 @@ export class Turns {
 
 /** One keyspace's jobs, which take steps in turn. */
 export class KeyspaceShare implements Share {
+  readonly budget: Budget = { lentBytes: 0 };
   workedAtMs = 0;
   readonly #turns: Turns;
   readonly #jobs = new Queue<() => boolean>();

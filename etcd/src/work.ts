@@ -42,6 +42,10 @@ export class Queue<T> {
     this.#back.push(item);
   }
 
+  clear(): void {
+    [this.#front, this.#back] = [[], []];
+  }
+
   shift(): T | undefined {
     if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front];
     return this.#front.pop();

@@ -1,12 +1,15 @@
 /** Calls that a store makes itself: for administrators, and for each request of a stream of lease renewals. */
+import type { Loan } from "../budget.js";
 import type { Call, CallListener, Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
-import { EtcdError } from "../status.js";
+import { ERRORS, EtcdError } from "../status.js";
 import { Queue } from "../work.js";
 
 const PREFIX_BYTES = 5;
 /** Renewals of one stream that are under way or not read yet; above it the stream is held. */
 const RENEWALS = 1_024;
+/** Memory of a renewal that is under way. It may have come as 5 bytes. */
+const RENEWAL_BYTES = 8 << 10;
 
 /** Begins a call. */
 export type Route = (call: Call) => CallListener;
@@ -38,6 +41,7 @@ export async function askOnce(route: Route, path: string, request: Uint8Array): 
 export class Renewals implements CallListener {
   readonly #call: Call;
   readonly #route: Route;
+  readonly #loan: Loan;
   readonly #onOver: () => void;
   readonly #waiting = new Queue<Uint8Array>();
   /** Resolves when all that were begun are answered. */
@@ -46,14 +50,20 @@ export class Renewals implements CallListener {
   #isBlocked = false;
   #state: "open" | "ending" | "over" = "open";
 
-  constructor(call: Call, route: Route, onOver: () => void) {
+  constructor(call: Call, route: Route, loan: Loan, onOver: () => void) {
     this.#call = call;
     this.#route = route;
+    this.#loan = loan;
     this.#onOver = onOver;
   }
 
   onMessage(request: Uint8Array): void {
-    this.#waiting.push(request);
+    if (this.#state === "over" || !this.#loan.take(RENEWAL_BYTES)) {
+      this.end(ERRORS.tooManyRequests);
+      return;
+    }
+    // A request has 22 bytes at most; the rest of a longer one would only be kept.
+    this.#waiting.push(request.length > 64 ? Uint8Array.of(0xff) : request);
     this.#goOn();
   }
 
@@ -69,6 +79,9 @@ export class Renewals implements CallListener {
 
   onCancel(): void {
     this.#state = "over";
+    // Those under way go on, and count until they end.
+    this.#loan.giveBack(RENEWAL_BYTES * this.#waiting.length);
+    this.#waiting.clear();
     this.#onOver();
   }
 
@@ -88,8 +101,7 @@ export class Renewals implements CallListener {
 
   #renew(request: Uint8Array): void {
     this.#underWay++;
-    // A request has 22 bytes at most; the rest of a longer one would only be kept.
-    const answer = ask(this.#route, this.#call.path, request.length > 64 ? Uint8Array.of(0xff) : request);
+    const answer = ask(this.#route, this.#call.path, request).finally(() => this.#loan.giveBack(RENEWAL_BYTES));
     this.#answered = Promise.all([answer, this.#answered]).then(
       ([response]) => {
         this.#underWay--;

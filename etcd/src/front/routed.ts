@@ -3,6 +3,7 @@
  * that says that it has done nothing; once anything was answered, no call goes on.
  */
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
+import { weightOfRequest, type Loan } from "../budget.js";
 import type { Call, CallListener, Status } from "../call.js";
 import type { Handed, Outcome } from "../handed.js";
 import type { Host } from "../host.js";
@@ -77,12 +78,15 @@ export class Routed implements CallListener {
   /** For the next attempt; undefined once there can be none. */
   #requests: Uint8Array[] | undefined = [];
   #requestBytes = 0;
+  /** For the requests of a stream. The port counts that of any other call until it is answered. */
+  readonly #loan: Loan | undefined;
   #attempt: Attempt | undefined;
   #attempts = 0;
   #beganMs: number | undefined;
   #isOver = false;
 
-  constructor(front: Front, call: Call, origin: Origin, method: Method) {
+  constructor(front: Front, call: Call, origin: Origin, method: Method, loan?: Loan) {
+    this.#loan = loan;
     this.#front = front;
     this.call = call;
     this.origin = origin;
@@ -92,10 +96,14 @@ export class Routed implements CallListener {
   onMessage(request: Uint8Array): void {
     const isFirst = this.#beganMs === undefined;
     if (this.#isOver || (!isFirst && this.method.service !== undefined)) return;
+    if (this.#requests !== undefined && this.#loan?.take(weightOfRequest(request)) === false) {
+      this.end(ERRORS.tooManyRequests);
+      return;
+    }
     this.#requests?.push(request);
     const isTooMuch = this.#requests !== undefined && (this.#requestBytes += request.length + 64) > KEPT_BYTES;
     if (isTooMuch && this.#attempt === undefined) this.call.hold(true);
-    else if (isTooMuch) this.#requests = undefined;
+    else if (isTooMuch) this.#dropRequests();
     this.#attempt?.listener?.onMessage(request);
     if (!isFirst) return;
     this.#beganMs = this.#front.host.clock.monotonicMs();
@@ -114,6 +122,7 @@ export class Routed implements CallListener {
   onCancel(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#dropRequests();
     this.#front.forget(this);
     const attempt = this.#attempt;
     this.#attempt = undefined;
@@ -140,7 +149,7 @@ export class Routed implements CallListener {
   }
 
   answer(bytes: Uint8Array): boolean {
-    this.#requests = undefined;
+    this.#dropRequests();
     return this.call.write(bytes);
   }
 
@@ -158,6 +167,11 @@ export class Routed implements CallListener {
     if (this.#requests === undefined || !(mayGoOn || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();
+  }
+
+  #dropRequests(): void {
+    this.#requests = undefined;
+    this.#loan?.giveBack();
   }
 
   /** Go's client gives its watchers up on "no leader", which only those have asked for who require one. */

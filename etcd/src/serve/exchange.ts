@@ -2,6 +2,7 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
+import { Loan } from "../budget.js";
 import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
 import { Outbox } from "../replies/outbox.js";
@@ -14,6 +15,8 @@ import type { Replica } from "./replica.js";
 
 /** etcd's limit for what enters the log. */
 const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
+/** Memory of a call that is being served, beside its request. */
+const CALL_BYTES = 4 << 10;
 
 /** Returns the last response. */
 export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
@@ -21,11 +24,13 @@ export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
 export class Exchange implements CallListener {
   readonly replica: Replica;
   readonly outbox: Outbox;
+  readonly #loan: Loan;
   #service: Service | undefined;
 
   constructor(call: Handed, replica: Replica, service: Service) {
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
+    this.#loan = new Loan(replica.share.budget);
     this.#service = service;
   }
 
@@ -60,6 +65,11 @@ export class Exchange implements CallListener {
     return new Rights(this.replica.state, this.outbox.call.caller);
   }
 
+  /** Counts memory until the work has ended, which may be long after the call was cancelled. Throws `tooManyRequests`, but never at an administrator. */
+  keep(bytes: number): void {
+    if (this.outbox.call.caller !== null && !this.#loan.take(bytes)) throw ERRORS.tooManyRequests;
+  }
+
   /** Has a command applied, and returns its response. */
   write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, copies = 0): Work<Reply> {
     const { caller } = this.outbox.call;
@@ -73,7 +83,13 @@ export class Exchange implements CallListener {
   }
 
   *#serve(service: Service, request: Uint8Array): Work<void> {
-    this.outbox.send(yield* service(this, request));
-    this.outbox.finish();
+    try {
+      // As it came, and as text or as a command.
+      this.keep(CALL_BYTES + 2 * request.length);
+      this.outbox.send(yield* service(this, request));
+      this.outbox.finish();
+    } finally {
+      this.#loan.giveBack();
+    }
   }
 }

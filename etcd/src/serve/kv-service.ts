@@ -32,6 +32,8 @@ import type { Exchange, Service } from "./exchange.js";
 
 /** A list with a limit up to this waits for no other. */
 const SHORT_LIST = 100;
+/** Memory of an operation or a comparison, decoded and with its part of the answer. It may have come as 5 bytes. */
+const PART_BYTES = 1 << 10;
 
 function isLong(operation: Operation): boolean {
   if (operation.kind === "txn") return operation.success.some(isLong) || operation.failure.some(isLong);
@@ -77,6 +79,7 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
   return yield* isLong(operation) ? asList(exchange, work) : work;
 }
 
+const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const copiesOf = (one: Operation): number => Number(one.kind === "put" && one.request.ignoreValue);
 
 function requireDisk({ replica }: Exchange): void {
@@ -98,6 +101,7 @@ export const deleteRange: Service = (exchange, request) => {
 
 export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const transaction = readTransaction(request);
+  exchange.keep(PART_BYTES * sumOver(transaction, partsOf));
   const puts = has(transaction, "put");
   if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))

@@ -53,7 +53,11 @@ export class TestCall<N extends Name> implements Call {
   }
 
   send(request: Request<N>): this {
-    if (this.status === undefined) this.#listener.onMessage(encodeRequest(this.#name, request));
+    return this.sendBytes(encodeRequest(this.#name, request));
+  }
+
+  sendBytes(request: Uint8Array): this {
+    if (this.status === undefined) this.#listener.onMessage(request);
     return this;
   }
 
@@ -121,8 +125,12 @@ export class Caller {
     this.#time = time;
   }
 
+  open<N extends Name>(name: N, manner: Manner = {}): TestCall<N> {
+    return new TestCall(name, this.#entrance, this.#time, manner);
+  }
+
   begin<N extends Name>(name: N, request: Request<N>, manner: Manner = {}): TestCall<N> {
-    return new TestCall(name, this.#entrance, this.#time, manner).send(request);
+    return this.open(name, manner).send(request);
   }
 
   ask<N extends Name>(name: N, request: Request<N>, manner: Manner = {}): Promise<Answer<N>> {

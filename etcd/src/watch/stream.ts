@@ -7,6 +7,7 @@ import {
   type WatchCreateRequest,
   type WatchResponseInit,
 } from "@rhea/proto/etcd";
+import { Loan, weightOfRequest } from "../budget.js";
 import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
 import { Outbox, type Sender } from "../replies/outbox.js";
@@ -57,6 +58,7 @@ export class WatchStream implements CallListener, Listener {
   readonly #replica: Watched;
   readonly #watchers = new Map<bigint, OwnWatcher>();
   readonly #requests = new Queue<Uint8Array>();
+  readonly #loan: Loan;
   #requestBytes = 0;
   #nextId = 0n;
   #isReading = false;
@@ -66,6 +68,7 @@ export class WatchStream implements CallListener, Listener {
 
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
+    this.#loan = new Loan(replica.share.budget);
     this.outbox = new Outbox(call, replica);
     this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
     replica.streams.add(this);
@@ -76,6 +79,10 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onMessage(request: Uint8Array): void {
+    if (this.outbox.isOver || !this.#loan.take(weightOfRequest(request))) {
+      this.outbox.fail(ERRORS.tooManyRequests);
+      return;
+    }
     this.#requests.push(request);
     this.#requestBytes += request.length;
     if (this.#requests.length > WAITING.requests || this.#requestBytes > WAITING.bytes) this.outbox.call.hold(true);
@@ -153,6 +160,7 @@ export class WatchStream implements CallListener, Listener {
   *#readRequests(): Work<void> {
     for (let bytes; this.hasRoom && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
+      this.#loan.giveBack(weightOfRequest(bytes));
       const { createRequest, cancelRequest, progressRequest } = decode(WatchRequest, bytes);
       if (createRequest !== null) yield* this.#create(createRequest);
       else if (cancelRequest !== null) this.#remove(this.#watchers.get(cancelRequest.watchId), {});
@@ -236,5 +244,8 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.streams.delete(this);
     for (const watcher of this.#watchers.values()) this.#replica.hub.remove(watcher);
     this.#watchers.clear();
+    // The hub may hold this stream for a while yet.
+    this.#requests.clear();
+    this.#loan.giveBack();
   }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { encodeRequest } from "./testing/api.js";
-import { Rig, keysUpTo } from "./testing/rig.js";
+import { ALL, Rig, keysUpTo } from "./testing/rig.js";
 
 const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
 const TOO_MANY = "etcdserver: too many requests";
@@ -70,5 +70,25 @@ describe("a hostile tenant", function () {
     assert.equal(calls.at(-1)?.status?.message, TOO_MANY);
     for (const call of calls) call.cancel();
     await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
+  });
+
+  it("waits its turn with all reads that take much memory", async () => {
+    const rig = await Rig.start();
+    const [caller, { backlog }] = [rig.at(1), rig.peer(1).replica];
+    for (let lists = 0; lists < 4; lists++) void backlog.beginList();
+    const requestRange = { ...ALL, limit: 100 };
+    const calls = [
+      caller.begin("Txn", { success: [{ requestRange }, { requestRange }] }),
+      caller.begin("Range", { ...requestRange, keysOnly: true }),
+      caller.begin("HashKV", {}),
+    ];
+    await caller.must("Range", requestRange);
+    await rig.time.advance(100);
+    assert.deepEqual(
+      calls.map(({ status }) => status),
+      [undefined, undefined, undefined],
+    );
+    backlog.endList();
+    for (const call of calls) assert.equal((await call.answer()).error, undefined);
   });
 });

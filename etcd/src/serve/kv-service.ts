@@ -30,16 +30,17 @@ import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
 
-/** A list with a limit up to this waits for no other. */
+/** A request that lists up to so many keys waits for no other. */
 const SHORT_LIST = 100;
 /** Memory of an operation or a comparison, decoded and with its part of the answer. It may have come as 5 bytes. */
 const PART_BYTES = 1 << 10;
 
-function isLong(operation: Operation): boolean {
-  if (operation.kind === "txn") return operation.success.some(isLong) || operation.failure.some(isLong);
-  if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return false;
-  const { limit } = operation.request;
-  return limit <= 0 || limit > SHORT_LIST || isThorough(operation.request);
+/** How many keys it may list. Without their values keys are copied, and one can be as long as a request: each counts as a whole list. */
+function listedBy(operation: Operation): number {
+  if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return 0;
+  const { limit, keysOnly } = operation.request;
+  if (limit <= 0 || isThorough(operation.request)) return Infinity;
+  return keysOnly ? limit * SHORT_LIST : limit;
 }
 
 /** Only where the caller has said so: comparisons alone, or a nested transaction, are linearizable. */
@@ -48,8 +49,8 @@ function isSerializable(operation: Operation): boolean {
   return reads.length > 0 && reads.every((one) => one.kind === "range" && one.request.serializable);
 }
 
-/** Does work that makes a large answer, when the keyspace has room for one. */
-function* asList<T>({ replica: { backlog } }: Exchange, work: Work<T>): Work<T> {
+/** Does work that takes much memory, when the keyspace has room for it. */
+export function* asList<T>({ replica: { backlog } }: Exchange, work: Work<T>): Work<T> {
   const turn = backlog.beginList();
   try {
     if (turn !== undefined) yield turn;
@@ -76,7 +77,7 @@ function* readAtOneRevision({ replica, outbox }: Exchange, operation: Operation)
 function* read(exchange: Exchange, operation: Operation): Work<Reply> {
   yield* exchange.begin(isSerializable(operation));
   const work = readAtOneRevision(exchange, operation);
-  return yield* isLong(operation) ? asList(exchange, work) : work;
+  return yield* sumOver(operation, listedBy) > SHORT_LIST ? asList(exchange, work) : work;
 }
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);

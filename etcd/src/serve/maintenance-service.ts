@@ -25,6 +25,7 @@ import { ROW, subOfKey } from "../state/rows.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { Exchange } from "./exchange.js";
+import { asList } from "./kv-service.js";
 import type { Replica } from "./replica.js";
 
 /** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
@@ -79,8 +80,12 @@ export function* defragment(exchange: Exchange): Work<Reply> {
 
 export function* hash(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const asked = decode(HashKVRequest, request).revision;
-  const { state } = exchange.replica;
   (yield* exchange.begin()).requireRoot();
+  return yield* asList(exchange, hashAt(exchange, asked));
+}
+
+function* hashAt(exchange: Exchange, asked: number): Work<Reply> {
+  const { state } = exchange.replica;
   requireRevision(state, asked, state.revision);
   const hashRevision = asked > 0 ? asked : state.revision;
   const compactRevision = state.record.compactedRevision || -1;

@@ -93,7 +93,7 @@ class Link {
     if (taken > 0 && pipe.onTaken(taken)) call.hold(false);
     if (data !== null) {
       // A copy, or one small answer that is not read would keep the whole message in memory.
-      if (!call.write(end === null ? Buffer.from(data) : data)) pipe.pause(true);
+      if (!call.write(Buffer.from(data))) pipe.pause(true);
       pipe.onData(data);
     }
     if (end === null) return;

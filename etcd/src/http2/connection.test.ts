@@ -185,4 +185,14 @@ describe("an HTTP/2 connection", () => {
     peer.send();
     assert.ok(peer.socket.isEnded);
   });
+
+  it("counts all of an answer of which a hostile peer leaves the last byte", () => {
+    const peer = new Peer();
+    peer.send(headers(1));
+    peer.calls[0]!.call.write(message(Buffer.alloc(65_531)));
+    peer.send();
+    assert.ok(peer.connection.sender.queuedBytes >= 65_536);
+    peer.send(frame(3, 0, 1, uint32(8)));
+    assert.equal(peer.connection.sender.queuedBytes, 0);
+  });
 });

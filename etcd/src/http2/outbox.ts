@@ -77,9 +77,9 @@ export class Outbox {
     this.#window = sender.firstCallWindow;
   }
 
-  /** The memory that it holds. */
+  /** The memory that it holds: a piece stays whole until its last byte is framed. */
   get queuedBytes(): number {
-    return this.#bytes + PIECE_BYTES * this.#pieces.length;
+    return this.#bytes + this.#offset + PIECE_BYTES * this.#pieces.length;
   }
 
   /** Whether what was pushed stops in the middle of a message. */
@@ -132,7 +132,7 @@ export class Outbox {
     if (this.#bytes === 0) return;
     this.#sender.queuedBytes -= this.queuedBytes;
     this.#sender.line.delete(this);
-    this.#pieces.length = this.#bytes = 0;
+    this.#pieces.length = this.#bytes = this.#offset = 0;
   }
 
   #lineUp(): void {

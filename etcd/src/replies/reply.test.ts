@@ -44,6 +44,14 @@ describe("a reply", () => {
     }
   });
 
+  it("reads no row ahead, which a hostile caller would leave in memory", () => {
+    let reads = 0;
+    const reader = new ReplyReader(new Reply().field(1, { size: 1 << 20 } as Version), (one) => (reads++, rowOf(one)));
+    reader.next();
+    assert.equal(reads, 0);
+    assert.deepEqual([reader.next().length, reads], [1 << 20, 1]);
+  });
+
   it("is too large once it, or a part of it, is longer than gRPC allows or outgrows its memory", () => {
     const gibibyte = { size: 2 ** 30 } as Version;
     const inner = new Reply().field(1, gibibyte);

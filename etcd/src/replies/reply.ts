@@ -19,6 +19,8 @@ function varintSize(value: number): number {
   return size;
 }
 
+const sizeOf = (part: Exclude<Part, number>): number => (part instanceof Uint8Array ? part.length : part.size);
+
 export class Reply {
   readonly parts: Part[] = [];
   /** Encoded bytes. */
@@ -46,7 +48,7 @@ export class Reply {
 
   /** A field with a length. A reply must not change afterwards; many may hold it. */
   field(field: number, value: Uint8Array | Version | Reply): this {
-    const size = value instanceof Uint8Array ? value.length : value.size;
+    const size = sizeOf(value);
     if (this.#takes(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
       this.parts.push(field * 8 + 2, size, value);
     return this;
@@ -79,8 +81,8 @@ export class ReplyReader {
   readonly #path: { readonly parts: readonly Part[]; at: number }[];
   #left: number;
   #isBegun = false;
-  /** Read, and too long for the piece before. */
-  #held: Uint8Array | undefined;
+  /** Too long for the piece before. A version is not read yet: the caller may never take it. */
+  #held: Uint8Array | Version | undefined;
 
   constructor(reply: Reply, read: (version: Version) => Uint8Array) {
     this.#read = read;
@@ -94,7 +96,7 @@ export class ReplyReader {
 
   /** Throws what `read` throws. */
   next(): Uint8Array {
-    const piece = this.#held !== undefined && this.#held.length > PIECE.bytes / 2 ? this.#takeHeld() : this.#fill();
+    const piece = this.#held !== undefined && sizeOf(this.#held) > PIECE.bytes / 2 ? this.#takeHeld() : this.#fill();
     this.#left -= piece.length;
     return piece;
   }
@@ -102,7 +104,7 @@ export class ReplyReader {
   #takeHeld(): Uint8Array {
     const held = this.#held ?? EMPTY_BYTES;
     this.#held = undefined;
-    return held;
+    return held instanceof Uint8Array ? held : this.#read(held);
   }
 
   #fill(): Uint8Array {
@@ -119,12 +121,12 @@ export class ReplyReader {
         piece[end++] = rest;
         continue;
       }
-      if (!(part instanceof Uint8Array)) rows++;
-      const bytes = part instanceof Uint8Array ? part : this.#read(part);
-      if (end + bytes.length > piece.length) {
-        this.#held = bytes;
+      if (end + sizeOf(part) > piece.length) {
+        this.#held = part;
         break;
       }
+      if (!(part instanceof Uint8Array)) rows++;
+      const bytes = part instanceof Uint8Array ? part : this.#read(part);
       piece.set(bytes, end);
       end += bytes.length;
     }

@@ -91,4 +91,15 @@ describe("a hostile tenant", function () {
     backlog.endList();
     for (const call of calls) assert.equal((await call.answer()).error, undefined);
   });
+
+  it("gets no more small answers queued on a watch while the keyspace's backlog is full", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(1).watch({ key: "k" }, { readMs: Infinity });
+    rig.peer(1).replica.backlog.add({ hasMoved: () => true, giveUp: () => undefined }, 32 << 20);
+    times(1_000, () => call.send({ progressRequest: {} }));
+    await rig.time.advance(100);
+    assert.ok(call.isHeld);
+    call.readOn();
+    await rig.time.until("all answers", () => call.responses.length === 1_001 && !call.isHeld);
+  });
 });

@@ -74,8 +74,10 @@ export class WatchStream implements CallListener, Listener {
     replica.streams.add(this);
   }
 
+  /** A short answer takes many times its bytes while it waits, so with a full backlog there is room for one only. */
   get hasRoom(): boolean {
-    return this.outbox.queuedBytes < QUEUED_BYTES && !this.outbox.isOver;
+    const { queuedBytes, isOver } = this.outbox;
+    return !isOver && (queuedBytes === 0 || (queuedBytes < QUEUED_BYTES && this.#replica.backlog.hasRoom));
   }
 
   onMessage(request: Uint8Array): void {

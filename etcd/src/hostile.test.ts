@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { KeyspaceState as Phase } from "@rhea/proto";
+import type { Application } from "./state/command.js";
+import { sweep } from "./state/compaction.js";
 import { encodeRequest } from "./testing/api.js";
 import { ALL, Rig, keysUpTo } from "./testing/rig.js";
 
@@ -101,5 +104,13 @@ describe("a hostile tenant", function () {
     assert.ok(call.isHeld);
     call.readOn();
     await rig.time.until("all answers", () => call.responses.length === 1_001 && !call.isHeld);
+  });
+
+  it("has its leases swept in steps, the least first, when it is deleted", async () => {
+    const { state } = (await Rig.start()).peer(1).replica;
+    for (let id = 5_120n; id > 0n; id--) state.saveLease(id, { ttlSeconds: 9, endsAt: 9 });
+    state.update({ state: Phase.KEYSPACE_DELETING });
+    assert.equal([...sweep({ state } as Application)].length, 20);
+    assert.deepEqual([state.leases.size, state.leases.has(512n), state.leases.has(513n)], [4_608, false, true]);
   });
 });

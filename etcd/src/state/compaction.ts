@@ -1,5 +1,5 @@
 /** Compaction hides old revisions at once. Their rows go in steps that are commands too, so all replicas have the same rows at each entry. */
-import { EMPTY_BYTES, crc32, fromLatin1, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, crc32, firstWhere, fromLatin1, toLatin1 } from "@rhea/common";
 import { KeyspaceState as Phase } from "@rhea/proto";
 import { CompactionRequest } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
@@ -34,7 +34,7 @@ export function needsSweep({ record }: KeyspaceState): boolean {
 export function* sweep({ state }: Application): Work<void> {
   const { sweepFrom, compactedRevision } = state.record;
   if (state.record.state === Phase.KEYSPACE_DELETING) {
-    if ((yield* sweepVersions(state, "", ({ versions }) => versions.length)) === undefined) sweepTheRest(state);
+    if ((yield* sweepVersions(state, "", ({ versions }) => versions.length)) === undefined) yield* sweepTheRest(state);
   } else if (sweepFrom !== null) {
     const next = yield* sweepVersions(state, toLatin1(sweepFrom), (one) => obsoleteCount(one, compactedRevision));
     const isOutOfSpace = state.record.isOutOfSpace && state.isNearQuota;
@@ -63,12 +63,18 @@ function* sweepVersions(
   return undefined;
 }
 
-function sweepTheRest(state: KeyspaceState): void {
+function* sweepTheRest(state: KeyspaceState): Work<void> {
   // Maps are in the order in which a replica came by their entries, so only their least are the same everywhere.
   const least: bigint[] = [];
-  for (const id of state.leases.keys()) {
+  let seen = 0;
+  for (const { id } of state.leases.values()) {
+    if (++seen % STEP_KEYS === 0) yield;
     if (least.length === SWEEP.rows && id > (least.at(-1) ?? 0n)) continue;
-    least.splice(least.findLastIndex((other) => other < id) + 1, 0, id);
+    least.splice(
+      firstWhere(least, (other) => other > id),
+      0,
+      id,
+    );
     least.length = Math.min(least.length, SWEEP.rows);
   }
   for (const id of least) state.deleteLease(id);

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { KeyspaceState as Phase } from "@rhea/proto";
+import { RangeRequest } from "@rhea/proto/etcd";
+import { Reply } from "./replies/reply.js";
 import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
+import { range } from "./state/range.js";
+import { rangeOperation } from "./state/requests.js";
 import { encodeRequest } from "./testing/api.js";
 import { ALL, Rig, keysUpTo } from "./testing/rig.js";
 
@@ -112,5 +116,23 @@ describe("a hostile tenant", function () {
     state.update({ state: Phase.KEYSPACE_DELETING });
     assert.equal([...sweep({ state } as Application)].length, 20);
     assert.deepEqual([state.leases.size, state.leases.has(512n), state.leases.has(513n)], [4_608, false, true]);
+  });
+
+  it("has long keys matched with watchers one in a step", async () => {
+    const key = "k".repeat(1 << 16);
+    for (const watched of [{ key: "a" }, { key: "a", rangeEnd: "b" }]) {
+      const rig = await Rig.start();
+      await rig.at(1).watch(watched);
+      const { state, hub } = rig.peer(1).replica;
+      times(10, (at) => state.put(`${key}${at}`, Uint8Array.of(), 0n, undefined));
+      assert.equal([...hub.handOut(state.takeChanges())].length, 10);
+    }
+  });
+
+  it("has long keys copied into a list one in a step", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(10).map((key) => key.padEnd(1 << 16)));
+    const list = rangeOperation(RangeRequest.decode(encodeRequest("Range", { ...ALL, keysOnly: true })));
+    assert.equal([...range(rig.peer(1).replica.state, list, 2, new Reply())].length, 10);
   });
 });

@@ -6,6 +6,17 @@ export type Work<T> = Generator<Promise<unknown> | undefined, T, unknown>;
 /** Keys that one step looks at in memory. */
 export const STEP_KEYS = 256;
 
+/** For work that compares or copies keys, which can be as long as a request: the result counts one, and says whether the step is over. */
+export function keyCounter(perStep = STEP_KEYS): (key: string) => boolean {
+  let seen = 0;
+  return ({ length }) => {
+    seen += 1 + (length >> 6);
+    if (seen < perStep) return false;
+    seen = 0;
+    return true;
+  };
+}
+
 /** `await`, within work. */
 export function* waitFor<T>(promise: Promise<T>): Work<T> {
   return (yield promise) as T;

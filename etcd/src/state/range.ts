@@ -4,7 +4,7 @@ import { toBytes } from "@rhea/proto";
 import { KeyValue, SortOrder, SortTarget, type RangeRequest } from "@rhea/proto/etcd";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
-import { STEP_KEYS, sortInSteps, type Work } from "../work.js";
+import { STEP_KEYS, keyCounter, sortInSteps, type Work } from "../work.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { OperationOf } from "./requests.js";
@@ -74,10 +74,11 @@ export function* range(
   });
   if (count > enough && !span.isSingle) count = yield* state.index.count(span, revision);
   if (found.length > 1) found = yield* inOrder(state, request, found);
-  for (let at = 0; at < found.length && at < limit; at++) {
+  const endsStep = keyCounter();
+  for (let at = 0; at < found.length && at < limit && !reply.isTooLarge; at++) {
     const { key, version } = found[at] as Found;
     reply.field(FIELD.kvs, request.keysOnly ? withoutValue(key, version) : version);
-    if (at % STEP_KEYS === STEP_KEYS - 1) yield;
+    if (endsStep(key)) yield;
   }
   reply.number(FIELD.more, Number(found.length > limit));
   reply.number(FIELD.count, count);

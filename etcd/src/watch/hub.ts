@@ -6,7 +6,7 @@ import type { Backlog } from "../replies/backlog.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import type { KeyspaceShare } from "../turns.js";
-import { STEP_KEYS, type Work } from "../work.js";
+import { STEP_KEYS, keyCounter, type Work } from "../work.js";
 import { changesSince, pagesOf, tasteKey, type Page, type Taste } from "./events.js";
 
 /** One stream, as its watchers see it. */
@@ -126,8 +126,9 @@ export class WatchHub {
 
   *#toKeys(changes: readonly Change[]): Work<void> {
     const byAudience = new Map<Audience, Change[]>();
-    for (const [at, change] of changes.entries()) {
-      if (at % STEP_KEYS === STEP_KEYS - 1) yield;
+    const endsStep = keyCounter();
+    for (const change of changes) {
+      if (endsStep(change.key)) yield;
       const audience = this.#ofKeys.get(change.key);
       if (audience === undefined) continue;
       if (byAudience.get(audience)?.push(change) === undefined) byAudience.set(audience, [change]);
@@ -136,12 +137,12 @@ export class WatchHub {
   }
 
   *#toRanges(changes: readonly Change[]): Work<void> {
-    let seen = 0;
+    const endsStep = keyCounter(4 * STEP_KEYS);
     for (const audience of this.#ofRanges.values()) {
       let own: Change[] | undefined;
       for (const change of changes) {
         if (contains(audience.span, change.key)) (own ??= []).push(change);
-        if (++seen % (4 * STEP_KEYS) === 0) yield;
+        if (endsStep(change.key)) yield;
       }
       if (own !== undefined) yield* this.#toAudience(audience, own);
     }

@@ -13,6 +13,17 @@ const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ 
 const TOO_MANY = "etcdserver: too many requests";
 const MEBIBYTE = "x".repeat(1 << 20);
 
+/** Ids to which V8 gives one hash, by its ComputeLongHash backwards. */
+function collidingIds(count: number): bigint[] {
+  const wrap = (value: bigint) => BigInt.asUintN(64, value);
+  const unshift = (value: bigint, by: bigint): bigint => (value === 0n ? 0n : value ^ unshift(value >> by, by));
+  return times(count, (at) => {
+    const third = wrap(unshift(BigInt(at) << 30n, 22n) * 0xfc0fc0fc0fc0fc1n);
+    const second = wrap(unshift(third, 11n) * 0xcf3cf3cf3cf3cf3dn);
+    return wrap((unshift(second, 31n) + 1n) * 0xffbfffeffffbffffn);
+  }).filter((id) => id < 2n ** 63n);
+}
+
 describe("a hostile tenant", function () {
   this.timeout(60_000);
 
@@ -134,5 +145,18 @@ describe("a hostile tenant", function () {
     await rig.at(1).fill(keysUpTo(10).map((key) => key.padEnd(1 << 16)));
     const list = rangeOperation(RangeRequest.decode(encodeRequest("Range", { ...ALL, keysOnly: true })));
     assert.equal([...range(rig.peer(1).replica.state, list, 2, new Reply())].length, 10);
+  });
+
+  it("cannot choose ids that make its leases slow to find", async () => {
+    const { state } = (await Rig.start()).peer(1).replica;
+    const cpuToFind = (ids: readonly bigint[]): number => {
+      for (const id of ids) state.saveLease(id, { ttlSeconds: 9, endsAt: 9 });
+      const before = process.cpuUsage();
+      assert.ok(ids.every((id) => state.leases.has(id)));
+      return process.cpuUsage(before).user;
+    };
+    const ids = collidingIds(40_000);
+    const usual = cpuToFind(ids.map((id) => id / 3n));
+    assert.ok(cpuToFind(ids) < 20 * usual + 200_000);
   });
 });

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { EMPTY_BYTES, invariant } from "@rhea/common";
 import { StoredLease } from "@rhea/proto/etcd";
+import { IdMap } from "../id-map.js";
 import type { Image, ImageLease } from "../image.js";
 import { BoltWriter, PAGE_BYTES, firstPages } from "./bolt-writer.js";
 import { revisionKey } from "./revision-key.js";
@@ -51,12 +52,12 @@ export async function* snapshotFile(
 interface SortedLeases {
   /** Unsigned, as their keys compare. */
   readonly ids: BigUint64Array;
-  readonly ttls: ReadonlyMap<bigint, number>;
+  readonly ttls: IdMap<number>;
 }
 
 async function inKeyOrder(leases: readonly ImageLease[], pause?: () => Promise<void>): Promise<SortedLeases> {
   const ids = new BigUint64Array(leases.length);
-  const ttls = new Map<bigint, number>();
+  const ttls = new IdMap<number>();
   for (const [index, { id, ttlSeconds }] of leases.entries()) {
     ids[index] = id;
     ttls.set(id, ttlSeconds);

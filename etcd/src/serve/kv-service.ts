@@ -163,7 +163,7 @@ export function* listLeases(exchange: Exchange): Work<Reply> {
 
 function* allLeases(exchange: Exchange): Work<Reply> {
   const reply = exchange.reply(HeaderResponse, {});
-  for (const [at, id] of [...exchange.replica.state.leases.keys()].entries()) {
+  for (const [at, { id }] of [...exchange.replica.state.leases.values()].entries()) {
     reply.field(2, toBytes(LeaseRequest, { id }));
     if (at % STEP_KEYS === 0) yield;
   }

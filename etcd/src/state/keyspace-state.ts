@@ -7,6 +7,7 @@ import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, toBytes } from "@rhea/proto";
 import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
 import type { Row, Rows } from "../host.js";
+import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { Accounts } from "./accounts.js";
 import { KeyIndex, liveAt, type History, type Version } from "./key-index.js";
@@ -46,7 +47,7 @@ export function changeOf(history: History, version: Version): Change {
 
 export class KeyspaceState {
   readonly index = new KeyIndex();
-  readonly leases = new Map<bigint, Lease>();
+  readonly leases = new IdMap<Lease>();
   readonly accounts: Accounts;
   /** No lease ends before this. */
   earliestLeaseEnd = Infinity;

@@ -8,7 +8,10 @@ import { Rounds } from "../testing/rounds.js";
 /** What a replica has in memory. */
 function memoryOf({ replica: { state } }: MemoryPeer): unknown {
   const leases = new Map(
-    [...state.leases].map(([id, lease]) => [id, { ...lease, keys: new Set([...lease.keys].map(({ key }) => key)) }]),
+    [...state.leases.values()].map((lease) => [
+      lease.id,
+      { ...lease, keys: new Set([...lease.keys].map(({ key }) => key)) },
+    ]),
   );
   const histories = [];
   for (

@@ -10,6 +10,7 @@ import {
 import { Loan, weightOfRequest } from "../budget.js";
 import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
+import { IdMap } from "../id-map.js";
 import { Outbox, type Sender } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
@@ -56,7 +57,7 @@ export class WatchStream implements CallListener, Listener {
   readonly behind = new Set<Watcher>();
   readonly outbox: Outbox;
   readonly #replica: Watched;
-  readonly #watchers = new Map<bigint, OwnWatcher>();
+  readonly #watchers = new IdMap<OwnWatcher>();
   readonly #requests = new Queue<Uint8Array>();
   readonly #loan: Loan;
   #requestBytes = 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { KeyspaceState as Phase } from "@rhea/proto";
-import { RangeRequest } from "@rhea/proto/etcd";
+import { RangeRequest, SortTarget } from "@rhea/proto/etcd";
 import { Reply } from "./replies/reply.js";
 import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
@@ -45,6 +45,32 @@ describe("a hostile tenant", function () {
     const success = keysUpTo(17).map((key) => ({ requestPut: { key, ignoreValue: true } }));
     assert.equal((await caller.ask("Txn", { success })).error, "3 etcdserver: request is too large");
     assert.equal((await caller.must("Txn", { success: success.slice(2) })).header?.revision, 19);
+  });
+
+  for (const [what, inner] of [
+    ["sorts", { success: times(60, () => ({ requestRange: { ...ALL, sortTarget: SortTarget.BY_VALUE, limit: 1 } })) }],
+    ["compares", { compare: times(60, () => ({ ...ALL, version: 1 })) }],
+    ["deletes", { success: times(60, () => ({ requestDeleteRange: { key: "k", rangeEnd: "l" } })) }],
+  ] as const) {
+    it(`cannot hold its log up with a write that ${what} all keys thousands of times`, async () => {
+      const rig = await Rig.start();
+      await rig.at(1).fill(keysUpTo(1_300));
+      const { revision } = rig.peer(1).replica.state;
+      const success = [{ requestPut: { key: "a" } }, ...times(60, () => ({ requestTxn: inner }))];
+      assert.match((await rig.at(1).ask("Txn", { success })).error ?? "", /^3 rhea: .* too many keys/);
+      await rig.rest();
+      for (const storeId of [1, 2, 3]) assert.equal(rig.peer(storeId).replica.state.revision, revision);
+    });
+  }
+
+  it("gets few costly transactions into one entry", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(100));
+    const before = rig.log.entries.length;
+    const failure = times(50, () => ({ requestRange: { ...ALL, sortTarget: SortTarget.BY_VALUE } }));
+    const calls = times(10, () => rig.at(1).begin("Txn", { success: [{ requestPut: { key: "a" } }], failure }));
+    for (const call of calls) assert.equal((await call.answer()).error, undefined);
+    assert.equal(Math.max(...rig.log.entries.slice(before).map(({ commands }) => commands.length)), 2);
   });
 
   it("cannot pile up transactions that wait, cancelled or not", async () => {
@@ -140,11 +166,11 @@ describe("a hostile tenant", function () {
     }
   });
 
-  it("has long keys copied into a list one in a step", async () => {
+  it("has long keys found and copied into a list one in a step", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(10).map((key) => key.padEnd(1 << 16)));
     const list = rangeOperation(RangeRequest.decode(encodeRequest("Range", { ...ALL, keysOnly: true })));
-    assert.equal([...range(rig.peer(1).replica.state, list, 2, new Reply())].length, 10);
+    assert.equal([...range(rig.peer(1).replica.state, list, 2, new Reply())].length, 20);
   });
 
   it("cannot choose ids that make its leases slow to find", async () => {

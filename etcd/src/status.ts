@@ -76,6 +76,10 @@ export const ERRORS = {
   badTransferee: etcd(CODE.failedPrecondition, "bad leader transferee"),
 
   malformed: new EtcdError(CODE.internal, "grpc: error unmarshalling request"),
+  tooMuchEffort: new EtcdError(
+    CODE.invalidArgument,
+    "rhea: the ranges of this transaction cover too many keys, and nothing was done: use fewer, or read them in one that does not write",
+  ),
   answerTooLarge: new EtcdError(
     CODE.resourceExhausted,
     "rhea: the answer is too large to be sent, though any write in the request was done: ask for fewer keys at a time",

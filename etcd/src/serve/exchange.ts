@@ -71,10 +71,10 @@ export class Exchange implements CallListener {
   }
 
   /** Has a command applied, and returns its response. */
-  write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, copies = 0): Work<Reply> {
+  write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, surcharge = 0): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
-    return waitFor(this.replica.proposals.submit({ action: numberOf(action), request, caller, secret }, copies));
+    return waitFor(this.replica.proposals.submit({ action: numberOf(action), request, caller, secret }, surcharge));
   }
 
   /** A response with the present header. */

@@ -12,6 +12,7 @@ import {
   RangeRequest,
 } from "@rhea/proto/etcd";
 import { Reply } from "../replies/reply.js";
+import { effortOf } from "../state/effort.js";
 import { isThorough } from "../state/range.js";
 import {
   checkDuplicates,
@@ -34,6 +35,8 @@ import type { Exchange, Service } from "./exchange.js";
 const SHORT_LIST = 100;
 /** Memory of an operation or a comparison, decoded and with its part of the answer. It may have come as 5 bytes. */
 const PART_BYTES = 1 << 10;
+/** A put that keeps its value counts as so many bytes under way. How many it copies is known only when it is applied. */
+const COPY_BYTES = 256 << 10;
 
 /** How many keys it may list. Without their values keys are copied, and one can be as long as a request: each counts as a whole list. */
 function listedBy(operation: Operation): number {
@@ -81,7 +84,7 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
 }
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
-const copiesOf = (one: Operation): number => Number(one.kind === "put" && one.request.ignoreValue);
+const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
 
 function requireDisk({ replica }: Exchange): void {
   if (replica.group.isShortOfSpace) throw ERRORS.noSpace;
@@ -92,7 +95,7 @@ export const range: Service = (exchange, request) => read(exchange, rangeOperati
 export const put: Service = (exchange, request) => {
   const operation = putOperation(decode(PutRequest, request));
   requireDisk(exchange);
-  return exchange.write("put", request, EMPTY_BYTES, copiesOf(operation));
+  return exchange.write("put", request, EMPTY_BYTES, copiedBy(operation));
 };
 
 export const deleteRange: Service = (exchange, request) => {
@@ -108,7 +111,8 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
   if (puts) requireDisk(exchange);
-  return yield* exchange.write("txn", request, EMPTY_BYTES, sumOver(transaction, copiesOf));
+  const surcharge = sumOver(transaction, copiedBy) + (yield* effortOf(exchange.replica.state, transaction));
+  return yield* exchange.write("txn", request, EMPTY_BYTES, surcharge);
 }
 
 const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boolean =>

@@ -8,8 +8,6 @@ import { Queue } from "../work.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
-/** A put that keeps its value counts as so many bytes under way. How many it copies is known only when it is applied. */
-const COPY_BYTES = 256 << 10;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 const COST_MS = { command: 0.01, byte: 10 / 2 ** 20 } as const;
 
@@ -50,12 +48,12 @@ export class Proposals {
     this.#share = share;
   }
 
-  /** Resolves to the command's response. Rejects with an EtcdError. `copies`: its puts that keep their values. */
-  submit(init: KeyspaceCommandInit, copies = 0): Promise<Reply> {
+  /** Resolves to the command's response. Rejects with an EtcdError. `surcharge`: bytes that stand for work which its length does not show. */
+  submit(init: KeyspaceCommandInit, surcharge = 0): Promise<Reply> {
     if (this.#waiting.length >= WAITING.commands || this.#waitingBytes >= WAITING.bytes)
       return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);
-    const bytes = command.length + copies * COPY_BYTES;
+    const bytes = command.length + surcharge;
     return new Promise((resolve, reject) => {
       const settle = (answer: Reply | EtcdError): void => {
         this.#underWay--;

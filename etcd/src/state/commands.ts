@@ -15,7 +15,7 @@ import { beginRun, execute } from "./transaction.js";
 const writing =
   (read: (request: Uint8Array) => Operation) =>
   ({ state, caller, request, reply }: Application): Work<void> =>
-    execute(beginRun(state, new Rights(state, caller)), read(request), reply);
+    execute(beginRun(state, new Rights(state, caller), true), read(request), reply);
 
 function setAlarm({ state, caller, request }: Application): void {
   new Rights(state, caller).requireRoot();

@@ -3,7 +3,7 @@ import { asBuffer } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { LeaseGrantRequest, LeaseRequest, LeaseResponse } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
-import { sortInSteps, type Work } from "../work.js";
+import { keyCounter, sortInSteps, type Work } from "../work.js";
 import type { Application } from "./command.js";
 import type { KeyspaceState, Lease } from "./keyspace-state.js";
 import { Rights } from "./rights.js";
@@ -59,9 +59,10 @@ export function* expireLease({ state, request, stamp }: Application): Work<void>
 /** In key order: the set's own differs with the way in which a replica came by it. */
 function* end(state: KeyspaceState, lease: Lease): Work<void> {
   const histories = yield* sortInSteps([...lease.keys], (a, b) => compareKeys(a.key, b.key));
-  for (const [at, { key }] of histories.entries()) {
+  const endsStep = keyCounter(STEP_DELETIONS);
+  for (const { key } of histories) {
     state.delete(key);
-    if (at % STEP_DELETIONS === STEP_DELETIONS - 1) yield;
+    if (endsStep(key)) yield;
   }
   state.deleteLease(lease.id);
   state.endRevision();

@@ -30,12 +30,12 @@ export function* eachLive(
     if (version !== undefined) visit(span.start, version);
     return;
   }
-  let seen = 0;
+  const endsStep = keyCounter(perStep);
   for (let slice = index.slice(span.start, span.end); slice.length > 0;) {
     for (const history of slice) {
       const version = liveAt(history, revision);
       if (version !== undefined && !visit(history.key, version)) return;
-      if (++seen % perStep === 0) yield;
+      if (endsStep(history.key)) yield;
     }
     slice = index.slice(after(slice.at(-1)?.key ?? ""), span.end);
   }

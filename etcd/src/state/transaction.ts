@@ -3,6 +3,7 @@ import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
+import { allowedEffort, effortOf } from "./effort.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { eachLive, range, requireRevision } from "./range.js";
@@ -30,6 +31,8 @@ export interface Run {
   readonly rights: Rights;
   /** What it compares at; it reads there too, until it has written. */
   readonly revision: number;
+  /** It is a command of the log, which waits for it. */
+  readonly isApplied: boolean;
   /** The oldest revision that it has read. */
   oldest: number;
   /** Bytes that its puts will add. */
@@ -37,14 +40,16 @@ export interface Run {
   hasWritten: boolean;
 }
 
-export function beginRun(state: KeyspaceState, rights: Rights): Run {
+export function beginRun(state: KeyspaceState, rights: Rights, isApplied = false): Run {
   const { revision } = state;
-  return { state, rights, revision, oldest: revision, growth: 0, hasWritten: false };
+  return { state, rights, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
 }
 
 /** Does an operation, and writes its response without a header. Without `reply` it reads nothing that only the caller would see. */
 export function* execute(run: Run, operation: Operation, reply: Reply | undefined): Work<void> {
   if (!run.rights.isRoot) yield* authorize(run, operation);
+  if (run.isApplied && operation.kind === "txn" && (yield* effortOf(run.state, operation)) > allowedEffort(run.state))
+    throw ERRORS.tooMuchEffort;
   // etcd looks at the lease of a put first, unless it is inside a transaction.
   if (operation.kind === "put") requireGranted(run.state, operation.request.lease);
   const step = operation.kind === "txn" ? yield* decide(run, operation) : check(run, operation);

@@ -1,0 +1,75 @@
+/**
+ * The most that a transaction can cost when it is applied, in looks at a key. The keyspace's log waits meanwhile, on every replica and again after a restart.
+ * All replicas must come to the same figure, so changing a number here takes a feature level.
+ */
+import { CompareTarget, SortTarget } from "@rhea/proto/etcd";
+import { keyCounter, type Work } from "../work.js";
+import { liveAt } from "./key-index.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+import type { OperationOf, Transaction } from "./requests.js";
+import { after, type Span } from "./span.js";
+
+/** A walk over the keys of a span: how often it looks at each key, and how often it reads each value. */
+interface Pass {
+  readonly span: Span;
+  readonly looks: number;
+  readonly reads: number;
+  /** Default: the newest. */
+  readonly revision?: number;
+}
+
+interface Parts {
+  readonly passes: Pass[];
+  /** The lengths of its puts' keys and values. Later passes may meet them. */
+  readonly puts: (readonly [key: number, value: number])[];
+}
+
+const SORT = { looks: 3, reads: 32 } as const;
+
+/** About a second, and on top of that enough to pass three times over all keys. */
+export const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
+
+const costOf = ({ looks, reads }: Pass, keyBytes: number, valueBytes: number): number =>
+  looks * (1 + (keyBytes >> 8)) + reads * (8 + (valueBytes >> 8));
+
+function passOf({ span, request: { sortTarget, revision } }: OperationOf<"range">): Pass {
+  const looks = sortTarget === SortTarget.BY_KEY ? 1 : SORT.looks;
+  const reads = sortTarget === SortTarget.BY_VALUE ? SORT.reads : 0;
+  return { span, looks, reads, revision: revision > 0 ? revision : Infinity };
+}
+
+function gather({ compares, success, failure }: Transaction, parts: Parts): Parts {
+  for (const { span, request } of compares) {
+    const reads = Number(request.target === CompareTarget.VALUE);
+    if (reads > 0 || !span.isSingle) parts.passes.push({ span, looks: 1, reads });
+  }
+  for (const one of [...success, ...failure]) {
+    if (one.kind === "txn") gather(one, parts);
+    else if (one.kind === "put") parts.puts.push([one.request.key.length, one.request.value.length]);
+    else if (!one.span.isSingle)
+      parts.passes.push(one.kind === "range" ? passOf(one) : { span: one.span, looks: 1, reads: 0 });
+  }
+  return parts;
+}
+
+/** Of both branches. It stops counting above {@link allowedEffort}. */
+export function* effortOf(state: KeyspaceState, transaction: Transaction): Work<number> {
+  const { passes, puts } = gather(transaction, { passes: [], puts: [] });
+  const [allowed, endsStep] = [allowedEffort(state), keyCounter()];
+  let effort = 0;
+  for (const pass of passes) {
+    const { start, end, isSingle } = pass.span;
+    if (!isSingle) for (const [key, value] of puts) effort += costOf(pass, key, value);
+    // Deleted keys count too: a pass has to step over them.
+    for (let slice = state.index.slice(start, end); slice.length > 0;) {
+      for (const history of slice) {
+        effort += costOf(pass, history.key.length, liveAt(history, pass.revision ?? Infinity)?.size ?? 0);
+        if (effort > allowed) return effort;
+        if (endsStep(history.key)) yield;
+      }
+      slice = state.index.slice(after(slice.at(-1)?.key ?? ""), end);
+    }
+    yield;
+  }
+  return effort;
+}

@@ -8,7 +8,7 @@ import type { Target } from "@rhea/cli";
 import type { Admin, KeyspaceAdmin } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { suiteCluster } from "./harness/local-cluster.js";
-import { killAll, launch, PROGRAMS } from "./harness/process.js";
+import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
 import { contentOf, etcdctl, fillEtcd, itWithEtcd, startEtcd, stopEtcds } from "./harness/real-etcd.js";
 
 // The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are loaded on demand.
@@ -68,8 +68,12 @@ describe("moving between etcd and a keyspace", function () {
     const [source] = await Promise.all([startEtcd(at("source")), cluster.start()]);
     const lease = await fillEtcd(source);
     const { revision, kvs } = await contentOf(source);
+    const leaseAt = (url: string) => etcdctl(url, `lease timetolive ${lease}`);
+    await until("the lease has aged", async () => !/remaining\((600|599)s/.test(await leaseAt(source)), 30_000);
     assert.match(await keyspace(`import a --from 127.0.0.1:1,${source}`), /^RESULT\nkeyspace a serves 242 keys/);
-    assert.deepEqual(await contentOf(await urlOf("a")), { revision: revision + 1, kvs });
+    const imported = await urlOf("a");
+    assert.deepEqual(await contentOf(imported), { revision: revision + 1, kvs });
+    assert.match(await leaseAt(imported), /TTL\(600s\)/);
 
     const from = `--from ${source}`;
     const doing = (line: string) => () => etcdctl(source, line);

@@ -70,8 +70,8 @@ async function livingLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<S
     const ask = (id: bigint) =>
       etcd.call("Lease/LeaseTimeToLive", LeaseRequest.encode({ id }), LeaseTimeToLiveResponse);
     for (const { id, ttl, grantedTtl } of await Promise.all(ids.slice(at, at + LEASES_AT_ONCE).map(ask))) {
-      // etcd rounds down, and no lease may end early.
-      if (ttl >= 0) leases.push({ id, ttlSeconds: Math.max(1, Math.min(ttl + 1, grantedTtl)) });
+      // Not the time that is left: each renewal would give only that, and its holder counts on more.
+      if (ttl >= 0) leases.push({ id, ttlSeconds: grantedTtl });
     }
   }
   return leases;

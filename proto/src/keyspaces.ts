@@ -17,6 +17,9 @@ export const KEYSPACE_SETTINGS = {
   progressMs: { min: 100, max: 3_600_000, default: 600_000 },
 } as const;
 
+/** The most rows in one call that loads a keyspace, and the highest revision: they are exact below 2^53, and this leaves them room. */
+export const KEYSPACE_LOAD_LIMITS = { rows: 1_024, revision: 2 ** 52 } as const;
+
 /** Why a text cannot name a keyspace; undefined if it can. */
 export function flawOfKeyspaceName(name: string): string | undefined {
   if (NAME.test(name)) return undefined;

@@ -1,7 +1,7 @@
 /** Fills a new keyspace from a source. It serves only once all has come, and is removed if not. */
 import type { KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { KeyspaceState, type KeyspaceInfo, type KeyspaceSettingsInit } from "@rhea/proto";
+import { KEYSPACE_LOAD_LIMITS, KeyspaceState, type KeyspaceInfo, type KeyspaceSettingsInit } from "@rhea/proto";
 import { KeyValue, LeaseGrantRequest } from "@rhea/proto/etcd";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
 import { startProgress, type Progress } from "../notes.js";
@@ -24,10 +24,9 @@ export interface LoadOptions extends SettingsOptions {
 }
 
 /** What one call of `load` stays under. */
-const CALL = { rows: 1_024, bytes: 2 << 20 };
+const CALL = { rows: KEYSPACE_LOAD_LIMITS.rows, bytes: 2 << 20 };
 const BATCH_BYTES = 512 << 10;
-/** Revisions are exact below 2^53, and this leaves them room. */
-const MAX_REVISION = 2 ** 52;
+const MAX_REVISION = KEYSPACE_LOAD_LIMITS.revision;
 
 /** `openSource` is called once the flags are known to be good and the name to be free. */
 export async function loadKeyspace(

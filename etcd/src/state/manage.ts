@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { toLatin1 } from "@rhea/common";
 import {
+  KEYSPACE_LOAD_LIMITS,
   KEYSPACE_SETTINGS,
   KeyspaceAction,
   KeyspaceState as Phase,
@@ -17,7 +18,7 @@ import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, startLease } from "./lease-commands.js";
 import { ROW_OVERHEAD } from "./rows.js";
 
-const MOST = { cas: 8, caBytes: 4_096, ownerLength: 512, loadedRows: 1_024, revision: 2 ** 52 } as const;
+const MOST = { cas: 8, caBytes: 4_096, ownerLength: 512, ...KEYSPACE_LOAD_LIMITS } as const;
 const NUMBERS = ["quotaBytes", "historyMs", "progressMs"] as const;
 const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
 
@@ -34,7 +35,7 @@ export function checkManagement(request: ManageKeyspaceRequest): void {
     throw invalid(request, `${id} is no id`);
   if ((owner ?? "").length > MOST.ownerLength)
     throw invalid(request, `its owner may have ${MOST.ownerLength} characters`);
-  if (keys.length + leases.length > MOST.loadedRows) throw invalid(request, `load ${MOST.loadedRows} rows at a time`);
+  if (keys.length + leases.length > MOST.rows) throw invalid(request, `load ${MOST.rows} rows at a time`);
   if (revision > MOST.revision) throw invalid(request, `revision ${revision} is above ${MOST.revision}`);
   for (const setting of NUMBERS) {
     const [value, { min, max }] = [settings?.[setting] ?? null, KEYSPACE_SETTINGS[setting]];
@@ -60,7 +61,10 @@ function isCaNamed(der: Uint8Array, name: string): boolean {
 export function* manage({ state, request: bytes, stamp }: Application): Work<void> {
   const request = decode(ManageKeyspaceRequest, bytes);
   const { record } = state;
-  if (request.action === KeyspaceAction.KEYSPACE_CREATE) return create(state, request);
+  if (request.action === KeyspaceAction.KEYSPACE_CREATE) {
+    create(state, request);
+    return;
+  }
   const isThere = record.id === request.id && record.state !== Phase.KEYSPACE_DELETING;
   if (request.action === KeyspaceAction.KEYSPACE_DELETE) {
     if (isThere) state.update({ state: Phase.KEYSPACE_DELETING });

@@ -9,7 +9,7 @@ import {
   type JudgedStore,
 } from "./judge.js";
 import type { PdView } from "./observed.js";
-import { forget } from "./replacement.js";
+import { deleteUnregistered } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";
 
 /** What happens to drains, and how many stores come back by it. */
@@ -90,7 +90,7 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const why = record.wantsDrain ? "a user asked to replace it" : "its volume is being deleted";
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
-    if (neverRegistered(next, context)) return forget(next, why);
+    if (neverRegistered(next, context)) return deleteUnregistered(next, why);
     return wait("it is drained once it has registered");
   }
   if (draining.some((store) => store.record.drainedByOperator)) return wait("it is drained after the current drain");

@@ -198,7 +198,7 @@ function retire(store: JudgedStore, context: Context, view: PdView): PlanPart {
   if (verdict.kind !== "dead") return NOTHING;
   if (pd === undefined) {
     if (!neverRegistered(store, context)) return keepUnknown(store);
-    return forget(store, `dead: ${verdict.why}`);
+    return deleteUnregistered(store, `dead: ${verdict.why}`);
   }
   // Until PD knows of the loss it may put peers there, which a view from before that does not show.
   if (verdict.isDiskLost && !pd.diskLost) return NOTHING;
@@ -233,7 +233,7 @@ function deleteRemoved({ record, pd }: JudgedStore, view: PdView, now: number): 
 }
 
 /** The deletion of a store that {@link neverRegistered}. */
-export function forget({ record }: JudgedStore, reason: string): PlanPart {
+export function deleteUnregistered({ record }: JudgedStore, reason: string): PlanPart {
   const proof = "it has not run since PD was asked, and PD has never known it, so no region has a peer on it";
   return deletion(record.name, reason, proof);
 }

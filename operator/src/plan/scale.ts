@@ -2,7 +2,7 @@ import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./
 import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
 import { crowding } from "./crowding.js";
 import { planDrains } from "./drains.js";
-import { deadStores, forget, keepUnknown } from "./replacement.js";
+import { deadStores, deleteUnregistered, keepUnknown } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
 /**
@@ -26,7 +26,8 @@ export function planScale(context: Context, wanted: number): PlanPart {
   }
   // A store of which only the record is left goes before all else: it would be started on a new volume while anything is waited for.
   const bare = members.filter((store) => store.record.process.kind === "stopped" && neverRegistered(store, context));
-  if (missing < 0 && bare.length > 0) return joinParts(...bare.slice(0, -missing).map((one) => forget(one, goal)));
+  if (missing < 0 && bare.length > 0)
+    return joinParts(...bare.slice(0, -missing).map((one) => deleteUnregistered(one, goal)));
   const { returning, part: drains } = planDrains(context, view, missing);
   if (missing - returning > 0) return joinParts(drains, scaleOut(context, members, missing - returning, goal));
   if (drains !== NOTHING) return drains;
@@ -78,7 +79,7 @@ function scaleIn(context: Context, members: readonly JudgedStore[], surplus: num
   const dead = context.stores.filter(({ verdict }) => verdict.kind === "dead");
   if (dead.length > 0) return wait(`no store drains while ${dead.map(({ record }) => record.name).join(", ")} is dead`);
   const stillborn = members.find((store) => neverRegistered(store, context));
-  if (stillborn !== undefined) return forget(stillborn, goal);
+  if (stillborn !== undefined) return deleteUnregistered(stillborn, goal);
   const unknown = members.filter(({ record }) => record.process.kind !== "running").map(keepUnknown);
   if (unknown.some((part) => part !== NOTHING)) return joinParts(...unknown);
   const unsettled = members.filter((store) => store.pd === undefined || isInTransit(store));

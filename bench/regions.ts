@@ -29,13 +29,15 @@ const seconds = wholeNumber("seconds", flags.seconds);
 
 const mibOf = (cluster: HandCluster, member: string) => (residentBytes(cluster.process(member).pid) ?? NaN) / 2 ** 20;
 
-/** Resolves when every region has a leader and three peers, and PD has had nothing to do for a second. */
+/** Resolves when every region has three peers, the leaders are balanced, and PD has had nothing to do for a second. */
 async function untilSettled({ admin }: RheaClient): Promise<void> {
   const isSettled = async (): Promise<boolean> => {
     for (let look = 0; look < 5; look++) {
       await sleep(200);
       if ((await admin.operations()).length > 0) return false;
     }
+    const leaders = (await admin.stores()).map(({ leaderCount }) => leaderCount);
+    if (Math.max(...leaders) - Math.min(...leaders) > 1) return false;
     const routes = await allRoutes(admin);
     return routes.every(({ region, leader }) => (leader?.storeId ?? 0) > 0 && region?.peers.length === 3);
   };

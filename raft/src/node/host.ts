@@ -13,7 +13,7 @@ import { addCliService } from "./members/admin-server.js";
 import { Group } from "./group.js";
 import type { AwaitedAppend, GroupHost } from "./group-host.js";
 import { DiskWatch } from "./disk-watch.js";
-import { countGroups, describeHost } from "./reports/host-report.js";
+import { describeHost } from "./reports/host-report.js";
 import { handOverLeaders } from "./elections/leader-hand-over.js";
 import { appliedAtStart, beginsLate, createdRecords, defaultStart, whyAppliedDoesNotFit } from "./lifecycle.js";
 import { resolveLimits } from "./limits.js";
@@ -237,7 +237,8 @@ class Host implements RaftHost, GroupHost<Group> {
 
   stats(): HostStats {
     return {
-      ...countGroups(this.#groups.values()),
+      groups: this.#groups.size,
+      ...this.#quiet.counts(),
       turns: this.#turn.count,
       messagesSent: this.#links.messagesSent,
       messagesReceived: this.#receiving.messages,
@@ -512,7 +513,7 @@ class Host implements RaftHost, GroupHost<Group> {
       if (isBeat) this.#quiet.prepare(group);
       if (group.quiet.rest === undefined) group.passTick();
     }
-    this.#quiet.onTick();
+    this.#quiet.onTick(isLate);
     if (isBeat && !this.isDiskStalled) {
       this.#owesDigests = true;
       this.#schedule();

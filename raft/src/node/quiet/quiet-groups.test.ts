@@ -123,6 +123,30 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   });
 
+  it("wake a few at a time when a store is silent: a short pause leaves most at rest, and a long one none", async function () {
+    this.timeout(60_000);
+    const groups = Array.from({ length: 1_280 }, (_, i) => 100 + i);
+    for (let count = 0; count < 3; count++) await world.addStore();
+    const [leader, ...followers] = [world.store(1), world.store(2), world.store(3)];
+    for (const groupId of groups) world.addGroup(groupId);
+    for (const groupId of groups) leader.node(groupId).campaign();
+    await world.time.advance(5_000);
+    ok(isQuiet());
+    equal(leader.host.stats().leaders, groups.length);
+    const lose = (): void => {
+      world.net.sim.intercept = (_path, from, to, bytes) => ([from, to].includes(leader.name) ? undefined : bytes);
+    };
+    lose();
+    await world.time.advance(700);
+    const counts = listen();
+    await untilQuiet();
+    ok(counts.size > 0 && counts.size <= groups.length / 2, `${counts.size} groups woke`);
+    lose();
+    const led = (stores: readonly TestStore[]) => stores.reduce((sum, { host }) => sum + host.stats().leaders, 0);
+    await world.time.advance(5_000);
+    deepEqual([led([leader]), led(followers)], [0, groups.length]);
+  });
+
   it("elect another leader at once when their leader's process is killed", async () => {
     const groups = Array.from({ length: 20 }, (_, i) => 100 + i);
     await startResting(groups);

@@ -4,11 +4,17 @@
  */
 import type { HeartbeatAckItem, HeartbeatItem, ProcessHeartbeat, ProcessHeartbeatAck } from "@rhea/proto";
 import type { Message, PeerId } from "../../core/types.js";
-import type { HostLimits } from "../api.js";
+import type { HostLimits, HostStats } from "../api.js";
 import type { Group } from "../group.js";
 import type { Links } from "../messages/links.js";
 import { FollowedSet, type FollowedEntry } from "./quiet-followed.js";
 import { LedSet, type LedEntry } from "./quiet-led.js";
+
+/**
+ * Groups that silence wakes with one tick, in a process that keeps up with its ticks and in one that does not. Thousands at once would make this process
+ * silent in its turn: one long garbage collection then keeps all stores electing for minutes.
+ */
+const WAKES_PER_TICK = { usual: 128, late: 32 } as const;
 
 /** What resting needs of the host. */
 export interface QuietOptions {
@@ -29,6 +35,7 @@ export class QuietGroups {
   /** By store: the turn in which its last digest was passed over for that. What still differs in a later turn does differ. */
   readonly #passedOver = new Map<number, number>();
   #turn = 0;
+  #restingLeaders = 0;
   readonly #led = new Map<number, LedSet<Group>>();
   readonly #followed = new Map<number, FollowedSet<Group>>();
 
@@ -39,6 +46,16 @@ export class QuietGroups {
   /** Groups that want ticks. */
   get awake(): ReadonlySet<Group> {
     return this.#awake;
+  }
+
+  /** Groups that lead, and groups that apply a snapshot. It visits none that rests. */
+  counts(): Pick<HostStats, "leaders" | "applyingSnapshots"> {
+    const counts = { leaders: this.#restingLeaders, applyingSnapshots: 0 };
+    for (const { knownIsLeader, isInstalling } of this.#awake) {
+      if (knownIsLeader) counts.leaders++;
+      if (isInstalling) counts.applyingSnapshots++;
+    }
+    return counts;
   }
 
   add(group: Group): void {
@@ -77,6 +94,7 @@ export class QuietGroups {
     this.#untidy.delete(group);
     this.#awake.add(group);
     if (rest.kind === "leads") {
+      this.#restingLeaders--;
       for (const { set } of rest.entries) set.remove(groupId);
       for (const set of rest.away) set.away.delete(group);
       quiet.calmSince = tick;
@@ -243,15 +261,17 @@ export class QuietGroups {
     this.#followed.delete(storeId);
   }
 
-  /** After a tick: whoever was not renewed or confirmed for an election timeout wakes. */
-  onTick(): void {
+  /** After a tick: whoever was not renewed or confirmed for an election timeout wakes. Followers go first, as they have a leader to elect. */
+  onTick(isLate: boolean): void {
     const { limits, tick } = this.#options;
     const now = tick();
-    for (const set of this.#led.values())
-      for (const group of set.entries.silent(now, limits.electionTicks)) this.wake(group);
+    const most = this.#awake.size + (isLate ? WAKES_PER_TICK.late : WAKES_PER_TICK.usual);
     for (const set of this.#followed.values()) {
-      for (const { groupId } of set.entries.silent(now, limits.electionTicks)) this.#dismiss(set, groupId);
+      for (const { groupId } of set.entries.silent(now, limits.electionTicks, most - this.#awake.size))
+        this.#dismiss(set, groupId);
     }
+    for (const set of this.#led.values())
+      for (const group of set.entries.silent(now, limits.electionTicks, most - this.#awake.size)) this.wake(group);
   }
 
   /** Takes an entry out of a followed set, and wakes its group if it rests by it. */
@@ -299,6 +319,7 @@ export class QuietGroups {
     for (const entry of entries) entry.set.entries.add(entry);
     for (const set of away) set.away.add(group);
     quiet.rest = { kind: "leads", entries, away };
+    this.#restingLeaders++;
     quiet.agreements = undefined;
     this.#awake.delete(group);
     this.#untidy.add(group);

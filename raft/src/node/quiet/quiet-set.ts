@@ -127,11 +127,11 @@ export class RenewedSet<G, E extends RestingEntry<G>> extends RestSet<E> {
     return Math.max(sinceTick, this.#renewed[bucketOf(groupId)] ?? 0);
   }
 
-  /** Returns the groups of buckets that were not renewed for `ticks`. */
-  silent(tick: number, ticks: number): readonly G[] {
+  /** Returns the groups of buckets that were not renewed for `ticks`: whole buckets, until there are `enough`. */
+  silent(tick: number, ticks: number, enough: number): readonly G[] {
     const silent: G[] = [];
     if (this.size === 0) return silent;
-    for (let bucket = 0; bucket < BUCKETS; bucket++) {
+    for (let bucket = 0; bucket < BUCKETS && silent.length < enough; bucket++) {
       if (this.isEmptyBucket(bucket) || tick - (this.#renewed[bucket] ?? 0) < ticks) continue;
       for (const { group } of this.entriesOf(bucket)) silent.push(group);
     }

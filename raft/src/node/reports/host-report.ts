@@ -15,21 +15,6 @@ export interface HostReport {
   readonly groups: Iterable<{ status(): NodeStatus; readonly quiet: { readonly rest: object | undefined } }>;
 }
 
-/** Counts groups, and those of them that lead or apply a snapshot. */
-export function countGroups(
-  all: Iterable<{ readonly knownIsLeader: boolean; readonly isInstalling: boolean }>,
-): Pick<HostStats, "groups" | "leaders" | "applyingSnapshots"> {
-  let groups = 0;
-  let leaders = 0;
-  let applyingSnapshots = 0;
-  for (const { knownIsLeader, isInstalling } of all) {
-    groups++;
-    if (knownIsLeader) leaders++;
-    if (isInstalling) applyingSnapshots++;
-  }
-  return { groups, leaders, applyingSnapshots };
-}
-
 /** Writes a dump of a host: some lines of figures, a line for each link and, up to 500, for each group. */
 export function describeHost({ clusterId, storeId, incarnation, stats, log, groups }: HostReport): string {
   const { links, ...figures } = stats;

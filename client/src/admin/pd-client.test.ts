@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RheaError, type Net } from "@rhea/common";
+import { RheaError, sleep, type Net } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { VirtualTime, createRandom } from "@rhea/testkit";
 import { KnownCluster } from "../known-cluster.js";
@@ -46,4 +46,25 @@ describe("a call to PD whose time runs out", () => {
       await assert.rejects(time.finish(call), { code: "DEADLINE_EXCEEDED", message });
     });
   }
+});
+
+describe("calls to PD that fail together", () => {
+  it("leave a member that hangs, also when there are as many of them as members", async () => {
+    const time = new VirtualTime();
+    const { clock, scheduler } = time;
+    const silence = sleep(scheduler, 3_000).then(() => Promise.reject(new RheaError("DEADLINE_EXCEEDED", "")));
+    const connect = (address: string) => ({ address, close: () => undefined });
+    const env = { net: { connect } as unknown as Net, clock, scheduler, rng: createRandom(1) };
+    const members = ["a:1", "b:1", "c:1"];
+    const pd = new PdClient(env, members, new KnownCluster(1));
+    const asked: string[] = [];
+    const calls = members.map(() =>
+      pd.atLeader("call", { timeoutMs: 10_000 }, async ({ address }) => {
+        asked.push(address);
+        if (address === "a:1") await silence;
+      }),
+    );
+    await time.finish(Promise.all(calls));
+    assert.deepEqual(asked, ["a:1", "a:1", "a:1", "b:1", "b:1", "b:1"]);
+  });
 });

@@ -146,19 +146,24 @@ export class PdClient {
         this.#channels.get(from)?.close();
         this.#channels.delete(from);
       }
-      this.#leader = (this.#leader + 1) % this.#addresses.length;
+      this.#leave(from);
       return false;
     }
     if (error.code !== "PD_NOT_LEADER") return false;
     const hint = error.details.leader?.address;
     if (hint === undefined || hint === from) {
-      this.#leader = (this.#leader + 1) % this.#addresses.length;
+      this.#leave(from);
       return false;
     }
     let index = this.#addresses.indexOf(hint);
     if (index < 0) index = this.#addresses.push(hint) - 1;
     this.#leader = index;
     return true;
+  }
+
+  /** Only the first of the calls that fail there moves on: a step for each could lead all round, and back to the same member. */
+  #leave(address: string): void {
+    if (this.#addresses[this.#leader] === address) this.#leader = (this.#leader + 1) % this.#addresses.length;
   }
 
   /** Such a channel stays: when many clients come at once, each handshake that is begun anew makes all the others slower. */

@@ -35,6 +35,17 @@ describe("the store's channel to PD", () => {
     });
   }
 
+  it("leaves a dead member, also when as many calls fail there together as there are members", async () => {
+    const asked: string[] = [];
+    const { pd, time } = channelTo((address) => {
+      asked.push(address);
+      if (address === "a:1") throw new RheaError("UNAVAILABLE", "nobody there");
+      return {};
+    });
+    await time.finish(Promise.all(["x", "y"].map((name) => pd.call(PdMethods.PlaceKeyspace, { name }, 3_000))));
+    assert.deepEqual(asked, ["a:1", "a:1", "b:1", "b:1"]);
+  });
+
   it("says where and how long it has waited when no member leads", async () => {
     const { pd, time } = channelTo(() => {
       throw new RheaError("PD_NOT_LEADER", "no leader is known");

@@ -44,11 +44,12 @@ export class PdChannel {
   ): Promise<Res> {
     const until = this.#options.clock.monotonicMs() + timeoutMs;
     for (;;) {
+      const at = this.#at;
       try {
         return await this.#open().unary(method, request, { timeoutMs: CALL_TIMEOUT_MS });
       } catch (thrown) {
         const error = RheaError.from(thrown);
-        if (!this.moveOn(error) || this.#isClosed) throw error;
+        if (!this.moveOn(error, at) || this.#isClosed) throw error;
         if (this.#options.clock.monotonicMs() >= until)
           throw isOfStranger(error) ? error : this.#gaveUp(timeoutMs, error);
       }
@@ -63,9 +64,9 @@ export class PdChannel {
 
   /**
    * Turns to another member where the error says that this one cannot answer; false for an answer in its own right. Another cluster's PD, or
-   * what is no PD, has merely taken an address: it says nothing about this store.
+   * what is no PD, has merely taken an address: it says nothing about this store. `at`: the turn in which the call began.
    */
-  moveOn(error: RheaError): boolean {
+  moveOn(error: RheaError, at = this.#at): boolean {
     const isElsewhere = error.code === "PD_NOT_LEADER" || error.code === "NOT_LEADER";
     const isBroken =
       error.code === "UNAVAILABLE" ||
@@ -74,6 +75,8 @@ export class PdChannel {
       error.code === "CANCELLED";
     const isStranger = isOfStranger(error);
     if (!isElsewhere && !isBroken && !isStranger) return false;
+    // Another call has moved on already. A step for each could lead all round, and would drop its hint.
+    if (at !== this.#at) return true;
     if (isStranger) this.#tellStranger(error);
     this.#channel?.close();
     this.#channel = undefined;

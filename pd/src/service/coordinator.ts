@@ -98,6 +98,7 @@ export class Coordinator {
   readonly loss: RecordsLoss;
   readonly clusterId: number;
   readonly logger: Logger;
+  readonly leadingSinceMs: number;
   /** Region reports by how they ended. */
   readonly counters = { reports: 0, refused: 0 };
   isBootstrapped: boolean;
@@ -109,7 +110,6 @@ export class Coordinator {
   readonly #tombstoning = new Set<number>();
   /** Stores whose record is newer in memory than on disk. */
   readonly #unsaved = new Set<number>();
-  readonly #leadingSinceMs: number;
   #configUpdate: ClusterConfig;
   /** Ends with the newest change of the settings. */
   #configChange: Promise<void> = Promise.resolve();
@@ -126,7 +126,7 @@ export class Coordinator {
     const heard = seldomLogger(logger, options.clock); // for what a store's reports can cause
     this.#configUpdate = fitWritten(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
-    const nowMs = (this.#leadingSinceMs = this.nowMs());
+    const nowMs = (this.leadingSinceMs = this.nowMs());
     this.cluster = createCluster(mergeSettings(options.settings, this.#configUpdate), persisted.featureLevel);
     this.ids = new IdSource(records, persisted.idEnd, logger);
     const onWindow = (endMs: number) => this.sessions.broadcastTimestampsEnd(endMs);
@@ -367,7 +367,7 @@ export class Coordinator {
   doubtOfEmptiness(storeId: number, isForced = false): string {
     const nowMs = this.nowMs();
     const mayGainPeer = this.operations.mayGainPeer(storeId, nowMs);
-    const hasWaited = nowMs - this.#leadingSinceMs > this.cluster.settings.maxDownTimeMs;
+    const hasWaited = nowMs - this.leadingSinceMs > this.cluster.settings.maxDownTimeMs;
     const store = this.cluster.stores.get(storeId);
     return (
       emptinessDoubt(storeId, this.cluster, { mayGainPeer, hasBegun: this.isBootstrapped, hasWaited, isForced }) ||

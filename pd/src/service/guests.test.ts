@@ -266,6 +266,18 @@ describe("a guest that is removed", () => {
     await assert.rejects((await start(records)).admit(A), { code: "OPERATION_REFUSED" });
   });
 
+  it("is not taken for stopped by a new leader that its stores have yet to find", async () => {
+    const { records, pd, admit } = await startShared();
+    await admit(12, { hasData: true });
+    await pd.close();
+    const { call, time, states } = await start(records);
+    const refusal = { code: "OPERATION_REFUSED", message: /may be running/ };
+    for (const guestId of [A, 12]) await assert.rejects(call(HOST, m.RemoveGuest, { guestId }), refusal);
+    await time.advance(DEFAULT_SETTINGS.disconnectedAfterMs);
+    for (const guestId of [A, 12]) await call(HOST, m.RemoveGuest, { guestId });
+    assert.deepEqual(await states(), ["serving"]);
+  });
+
   it("is cleared away by the next leader if that was cut short", async () => {
     const { call, metadata, records, pd } = await startShared();
     metadata.delete = () => Promise.reject(new Error("crash"));

@@ -127,11 +127,7 @@ export class Guests {
         );
       if (known !== undefined) {
         const { record, guest } = known;
-        const connected = guest.coordinator === undefined ? 0 : connectedStores(guest.coordinator);
-        if (connected > 0 && !force) {
-          const why = `cluster ${clusterId} has ${connected} stores that are running`;
-          throw new RheaError("OPERATION_REFUSED", `${why}: stop them first, or force the removal`);
-        }
+        if (!force) requireStopped(guest);
         await host.records.saveGuest({ ...record, authorities: "", removed: true });
         this.#admitted.delete(clusterId);
         await guest.stop(`cluster ${clusterId} was removed from this PD`);
@@ -195,6 +191,23 @@ export class Guests {
 function stateOf(coordinator: Coordinator | undefined, problem: string): string {
   if (coordinator === undefined) return problem === "" ? "loading" : "failed";
   return coordinator.loss.isOpen ? "records-lost" : coordinator.isBootstrapped ? "serving" : "new";
+}
+
+/** Throws OPERATION_REFUSED while stores of the guest run, or may. */
+function requireStopped({ clusterId, coordinator, problem }: Guest): void {
+  const refuse = (why: string) =>
+    new RheaError("OPERATION_REFUSED", `cluster ${clusterId} ${why}, or force the removal`);
+  const connected = coordinator === undefined ? 0 : connectedStores(coordinator);
+  if (connected > 0) throw refuse(`has ${connected} stores that are running: stop them first`);
+  if (coordinator === undefined ? problem === "" : awaitsStores(coordinator))
+    throw refuse("may be running, since its stores have had no time to find PD's leader: try again in a minute");
+}
+
+/** A new leader begins without any connection. */
+function awaitsStores(coordinator: Coordinator): boolean {
+  const { cluster, loss, leadingSinceMs } = coordinator;
+  if (coordinator.nowMs() - leadingSinceMs > cluster.settings.disconnectedAfterMs) return false;
+  return loss.isOpen || cluster.stores.all().some(({ lifecycle, stats }) => lifecycle !== "tombstone" && !stats);
 }
 
 function connectedStores({ loss, sessions }: Coordinator): number {

@@ -5,6 +5,7 @@ import {
   isVoter,
   learnersOf,
   spareLearners,
+  voterBeside,
   votersOf,
   type RegionPeer,
   type RegionView,
@@ -71,6 +72,15 @@ export function isWell(region: RegionView, { view, nowMs }: ScheduleContext): bo
   return region.peers.every((peer) => isLivePeer(region, peer, view, nowMs));
 }
 
+/** Whether a live voter is alone in its domain while two others share one, as after a move that was cut short: then one of those is the surplus. */
+export function isKeptForIsolation(region: RegionView, voter: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
+  const isDoubled = ({ storeId }: RegionPeer): boolean => {
+    const store = view.stores.get(storeId);
+    return store !== undefined && voterBeside(region, store, [], view) !== undefined;
+  };
+  return votersOf(region).some(isDoubled) && !isDoubled(voter) && isLivePeer(region, voter, view, nowMs);
+}
+
 /** Steps and the fact behind them, or why it cannot be done now. */
 export type MovePlan =
   | { readonly kind: "steps"; readonly steps: readonly Step[]; readonly fact: string }
@@ -87,7 +97,7 @@ export function planReplacement(region: RegionView, leaving: RegionPeer, context
   const healthy = voters.filter(
     (peer) => peer.peerId !== leaving.peerId && isLivePeer(region, peer, context.view, context.nowMs),
   ).length;
-  if (healthy >= wanted) {
+  if (healthy >= wanted && !isKeptForIsolation(region, leaving, context)) {
     return {
       kind: "steps",
       steps: [removePeerStep(leaving)],

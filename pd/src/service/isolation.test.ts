@@ -79,6 +79,20 @@ describe("an isolation level", () => {
     assert.match(world.infoOf(stores[1]!).drainBlocked!, /live stores are in 2 \(a, c\)/);
   });
 
+  it("lets no drain take the last voter of a zone while another zone has two for a move", async () => {
+    const { world, stores, regionId } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0, isolationLevel: "" });
+    const { storeId } = await world.addStore({ zone: "a" });
+    // As a move within zone a leaves it when it is cut short.
+    await set(world, { schedulingPaused: true });
+    await addOperation(world.leading, operationRequest({ kind: "add-peer", regionId, storeId }));
+    await world.time.advance(3000);
+    assert.deepEqual(zonesOf(world).sort(), ["aabc", "abc"]);
+    await drainStore(world.leading, storeRequest(stores[2]!));
+    await set(world, { schedulingPaused: false, isolationLevel: "zone" });
+    await world.time.advance(30_000);
+    assert.deepEqual(zonesOf(world), ["abc"]);
+  });
+
   it("is checked again before a new peer gets its vote", async () => {
     const { world, stores, regionId } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0 });
     const { storeId } = await world.addStore({ zone: "d" });

@@ -11,7 +11,7 @@ import {
 } from "../../cluster/index.js";
 import { isLivePeer, PRIORITY, proveRemoval } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
-import { isHopeless, removePeerStep } from "../move-steps.js";
+import { isHopeless, isKeptForIsolation, removePeerStep } from "../move-steps.js";
 import { sharedDomains, storeScore } from "../placement.js";
 
 /** Up to this usefulness a voter is lost, broken or about to leave. */
@@ -71,7 +71,7 @@ function chooseSurplus(
 ): RegionPeer | undefined {
   const rank = (peer: RegionPeer) => usefulness(region, peer, voters, context);
   return voters
-    .filter((peer) => peer.peerId !== region.leaderPeerId)
+    .filter((peer) => peer.peerId !== region.leaderPeerId && !isKeptForIsolation(region, peer, context))
     .map((peer) => ({ peer, rank: rank(peer) }))
     .sort((a, b) => a.rank - b.rank || b.peer.peerId - a.peer.peerId)[0]?.peer;
 }

@@ -55,6 +55,7 @@ export class IdSource {
   async endAt(end: number): Promise<void> {
     await this.#refilling;
     if (end <= this.#window.end) return;
+    requireExact(end);
     if (!(await this.#records.moveIdEnd(this.#window.end, end))) {
       throw new RheaError("PD_NOT_LEADER", `the id window no longer ends at ${this.#window.end}: retry`);
     }
@@ -74,9 +75,19 @@ export class IdSource {
   async #moveEnd(count: number): Promise<void> {
     const from = this.#window.end;
     const to = from + Math.max(BLOCK, count);
+    requireExact(to);
     if (!(await this.#records.moveIdEnd(from, to))) {
       throw new RheaError("PD_NOT_LEADER", `the id window no longer ends at ${from}: another PD leader moved it`);
     }
     this.#window.extend(to);
   }
+}
+
+/** A rebuild takes the highest id from the stores. Beyond 2^53 ids would repeat, and further up a refill would add nothing and be written for ever. */
+function requireExact(end: number): void {
+  if (Number.isSafeInteger(end)) return;
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    `ids would run up to ${end}, 2^53 - 1 is allowed: stop the store that reports such ids`,
+  );
 }

@@ -79,3 +79,13 @@ describe("WriteBehind", () => {
     assert.equal((await records.load(0)).regions[0]?.confVer, 51);
   });
 });
+
+describe("ids that are too high to count on", () => {
+  it("are not taken from a rebuild, and not given out", async () => {
+    const records = new Records(new MemoryMetadata());
+    const ids = new IdSource(records, (await records.load(0)).idEnd, silentLogger);
+    await assert.rejects(ids.endAt(1.5 * 2 ** 63), { code: "OPERATION_REFUSED" });
+    await ids.endAt(Number.MAX_SAFE_INTEGER);
+    await assert.rejects(ids.allocate(1), { code: "OPERATION_REFUSED" });
+  });
+});

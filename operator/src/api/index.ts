@@ -4,7 +4,7 @@
  * process platform and by tools that check a file. It changes nothing and knows nothing of a running cluster.
  */
 export { parseClusterFile } from "./cluster-file.js";
-export { fieldsWithoutLocalEffect } from "./local-fields.js";
+export { fieldsWithoutLocalEffect, resolveLocalCluster } from "./local-fields.js";
 export {
   asFlags,
   asTexts,

@@ -1,4 +1,5 @@
 import type { RheaCluster } from "./gen/rhea-cluster.js";
+import { resolveCluster, type DesiredCluster } from "./resolve.js";
 import { valueAt } from "./rules.js";
 
 /** Fields that only Kubernetes gives a meaning to, as paths below `spec`. */
@@ -19,6 +20,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "stores.topologyKeys",
   "stores.nodeSelector",
   "stores.tolerations",
+  "regions.isolationLevel",
   "deletionPolicy",
   "tls",
   "users",
@@ -34,4 +36,9 @@ export const KUBERNETES_FIELDS: readonly string[] = [
  */
 export function fieldsWithoutLocalEffect(cluster: RheaCluster): readonly string[] {
   return KUBERNETES_FIELDS.filter((path) => valueAt(cluster.spec, path) !== undefined);
+}
+
+/** As {@link resolveCluster}, for local processes. Their stores have no labels, so with an isolation level no region would ever get another voter. */
+export function resolveLocalCluster(cluster: RheaCluster, generation: number): DesiredCluster {
+  return { ...resolveCluster(cluster, generation), isolationLevel: "" };
 }

@@ -29,6 +29,21 @@ describe("local cluster", () => {
     await again.stop();
   });
 
+  it("sets no isolation level, which stores without labels could never meet, and says so", async () => {
+    const [levels, lines] = [new Set<string>(), [] as string[]];
+    const cluster = await start({
+      source: { cluster: { ...DEMO, spec: { ...DEMO.spec, regions: { isolationLevel: "host" } } } },
+      onEvent: (line) => lines.push(line),
+      decide: (observed, desired, now) => {
+        levels.add(desired.isolationLevel);
+        return { ...plan(observed, desired, now), actions: [] };
+      },
+    });
+    await cluster.stop();
+    assert.deepEqual([...levels], [""]);
+    assert.match(lines.join(), /only on Kubernetes: regions.isolationLevel/);
+  });
+
   (existsSync("/dev/full") ? it : it.skip)("names a full disk as that (needs /dev/full)", async () => {
     const settings = layoutOf(at("data")).configFile("demo-pd-0");
     mkdirSync(dirname(settings), { recursive: true });

@@ -1,6 +1,11 @@
 import { InvariantError, RheaError, drawClusterId, writeError } from "@rhea/common";
 import { nodeClock, nodeRng } from "@rhea/common/env-node";
-import { fieldsWithoutLocalEffect, resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
+import {
+  fieldsWithoutLocalEffect,
+  resolveLocalCluster,
+  type DesiredCluster,
+  type RheaCluster,
+} from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
 import { namedClusterId } from "../../specs/index.js";
 import { createAlarm } from "./alarm.js";
@@ -176,7 +181,7 @@ class Operator implements LocalCluster {
     this.#layout = layout;
     this.#lock = lock;
     this.#reader = reader;
-    this.#desired = resolveCluster(state.accepted, state.generation);
+    this.#desired = resolveLocalCluster(state.accepted, state.generation);
     this.#platform = new Platform({
       layout,
       state,
@@ -308,7 +313,7 @@ class Operator implements LocalCluster {
       await platform.update({ accepted: reading.cluster, generation: generation + 1 });
       this.#tell(`the cluster file has changed: generation ${generation + 1}`);
       this.#tellOfOtherFields(reading.cluster);
-      this.#desired = resolveCluster(reading.cluster, generation + 1);
+      this.#desired = resolveLocalCluster(reading.cluster, generation + 1);
     }
   }
 

@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import { resolveCluster } from "../../api/index.js";
+import { resolveLocalCluster } from "../../api/index.js";
 import { plan } from "../../plan/index.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { describeCluster, type LocalStatus } from "./local-status.js";
@@ -37,7 +37,7 @@ export async function inspectLocalCluster(dataDir: string): Promise<Inspection |
   const platform = new Platform({ ...lookOnly, layout, state });
   try {
     platform.adopt();
-    const desired = resolveCluster(state.accepted, state.generation);
+    const desired = resolveLocalCluster(state.accepted, state.generation);
     const decided = plan(await platform.observe(desired), desired, nodeClock.monotonicMs());
     const operatorPid = lockHolder(layout)?.pid;
     const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // nobody acts

@@ -22,6 +22,7 @@ data:
     const tls = { caFile: file("ca.crt"), certFile: file("tls.crt"), keyFile: file("tls.key") };
     const kv = await connect({
       pd: read("addresses").split(","),
+      stores: JSON.parse(read("cluster.json")).stores, // for a start while PD is down
       clusterId: Number(read("clusterId")),
       ...(existsSync(tls.caFile) ? { tls } : {}), // a cluster with tls.enabled: false has no certificates
     });

@@ -6,6 +6,7 @@ import { ProposalDroppedError } from "./errors.js";
 import { isLocalMessage, isResponseMessage, makeMessage } from "./message.js";
 import { checkPriorities } from "./priority.js";
 import { Raft } from "./raft.js";
+import { announceCommit } from "./replication.js";
 import { isElectionDue, isFollowerSettled, isMajority, isSettled, resume } from "./rest.js";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_PEER } from "./types.js";
 import type {
@@ -150,6 +151,11 @@ export class RawNode {
     const index = this.#propose(datas.map((data): Entry => ({ term: 0, index: 0, type: "normal", data })));
     if (!isUrgent) this.#raft.urgentIndex = urgentIndex;
     return index;
+  }
+
+  /** On a leader, makes the committed entries up to `index` urgent after all. */
+  announceCommit(index: number): void {
+    if (this.#raft.state === "leader") announceCommit(this.#raft, Math.min(index, this.#raft.log.committed));
   }
 
   /**

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@rhea/common";
-import { broadcastAppend, broadcastHeartbeat } from "./replication.js";
+import { announceCommit, broadcastHeartbeat } from "./replication.js";
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer } from "./peer.js";
 
@@ -39,10 +39,7 @@ function answerRead(r: Peer, request: Message, index: number): void {
     r.readStates.push({ index, requestCtx: request.entries[0]?.data ?? EMPTY_BYTES });
   } else {
     // The follower has to apply so far before it answers.
-    if (index > r.urgentIndex) {
-      r.urgentIndex = index;
-      broadcastAppend(r, true);
-    }
+    announceCommit(r, index);
     r.send({ type: "readIndexResp", to: request.from, index, entries: request.entries });
   }
 }

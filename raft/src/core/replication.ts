@@ -63,6 +63,13 @@ export function broadcastAppend(r: Peer, isForCommit = false): void {
     if (pr.id !== r.id) maybeSendAppend(r, pr, !isForCommit || pr.sentCommit < r.urgentIndex, sent);
 }
 
+/** Tells the peers that have not heard it that all up to `index` is committed. */
+export function announceCommit(r: Peer, index: number): void {
+  if (index <= r.urgentIndex) return;
+  r.urgentIndex = index;
+  broadcastAppend(r, true);
+}
+
 /** Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of them. */
 export function broadcastHeartbeat(r: Peer): void {
   const sequence = r.lease === undefined ? r.reads.lastPending : beginLeaseRound(r, r.lease);

@@ -66,6 +66,22 @@ describe("raft host: what follows a commit", () => {
     equal(whoApplied("urgent").length, 3);
   });
 
+  it("an announcement goes only to followers that have not heard of that commit", async () => {
+    for (const text of ["earlier", "lazy"]) {
+      propose(text);
+      await world.time.until("applied", () => leader.hasApplied(text));
+    }
+    const { applied } = leader.node();
+    for (const [index, count] of [
+      [applied - 1, 1],
+      [applied, 3],
+    ] as const) {
+      leader.node().announceCommit(index);
+      await world.time.advance(SOON_MS / 2);
+      equal(whoApplied("lazy").length, count);
+    }
+  });
+
   it("reads on followers show a lazy entry at once", async () => {
     propose("lazy");
     await world.time.until("applied", () => leader.hasApplied("lazy"));

@@ -220,6 +220,8 @@ export interface RaftNode {
    * show is not applied here within ten.
    */
   readIndex(): Promise<void>;
+  /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. Followers that have heard of them get no message. Does nothing on a follower. */
+  announceCommit(index: number): void;
   /**
    * Adds a peer, or promotes a learner (role voter). A new voter is first a learner and is promoted when it has caught up; if it does not
    * (see {@link ChangeOptions}), it is taken out again. A peer id of 0 lets the leader give one; the peer is then known by its store.

@@ -1,3 +1,4 @@
+import type { RawNode } from "../core/index.js";
 import type { PeerId } from "../core/types.js";
 import type { GroupLog } from "../log/api.js";
 import type { ChangeOptions, NodeMetrics, NodeStatus, PeerInfo, UserLog } from "./api.js";
@@ -12,8 +13,16 @@ export abstract class NodeCalls {
   abstract readonly admin: GroupAdmin;
   abstract readonly members: MemberList;
   abstract readonly log: GroupLog;
+  abstract readonly core: RawNode | undefined;
+  abstract wake(): void;
   abstract status(): NodeStatus;
   protected abstract figures(): Omit<NodeFigures, "status" | "log">;
+
+  announceCommit(index: number): void {
+    if (this.core === undefined) return;
+    this.wake();
+    this.core.announceCommit(index);
+  }
 
   readCommittedUserLog(index: number): UserLog {
     return readUserLog(this.log, index, this.status().committed);

@@ -72,6 +72,17 @@ describe("a region that holds a keyspace", () => {
     assert.deepEqual([await get(subject), await get(subject, 2)], ["two@3", "one@2"]);
   });
 
+  it("tells its followers of the last commit within 4 ms, and then leaves them alone", async () => {
+    const subject = await withValue("one");
+    const told: number[] = [];
+    subject.internal.requireNode().announceCommit = (index) => void told.push(index);
+    await put(subject, "two");
+    await subject.env.time.advance(4);
+    assert.equal(told.splice(0).at(-1), subject.internal.appliedIndex);
+    await subject.env.time.advance(1_000);
+    assert.deepEqual(told, []);
+  });
+
   it("keeps it through a deletion of all its users' keys", async () => {
     const before = await withValue("one");
     await execute(before, { kind: CommandKind.CMD_DELETE_RANGE, key: bytes(start), endKey: bytes(end) });

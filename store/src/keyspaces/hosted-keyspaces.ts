@@ -31,7 +31,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
     if (this.#hosted.get(region)?.name === name) return;
     this.forget(region);
     if (name === undefined) return;
-    const group = new RegionGroup(region);
+    const group = new RegionGroup(region, this.all.host.scheduler);
     this.#hosted.set(region, { name, group, replica: this.all.open(name, group) });
   }
 
@@ -62,6 +62,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
       if (region.state === "destroyed") return;
       group.publish(replica.state);
       region.advance(entry.index, entry.term);
+      group.announceSoon();
     });
   }
 

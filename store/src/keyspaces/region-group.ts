@@ -1,5 +1,5 @@
 /** A region as its keyspace sees it. */
-import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, type Scheduler } from "@rhea/common";
 import type { Group, GroupMember, Proposer, RowWalk, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
 import { KEYSPACES } from "../format/keys.js";
@@ -8,6 +8,8 @@ import type { Region } from "../region/region.js";
 import type { ReplySink } from "../region/reply-sink.js";
 
 const SLICE_ROWS = 128;
+/** Followers have watchers, so they cannot wait for a heartbeat to hear of a commit. They wait so long for the next entry, which tells them for nothing. */
+const ANNOUNCE_MS = 2;
 
 /** Stands for a proposer in the region's queue. A keyspace answers its commands itself. */
 export class ProposerSink implements ReplySink {
@@ -37,8 +39,11 @@ export class RegionGroup implements Group, Rows {
   readonly #prefix: string;
   /** Of the entry under way. The engine must never get a part of an entry: it would be applied again on top of that. */
   #pending = new Map<string, Buffer | undefined>();
+  readonly #scheduler: Scheduler;
+  #isAnnouncing = false;
 
-  constructor(region: Region) {
+  constructor(region: Region, scheduler: Scheduler) {
+    this.#scheduler = scheduler;
     this.#region = region;
     this.regionId = region.regionId;
     this.#prefix = KEYSPACES + region.descriptor.start;
@@ -134,6 +139,18 @@ export class RegionGroup implements Group, Rows {
         })),
       close: () => iterator.close(),
     };
+  }
+
+  /** Call it when an entry has been applied. */
+  announceSoon(): void {
+    if (this.#isAnnouncing || !this.isLeader) return;
+    const index = this.appliedIndex;
+    this.#isAnnouncing = true;
+    this.#scheduler.setTimer(ANNOUNCE_MS, () => {
+      this.#isAnnouncing = false;
+      this.#region.node?.announceCommit(index);
+      if (this.appliedIndex > index) this.announceSoon();
+    });
   }
 
   /** Gives the engine the rows of an entry, as the region's next revision. `size`: what the keyspace has with them. */

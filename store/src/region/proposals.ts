@@ -150,8 +150,8 @@ export class ProposalQueue implements WaveTask {
         user: pending[0]?.user,
         procedures: context.procedures,
       });
-      // A split's child needs its peers on the other stores at once, and a keyspace has watchers on all its replicas.
-      const lazyCommit = !pending.some(({ command }) => standsAlone(command) || isOfKeyspace(command));
+      // A split's child needs its peers on the other stores at once.
+      const lazyCommit = !pending.some(({ command }) => standsAlone(command));
       const node = region.requireNode();
       // The stamp is good for this term only.
       node.apply({ data, context, lazyCommit, expectedTerm: node.term });

@@ -276,6 +276,7 @@ export class FakeRaft implements RaftConstructors {
         group.entries.push({ data, context, term: group.term });
         this.#run(group);
       },
+      announceCommit: () => undefined,
       readIndex: () => new Promise((resolve) => this.#scheduler.nextTurn(resolve)),
     });
   }

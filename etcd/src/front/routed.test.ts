@@ -71,6 +71,18 @@ describe("a call at a store that does not lead", () => {
     assert.equal(rig.peer(3).isServing, false);
   });
 
+  it("is not answered from what a replica has found at its start, until that has caught up", async () => {
+    const rig = await Rig.start();
+    await rig.rest();
+    rig.peer(2).isStalled = true;
+    await rig.at(2).must("Put", { key: "other" });
+    await rig.at(2).must("Put", { key: "k" });
+    rig.rebuild(2).isStalled = true;
+    await rig.time.advance(100);
+    assert.equal((await rig.at(2).must("Range", { key: "k", serializable: true })).count, 1);
+    assert.equal((await rig.at(2).watch(ALL)).responses[0]?.header?.revision, 3);
+  });
+
   it("gets only a window of an answer that it does not read, and is not begun anew once it has a part", async () => {
     const rig = await Rig.start();
     await rig.at(4).fill(keysUpTo(200), "v".repeat(10_000));

@@ -48,6 +48,9 @@ export class Replica implements Watched {
   /** Since the last look at the leader, a write through this store was answered by another. */
   #isBehindOwnWrites = false;
   #catchingUp: Promise<void> | undefined;
+  /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
+  #hasCaughtUp = false;
+  #isProbing = false;
   #ledAtMs: number;
 
   constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords">) {
@@ -107,6 +110,7 @@ export class Replica implements Watched {
   *catchUp(): Work<void> {
     try {
       yield this.group.readIndex();
+      this.#hasCaughtUp = true;
     } catch {
       throw ERRORS.misdirected;
     }
@@ -114,6 +118,7 @@ export class Replica implements Watched {
 
   /** For calls that etcd answers from what a member has: a member has all that was written through it. */
   *admit({ caller }: Handed): Work<Rights> {
+    if (!this.#hasCaughtUp) yield* this.catchUp();
     if (this.#isBehindOwnWrites) {
       this.#isBehindOwnWrites = false;
       const end = (): void => {
@@ -173,6 +178,7 @@ export class Replica implements Watched {
       this.endCalls(ERRORS.replicaGone);
       return;
     }
+    if (!this.#hasCaughtUp) void this.#probe();
     if (this.group.leaderStoreId !== 0) this.#ledAtMs = nowMs;
     for (const stream of this.streams) {
       if (nowMs - this.#ledAtMs >= LEADERLESS_MS && stream.outbox.call.requiresLeader)
@@ -203,6 +209,19 @@ export class Replica implements Watched {
       await walk.close();
     }
     this.#loading = undefined;
+    void this.#probe();
+  }
+
+  /** Catches up without a call: when one comes, there may be no leader to ask. */
+  async #probe(): Promise<void> {
+    if (this.#isProbing || this.group.leaderStoreId === 0) return;
+    this.#isProbing = true;
+    const isAnswered = await this.group.readIndex().then(
+      () => true,
+      () => false,
+    );
+    this.#hasCaughtUp ||= isAnswered;
+    this.#isProbing = false;
   }
 
   *#applyEntry(commands: readonly Committed[], stamp: number, publish: () => void, finish: () => void): Work<void> {

@@ -39,7 +39,7 @@ const SLOW_SNAPSHOT = new EtcdError(
 
 export function* status(exchange: Exchange): Work<Reply> {
   (yield* exchange.begin(true)).requireUser();
-  const { state, group, host } = exchange.replica;
+  const { state, group, isLearner } = exchange.replica;
   const { leaderStoreId: leader, appliedIndex } = group;
   const alarms = state.record.isOutOfSpace ? [`memberID:${leader} alarm:NOSPACE `] : [];
   return exchange.reply(StatusResponse, {
@@ -53,7 +53,7 @@ export function* status(exchange: Exchange): Work<Reply> {
     raftAppliedIndex: appliedIndex,
     raftTerm: group.term,
     errors: leader === 0 ? [ERRORS.noLeader.message, ...alarms] : alarms,
-    isLearner: group.members.some(({ storeId, isLearner }) => storeId === host.storeId && isLearner),
+    isLearner,
     downgradeInfo: {},
   });
 }

@@ -51,6 +51,7 @@ export class Replica implements Watched {
   /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
   #hasCaughtUp = false;
   #isProbing = false;
+  #hasProbeFailed = false;
   #ledAtMs: number;
 
   constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords">) {
@@ -74,6 +75,10 @@ export class Replica implements Watched {
 
   get leaderStoreId(): number {
     return this.group.leaderStoreId;
+  }
+
+  get isLearner(): boolean {
+    return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }
 
   readonly read = (version: Version): Uint8Array => {
@@ -178,8 +183,10 @@ export class Replica implements Watched {
       this.endCalls(ERRORS.replicaGone);
       return;
     }
-    if (!this.#hasCaughtUp) void this.#probe();
-    if (this.group.leaderStoreId !== 0) this.#ledAtMs = nowMs;
+    // A learner never campaigns, so it names its last leader for ever: it has to ask.
+    const hasToAsk = this.streams.size > 0 && this.isLearner;
+    if (!this.#hasCaughtUp || hasToAsk) void this.#probe();
+    if (this.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
     for (const stream of this.streams) {
       if (nowMs - this.#ledAtMs >= LEADERLESS_MS && stream.outbox.call.requiresLeader)
         stream.outbox.fail(ERRORS.noLeader);
@@ -221,6 +228,7 @@ export class Replica implements Watched {
       () => false,
     );
     this.#hasCaughtUp ||= isAnswered;
+    this.#hasProbeFailed = !isAnswered;
     this.#isProbing = false;
   }
 

@@ -47,6 +47,7 @@ export class MemoryPeer implements Group, Rows {
   appliedIndex: number;
   isServing = true;
   isShortOfSpace = false;
+  isLearner = false;
   /** While set, it applies nothing. Call {@link MemoryPeer.goOn} afterwards. */
   isStalled = false;
   readonly #log: MemoryLog;
@@ -80,7 +81,7 @@ export class MemoryPeer implements Group, Rows {
   }
 
   get members(): GroupMember[] {
-    return [...this.#log.peers.keys()].map((storeId) => ({ storeId, isLearner: false }));
+    return [...this.#log.peers].map(([storeId, { isLearner }]) => ({ storeId, isLearner }));
   }
 
   now(): number {

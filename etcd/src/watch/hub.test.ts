@@ -176,6 +176,18 @@ describe("watchers", function () {
     assert.deepEqual(revisionsOf(patient), [2]);
   });
 
+  it("end at a learner that is cut off and still names a leader, if they require one", async () => {
+    const rig = await Rig.start();
+    rig.peer(2).isLearner = true;
+    const strict = await rig.at(2).watch(ALL, { requiresLeader: true });
+    await rig.time.advance(10_000);
+    assert.equal(strict.status?.code, undefined);
+    rig.peer(2).isStalled = true;
+    await rig.at(1).must("Put", { key: "k" });
+    await rig.time.advance(6_000);
+    assert.equal(strict.status?.message, "etcdserver: no leader");
+  });
+
   it("leave nothing behind when their caller goes", async () => {
     const rig = await Rig.start();
     const call = await rig.at(4).watch(ALL, { readMs: Infinity });

@@ -7,7 +7,7 @@ import { weightOfRequest, type Loan } from "../budget.js";
 import type { Call, CallListener, Status } from "../call.js";
 import type { Handed, Outcome } from "../handed.js";
 import type { Host } from "../host.js";
-import type { Method } from "../serve/methods.js";
+import { KEEP_ALIVE_PATH, type Method } from "../serve/methods.js";
 import type { Replica } from "../serve/replica.js";
 import { CODE, ERRORS } from "../status.js";
 import type { Links } from "./link.js";
@@ -15,6 +15,8 @@ import type { Locator } from "./locator.js";
 
 /** etcd's time for a request. */
 const LIMIT_MS = 7_000;
+/** A renewal without an answer looks for another leader after so long. A silent link is given up only after seconds, which a lease may not have. */
+const RENEWAL_MS = 500;
 const PAUSE_MS = { first: 2, most: 100 } as const;
 /** A stream that has sent more without an answer stays where it is. */
 const KEPT_BYTES = 4 << 20;
@@ -124,11 +126,7 @@ export class Routed implements CallListener {
     this.#isOver = true;
     this.#dropRequests();
     this.#front.forget(this);
-    const attempt = this.#attempt;
-    this.#attempt = undefined;
-    if (attempt === undefined) return;
-    attempt.routed = undefined;
-    attempt.listener?.onCancel();
+    this.#giveUpAttempt();
   }
 
   end(status: Status): void {
@@ -139,6 +137,7 @@ export class Routed implements CallListener {
 
   tick(nowMs: number): void {
     const ageMs = nowMs - (this.#beganMs ?? nowMs);
+    if (ageMs >= RENEWAL_MS && this.call.path === KEEP_ALIVE_PATH) void this.#followLeader();
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
     else if (ageMs < LIMIT_MS || this.#requests === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
@@ -172,6 +171,27 @@ export class Routed implements CallListener {
   #dropRequests(): void {
     this.#requests = undefined;
     this.#loan?.giveBack();
+  }
+
+  #giveUpAttempt(): void {
+    const attempt = this.#attempt;
+    this.#attempt = undefined;
+    if (attempt === undefined) return;
+    attempt.routed = undefined;
+    attempt.listener?.onCancel();
+  }
+
+  /** Only for a call that may be done twice. A leader that is merely slow keeps it. */
+  async #followLeader(): Promise<void> {
+    const attempt = this.#attempt;
+    if (attempt === undefined) return;
+    const { locator } = this.#front;
+    const found = await locator.search(this.origin.keyspace);
+    const isWaiting = this.#attempt === attempt && this.#requests !== undefined;
+    if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
+    locator.note(this.origin.keyspace, found);
+    this.#giveUpAttempt();
+    this.#handTo(found);
   }
 
   /** Go's client gives its watchers up on "no leader", which only those have asked for who require one. */

@@ -76,6 +76,18 @@ describe("a lease", () => {
     assert.equal(stream.responses.map(({ id, ttl = 0 }) => `${id}:${ttl}`).join(), `7:10${",8:0,7:10".repeat(3)}`);
   });
 
+  it("is renewed by the next leader if its renewal was sent to one that has fallen silent", async () => {
+    const rig = await leased();
+    const streams = [3, 4].map((storeId) => rig.at(storeId).begin("LeaseKeepAlive", { id: 7n }));
+    await rig.time.advance(3_000);
+    rig.net.isolate("s1", ["s2", "s3", "s4"]);
+    for (const stream of streams) stream.send({ id: 7n });
+    await rig.time.advance(1_000);
+    rig.log.elect(2);
+    await rig.time.advance(1_000);
+    for (const { responses } of streams) assert.equal(responses.map(({ ttl }) => ttl).join(), "10,10");
+  });
+
   it("can be renewed for three seconds after a time without a leader", async () => {
     const rig = await leased();
     rig.log.elect(0);

@@ -4,7 +4,7 @@ import type { Region } from "../region/region.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { execute } from "./region-handle.js";
 
-/** A region stays on the list while it has sessions, rows that expire or a merge to finish, and comes back when anything of it changes. */
+/** A region stays on the list while it has sessions, rows or leases that expire, or a merge to finish, and comes back when anything of it changes. */
 export class Chores {
   readonly #regions = new Set<Region>();
 
@@ -17,9 +17,9 @@ export class Chores {
     const taken = [...this.#regions].filter(({ state }) => state !== "destroyed");
     this.#regions.clear();
     for (const region of taken) {
-      const { sessions, expiries, bond } = region;
-      if (sessions.bytes > 0 || bond !== undefined || (expiries.earliest !== undefined && region.isLeader))
-        this.#regions.add(region);
+      const { sessions, expiries, bond, context } = region;
+      const countsTime = expiries.earliest !== undefined || context.keyspaces.earliestLeaseEnd(region) < Infinity;
+      if (sessions.bytes > 0 || bond !== undefined || (countsTime && region.isLeader)) this.#regions.add(region);
     }
     return taken;
   }

@@ -43,12 +43,13 @@ export class Sweeper {
     const due: { region: Region; overdueMs: number }[] = [];
     const behind: { region: Region; overdueMs: number }[] = [];
     for (const region of regions) {
-      const { earliest } = region.expiries;
-      if (earliest === undefined || !region.isLeader) continue;
+      const { earliest = Infinity } = region.expiries;
+      const nextEnd = Math.min(earliest, region.context.keyspaces.earliestLeaseEnd(region));
+      if (nextEnd === Infinity || !region.isLeader) continue;
       const [now, stamp] = [region.time.now(), region.time.stamp];
       if (earliest <= now && (this.#regionRestsUntilMs.get(region) ?? 0) <= nowMs)
         due.push({ region, overdueMs: now - earliest });
-      const shareMs = UNSTAMPED.share * Math.min(earliest - stamp, nowMs - this.#startedMs);
+      const shareMs = UNSTAMPED.share * Math.min(nextEnd - stamp, nowMs - this.#startedMs);
       const overdueMs = now - stamp - Math.min(Math.max(shareMs, UNSTAMPED.leastMs), UNSTAMPED.mostMs);
       if (overdueMs >= 0) behind.push({ region, overdueMs });
     }

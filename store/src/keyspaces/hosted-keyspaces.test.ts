@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Status } from "@rhea/etcd";
 import { CommandKind, FEATURE_LEVEL, KeyspaceAction, KeyspaceMethods, keyspaceRange, toBytes } from "@rhea/proto";
 import { ManageKeyspaceRequest, type ManageKeyspaceRequestInit } from "@rhea/proto";
+import { LeaseGrantRequest, LeaseRequest, LeaseTimeToLiveResponse } from "@rhea/proto/etcd";
 import { PutRequest, RangeRequest, RangeResponse, WatchRequest } from "@rhea/proto/etcd";
 import { KEYSPACES, namespaceRange } from "../format/keys.js";
 import { REGION, bytes, execute, openStore, refused, sendSnapshot, settled } from "../testing/test-engine.js";
@@ -81,6 +82,20 @@ describe("a region that holds a keyspace", () => {
     assert.equal(told.splice(0).at(-1), subject.internal.appliedIndex);
     await subject.env.time.advance(1_000);
     assert.deepEqual(told, []);
+  });
+
+  it("ends a lease though nothing is written, and restarts come more often than its time to live", async () => {
+    let subject = await withValue("one");
+    await ask(subject, "/etcdserverpb.Lease/LeaseGrant", toBytes(LeaseGrantRequest, { id: 7n, ttl: 60 }));
+    const isAlive: boolean[] = [];
+    for (let restarts = 0; restarts < 3; restarts++) {
+      await subject.env.time.advance(29_000);
+      await settled(subject.env, subject.engine.close());
+      subject = await open(subject);
+      const answer = await ask(subject, "/etcdserverpb.Lease/LeaseTimeToLive", toBytes(LeaseRequest, { id: 7n }));
+      isAlive.push(LeaseTimeToLiveResponse.decode(answer).ttl >= 0);
+    }
+    assert.deepEqual(isAlive, [true, true, false]);
   });
 
   it("keeps it through a deletion of all its users' keys", async () => {

@@ -1,7 +1,7 @@
 /** Keeps a keyspace's replica for each region here that has a keyspace's range, for as long as its rows are whole and its own. */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { Keyspaces, type Host, type KnownStore, type Replica } from "@rhea/etcd";
-import { keyspaceAt, keyspaceRange } from "@rhea/proto";
+import { KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import type { StoreEngineOptions } from "../engine/api.js";
 import type { RangeIndex } from "../engine/range-index.js";
@@ -64,6 +64,15 @@ export class HostedKeyspaces implements RegionKeyspaces {
       region.advance(entry.index, entry.term);
       group.announceSoon();
     });
+  }
+
+  earliestLeaseEnd(region: Region): number {
+    const replica = this.#hosted.get(region)?.replica;
+    if (replica === undefined) return Infinity;
+    const { state, isServing } = replica;
+    if (!isServing) return 0; // its rows are still being read
+    const isRunning = state.record.state === KeyspaceState.KEYSPACE_SERVING && state.leases.size > 0;
+    return isRunning ? state.earliestLeaseEnd : Infinity;
   }
 
   close(): void {

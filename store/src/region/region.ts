@@ -64,6 +64,8 @@ export interface RegionKeyspaces {
   apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined;
   /** Its rows are about to be replaced. */
   forget(region: Region): void;
+  /** No lease of its keyspace ends before this region time. Infinity: there is none. */
+  earliestLeaseEnd(region: Region): number;
 }
 
 /** The store as its regions see it. The store engine provides it, and is called back through it. */

@@ -83,7 +83,7 @@ describe("a store with idle regions", () => {
     }
     await env.time.advance(5_000);
     const reports = new RegionReports(engine, env.clock);
-    assert.equal(reports.full().length, COUNT);
+    assert.equal([...reports.full()].length, COUNT);
     const uses = { raft: 0, chores: 0, leadership: 0 };
     for (const region of engine.internals()) {
       watch(region.node ?? {}, ["upkeep", "passTick", "collect", "status"], () => uses.raft++);

@@ -63,7 +63,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       const put = (key: string, value: string) =>
         region.execute({ kind: CommandKind.CMD_PUT, key: b(key), value: b(value) });
       const reports = new RegionReports(cluster.engine(1), clock);
-      return { region, put, measure: measureOf(1), reports, report: () => reports.full()[0] };
+      return { region, put, measure: measureOf(1), reports, report: () => [...reports.full()][0] };
     }
 
     async function addLearner() {

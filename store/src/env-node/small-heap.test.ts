@@ -4,7 +4,7 @@ import { idleCollector } from "./small-heap.js";
 
 describe("the idle collector", () => {
   it("collects when the process has grown and is idle, once more five looks later, and then rests", async () => {
-    const look = idleCollector();
+    const [look, lookAtLarge] = [idleCollector(Infinity), idleCollector(1 << 20)];
     const idleLooks = (length: number) => Array.from({ length }, () => look(0));
     assert.ok(!idleLooks(10).includes(true), "it has not grown");
 
@@ -14,6 +14,7 @@ describe("the idle collector", () => {
     const burst = held.map((buffer) => new WeakRef(buffer));
     await nextTurn(); // a WeakRef holds on for the turn that made it
     assert.equal(look(0.5), false, "it is busy");
+    assert.equal(lookAtLarge(0), false, "its heap is too large for one pause");
     assert.equal(look(0.05), true);
 
     held.length = 0;

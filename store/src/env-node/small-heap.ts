@@ -8,6 +8,8 @@ const IDLE_RATIO = 0.1;
 const GROWTH_BYTES = 24 << 20;
 /** A second collection follows after so many looks: by then the store has let go of what it kept for retries. */
 const AGAIN_AFTER = 5;
+/** A forced collection stops the process for up to 4 ms per MiB, and after 600 ms its groups elect new leaders. Larger heaps are left to V8, which marks in steps. */
+const MAX_HEAP_BYTES = 96 << 20;
 
 function heldBytes(): number {
   const { heapUsed, external } = process.memoryUsage();
@@ -20,7 +22,7 @@ function collect(): void {
 }
 
 /** Makes one look at this process, which takes the share of time (0 to 1) that it has worked since the last, and says whether it has collected. */
-export function idleCollector(): (utilization: number) => boolean {
+export function idleCollector(maxHeapBytes: number): (utilization: number) => boolean {
   let leastBytes = heldBytes();
   let looksLeft = Infinity;
   return (utilization) => {
@@ -28,6 +30,7 @@ export function idleCollector(): (utilization: number) => boolean {
     leastBytes = Math.min(leastBytes, bytes);
     const hasGrown = bytes > leastBytes + GROWTH_BYTES;
     if (utilization > IDLE_RATIO || (!hasGrown && --looksLeft > 0)) return false;
+    if (process.memoryUsage().heapUsed > maxHeapBytes) return false;
     collect();
     leastBytes = heldBytes();
     looksLeft = hasGrown ? AGAIN_AFTER : Infinity;
@@ -39,7 +42,7 @@ export function idleCollector(): (utilization: number) => boolean {
 export function keepHeapSmall(): void {
   // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it does not count.
   setFlagsFromString("--heap-growing-percent=30");
-  const look = idleCollector();
+  const look = idleCollector(MAX_HEAP_BYTES);
   let use = performance.eventLoopUtilization();
   setInterval(() => {
     const { utilization } = performance.eventLoopUtilization(use);

@@ -99,7 +99,7 @@ describe("a merge", function () {
     const engine = stores.engine(1);
     assert.equal(engine.host.stats().quietGroups, 2);
     const [reports, results] = [new RegionReports(engine, stores.time.clock), [] as StepResultInit[]];
-    const told = () => reports.full().map(({ region, mergingWith }) => [region?.regionId, mergingWith]);
+    const told = () => [...reports.full()].map(({ region, mergingWith }) => [region?.regionId, mergingWith]);
     const { epoch } = stores.replica(1, 1).descriptor;
     const step = {
       kind: StepKind.MERGE,

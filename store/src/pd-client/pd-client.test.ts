@@ -75,11 +75,7 @@ describe("PdClient", () => {
         hasHistory,
         slice.length,
       ]),
-      [
-        [true, 1, true, 1000],
-        [false, 0, false, 1000],
-        [false, 0, false, 500],
-      ],
+      [[true, 1, true, 100], ...Array.from({ length: COUNT / 100 - 1 }, () => [false, 0, false, 100])],
     );
     assert.equal(new Set(sent.flatMap((message) => message.regions.map(({ region }) => region?.regionId))).size, COUNT);
   });

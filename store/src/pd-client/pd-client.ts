@@ -14,6 +14,7 @@ import {
   StoreState,
   type ClusterConfig,
   type PdToStore,
+  type RegionStatsInit,
   type StepResultInit,
   type StoreInit,
   type StoreStatsInit,
@@ -49,6 +50,8 @@ export interface PdClientOptions {
   readonly onRefused: (error: RheaError) => void;
 }
 
+type News = Omit<StoreToPdInit, "regions"> & { readonly regions?: Iterable<RegionStatsInit> };
+
 /** Reports leave this long after a change, so that changes of one moment share a message. */
 const CHANGE_DELAY_MS = 10;
 const ROUND_MS = 250;
@@ -57,8 +60,8 @@ const STATS_ROUNDS_BUSY = 4;
 const STATS_ROUNDS_REST = STORE_REPORT_MS / ROUND_MS;
 const FULL_ROUND_ROUNDS = 120;
 const RECONNECT_MS = 200;
-/** PD hears no message above 16 MiB; a region has two keys of 4 KiB at most. */
-const REGIONS_PER_MESSAGE = 1000;
+/** Far below PD's 16 MiB, so that the reports of a full round are garbage while they are young. */
+const REGIONS_PER_MESSAGE = 100;
 /** Answers of its own PD after which this store must not go on. Whatever another cluster says at PD's address is none of them. */
 const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "VERSION_UNSUPPORTED"]);
 
@@ -261,7 +264,7 @@ export class PdClient {
     });
   }
 
-  #fullRound(): StoreToPdInit {
+  #fullRound(): News {
     return { fullRound: true, regions: this.#reports.full(), heldPeers: this.#options.engine.heldPeers() };
   }
 
@@ -295,17 +298,17 @@ export class PdClient {
    * Sends regions in slices. The first says that a full round begins, so that PD forgets what it heard before and takes the others in as news; the last has
    * the results of steps, which PD judges by the regions.
    */
-  #send({ regions = [], stepResults = [], ...more }: StoreToPdInit): void {
+  #send({ regions = [], stepResults = [], ...more }: News): void {
     const header = { clusterId: this.#options.clusterId };
-    for (let from = 0; from === 0 || from < regions.length; from += REGIONS_PER_MESSAGE) {
-      const to = from + REGIONS_PER_MESSAGE;
-      this.#stream?.send({
-        header,
-        ...(from === 0 ? more : {}),
-        regions: regions.slice(from, to),
-        stepResults: to >= regions.length ? stepResults : [],
-      });
+    let message = { ...more, header, regions: [] as RegionStatsInit[] };
+    for (const region of regions) {
+      if (message.regions.length === REGIONS_PER_MESSAGE) {
+        this.#stream?.send(message);
+        message = { header, regions: [] };
+      }
+      message.regions.push(region);
     }
+    this.#stream?.send({ ...message, stepResults });
   }
 }
 

@@ -47,10 +47,13 @@ export class RegionReports {
     this.#changed.add(regionId);
   }
 
-  /** Everything that this store leads; after it nothing is left to tell. */
-  full(): RegionStatsInit[] {
+  /** Everything that this store leads; after it nothing is left to tell. Read it at once and to its end. */
+  *full(): Generator<RegionStatsInit, void> {
     this.#changed.clear();
-    return this.#engine.regions().flatMap((region) => this.#report(region, true) ?? []);
+    for (const region of this.#engine.regions()) {
+      const report = this.#report(region, true);
+      if (report !== undefined) yield report;
+    }
   }
 
   /** News since the last call. */

@@ -1,6 +1,7 @@
 import type { Admin } from "@rhea/client";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
 import type { PdView } from "../../plan/index.js";
+import type { ClusterObjects } from "./cluster-objects.js";
 
 /** A run of a container as it was first seen. */
 export interface ContainerRun {
@@ -23,6 +24,10 @@ export class ClusterMemory {
   /** uid of the RheaCluster: nothing of an earlier one of the same name is known of this one. */
   readonly uid: string;
   pd: { readonly identity: string; readonly calls: Admin } | undefined;
+  /** Those of the look before. */
+  pods: ClusterObjects["pods"] | undefined;
+  /** A pod has gone since PD's last answer was asked for. */
+  hasPodGone = false;
   /** PD's last answer and when it was asked. */
   view: { readonly value: PdView; readonly atMs: number } | undefined;
   /** What kept PD from answering when it was asked last; absent while it answers. `seenMs` is when the same was met last. */

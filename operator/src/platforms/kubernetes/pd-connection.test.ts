@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Admin } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
+import { JUST_ASKED_MS } from "../../plan/index.js";
 import type { PdTarget } from "./deps.js";
 import { ClusterMemory } from "./memory.js";
 import { pollPd } from "./pd-connection.js";
@@ -36,6 +37,15 @@ function makePd(ready: readonly boolean[] = [true]) {
     setPod,
     asked,
     memory,
+    /** Asks 100 ms later, while these stores have pods. Returns the age of the answer. */
+    async ageWith(stores: readonly string[], error?: RheaError): Promise<number | undefined> {
+      nowMs += 100;
+      failure = error;
+      const objects = fixture.objects();
+      const pods = { ...objects.pods, store: new Map(stores.map((name) => [name, {}])) };
+      const deps = { caches: fixture.caches, clock, connectPd, logger: silentLogger };
+      return (await pollPd(deps, { ...objects, pods }, memory))?.ageMs;
+    },
     /** Asks a second later; whoever is asked fails with `error`. Returns what is told of it. */
     async poll(error?: RheaError): Promise<string | undefined> {
       nowMs += 1_000;
@@ -47,6 +57,19 @@ function makePd(ready: readonly boolean[] = [true]) {
 }
 
 const unavailable = (message: string) => new RheaError("UNAVAILABLE", message);
+
+describe("PD's last answer", () => {
+  it("is used again for a moment, but not once a pod has gone: that may have registered before its end", async () => {
+    const pd = makePd();
+    assert.deepEqual([await pd.ageWith(["a"]), await pd.ageWith(["a"]), await pd.ageWith([])], [0, 100, 0]);
+  });
+
+  it("does not pass for a new one when a pod has gone and PD is silent", async () => {
+    const pd = makePd();
+    await pd.ageWith(["a"]);
+    assert.equal(await pd.ageWith([], unavailable("down")), JUST_ASKED_MS);
+  });
+});
 
 describe("what keeps PD from answering", () => {
   it("is told as code and words in one line, of which the time that ran out is none, and goes with an answer", async () => {

@@ -1,8 +1,8 @@
 /** PD's view of a cluster, asked over a connection that is kept. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import type { PdView } from "../../plan/index.js";
-import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
+import { JUST_ASKED_MS, type PdView } from "../../plan/index.js";
+import { clientSecretName, memberAddress, serviceAddress, type Component } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -22,15 +22,16 @@ type Deps = Pick<PlatformDeps, "caches" | "clock" | "connectPd" | "logger">;
 /** Asks PD if any member can answer. Never fails: what is returned may be old, and its age says so. */
 export async function pollPd(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): Promise<PdView | undefined> {
   const { clock } = deps;
-  const isFresh =
-    !memory.isViewOutdated && memory.view !== undefined && clock.monotonicMs() - memory.view.atMs < REUSE_MS;
+  notePods(objects, memory);
+  const isOutdated = memory.isViewOutdated || memory.hasPodGone;
+  const isFresh = !isOutdated && memory.view !== undefined && clock.monotonicMs() - memory.view.atMs < REUSE_MS;
   if (!canAnswer(deps, objects)) {
     memory.pdError = undefined; // it is not asked: what runs and what does not says it all
   } else if (!isFresh) {
     const atMs = clock.monotonicMs();
     try {
       memory.view = { value: await readPdView(pdCalls(deps, objects, memory), TIMEOUT_MS), atMs };
-      memory.isViewOutdated = false;
+      memory.isViewOutdated = memory.hasPodGone = false;
       memory.pdError = undefined;
       memory.pdFailures = 0;
     } catch (error) {
@@ -42,7 +43,17 @@ export async function pollPd(deps: Deps, objects: ClusterObjects, memory: Cluste
     }
   }
   if (memory.view === undefined) return undefined;
-  return { ...memory.view.value, ageMs: clock.monotonicMs() - memory.view.atMs };
+  const ageMs = Math.max(clock.monotonicMs() - memory.view.atMs, memory.hasPodGone ? JUST_ASKED_MS : 0);
+  return { ...memory.view.value, ageMs };
+}
+
+/** Whether a pod has gone since the look before. It may have registered in its last moment, so no earlier answer of PD proves that its volume is needless. */
+export function notePods({ pods }: ClusterObjects, memory: ClusterMemory): boolean {
+  const lacksOne = (kind: Component) => [...(memory.pods?.[kind].keys() ?? [])].some((name) => !pods[kind].has(name));
+  const hasGone = lacksOne("pd") || lacksOne("store");
+  memory.pods = pods;
+  memory.hasPodGone ||= hasGone;
+  return hasGone;
 }
 
 /** Says what went wrong in one line. That the time for repeating a call ran out is not it: what failed each time is. */

@@ -12,7 +12,7 @@ import { ClusterMemory } from "./memory.js";
 import { findHiddenClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
 import type { Pass } from "./pass.js";
-import { pdCalls, pollPd } from "./pd-connection.js";
+import { notePods, pdCalls, pollPd } from "./pd-connection.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { SHARED_PD_FINALIZER, observeSharing } from "./sharing.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
@@ -69,6 +69,7 @@ export async function reconcileCluster(
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
   const times = takeTime(clock);
   const objects = gatherObjects(key, object, caches, deps.settings);
+  if (notePods(objects, memory)) return { requeueAfterMs: 0 };
   const observed = { ...observe(deps, objects, memory, view, times), ...observeSharing(deps, objects) };
   const decided = plan(observed, objects.desired, times.nowMs);
   if (decided.mode === "Reconcile" && (await findHiddenClaims(deps, objects, observed, writer)))

@@ -35,8 +35,9 @@ export async function playList(site: SmallSite, round: number, isApplied: boolea
   const { walls, stores, net, random, admin } = site;
   const name = `lister${round}`;
   const [lister, other] = [connect(site, name), connect(site, `other${round}`)];
-  const keys = [`k12/${round}a`, `k12/${round}c`];
-  const border = `k12/${round}b`;
+  // Beyond the keys of the mix, whose last deleteRange may still be on its way.
+  const keys = [`list/${round}a`, `list/${round}c`];
+  const border = `list/${round}b`;
   const all = (value: string) => keys.map((key) => ({ key, value }));
   const read = async () => (await outcome(site, other.multiGet(keys)))?.value.join();
   const run = async (): Promise<void> => {

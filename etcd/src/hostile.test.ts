@@ -108,9 +108,10 @@ describe("a hostile tenant", function () {
 
   it("cannot pile up renewals on many streams", async () => {
     const rig = await Rig.start();
-    const calls = times(40, () => rig.at(1).begin("LeaseKeepAlive", {}, { readMs: Infinity }));
+    const calls = times(540, () => rig.at(1).begin("LeaseKeepAlive", {}, { readMs: Infinity }));
     await rig.time.advance(100);
-    for (const call of calls) times(1_000, () => call.send({}));
+    const request = encodeRequest("LeaseKeepAlive", {});
+    for (const call of calls) times(1_000, () => call.sendBytes(request));
     assert.equal(calls.at(-1)?.status?.message, TOO_MANY);
     for (const call of calls) call.cancel();
     await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });

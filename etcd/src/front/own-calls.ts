@@ -10,6 +10,8 @@ const PREFIX_BYTES = 5;
 const RENEWALS = 1_024;
 /** Memory of a renewal that is under way. It may have come as 5 bytes. */
 const RENEWAL_BYTES = 8 << 10;
+/** Of one that has not begun. */
+const WAITING_BYTES = 512;
 
 /** Begins a call. */
 export type Route = (call: Call) => CallListener;
@@ -58,7 +60,7 @@ export class Renewals implements CallListener {
   }
 
   onMessage(request: Uint8Array): void {
-    if (this.#state === "over" || !this.#loan.take(RENEWAL_BYTES)) {
+    if (this.#state === "over" || !this.#loan.take(WAITING_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
@@ -80,7 +82,7 @@ export class Renewals implements CallListener {
   onCancel(): void {
     this.#state = "over";
     // Those under way go on, and count until they end.
-    this.#loan.giveBack(RENEWAL_BYTES * this.#waiting.length);
+    this.#loan.giveBack(WAITING_BYTES * this.#waiting.length);
     this.#waiting.clear();
     this.#onOver();
   }
@@ -100,6 +102,11 @@ export class Renewals implements CallListener {
   }
 
   #renew(request: Uint8Array): void {
+    this.#loan.giveBack(WAITING_BYTES);
+    if (!this.#loan.take(RENEWAL_BYTES)) {
+      this.end(ERRORS.tooManyRequests);
+      return;
+    }
     this.#underWay++;
     const answer = ask(this.#route, this.#call.path, request).finally(() => this.#loan.giveBack(RENEWAL_BYTES));
     this.#answered = Promise.all([answer, this.#answered]).then(

@@ -15,6 +15,7 @@ export class Locator {
   readonly #askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
   readonly #hints = new Map<string, number>();
   readonly #searches = new Map<string, Promise<Whereabouts>>();
+  readonly #leaderSearches = new Map<string, Promise<Whereabouts>>();
 
   constructor(host: Host, links: Links, askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
     this.#host = host;
@@ -47,14 +48,22 @@ export class Locator {
     return search;
   }
 
-  #askAll(keyspace: string): Promise<Whereabouts> {
+  /** Names only a store that says that it leads. Its "absent" proves nothing. */
+  searchLeader(keyspace: string): Promise<Whereabouts> {
+    const searches = this.#leaderSearches;
+    const search = searches.get(keyspace) ?? this.#askAll(keyspace, true).finally(() => searches.delete(keyspace));
+    searches.set(keyspace, search);
+    return search;
+  }
+
+  #askAll(keyspace: string, needsLeader = false): Promise<Whereabouts> {
     return new Promise((resolve) => {
       let best: Whereabouts = "unknown";
       const answers = this.#host.stores().map(async ({ storeId }) => {
         const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#ask(storeId, keyspace);
         if (isAbsent === true) resolve("absent");
         else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
-        else if (hasReplica === true) best = storeId;
+        else if (hasReplica === true && !needsLeader) best = storeId;
       });
       void Promise.allSettled(answers).then(() => resolve(best));
     });

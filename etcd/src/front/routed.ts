@@ -186,7 +186,7 @@ export class Routed implements CallListener {
     const attempt = this.#attempt;
     if (attempt === undefined) return;
     const { locator } = this.#front;
-    const found = await locator.search(this.origin.keyspace);
+    const found = await locator.searchLeader(this.origin.keyspace);
     const isWaiting = this.#attempt === attempt && this.#requests !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
     locator.note(this.origin.keyspace, found);

@@ -88,6 +88,19 @@ describe("a lease", () => {
     for (const { responses } of streams) assert.equal(responses.map(({ ttl }) => ttl).join(), "10,10");
   });
 
+  it("is renewed only once by a leader that is slow to answer", async () => {
+    const rig = await leased();
+    const stream = rig.at(3).begin("LeaseKeepAlive", { id: 7n });
+    await rig.time.advance(100);
+    const before = rig.log.entries.length;
+    rig.net.sim.block("s1", "s3");
+    stream.send({ id: 7n });
+    await rig.time.advance(2_800);
+    rig.net.sim.unblockAll();
+    await rig.time.until("the answer", () => stream.responses.length === 2);
+    assert.equal(rig.log.entries.length - before, 1);
+  });
+
   it("can be renewed for three seconds after a time without a leader", async () => {
     const rig = await leased();
     rig.log.elect(0);

@@ -7,6 +7,7 @@ import { keyCounter, type Work } from "../work.js";
 import { liveAt } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { OperationOf, Transaction } from "./requests.js";
+import { ROW_OVERHEAD } from "./rows.js";
 import { after, type Span } from "./span.js";
 
 /** A walk over the keys of a span: how often it looks at each key, and how often it reads each value. */
@@ -27,7 +28,7 @@ interface Parts {
 const SORT = { looks: 3, reads: 32 } as const;
 
 /** About a second, and on top of that enough to pass three times over all keys. */
-export const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
+const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
 
 const costOf = ({ looks, reads }: Pass, keyBytes: number, valueBytes: number): number =>
   looks * (1 + (keyBytes >> 8)) + reads * (8 + (valueBytes >> 8));
@@ -50,6 +51,16 @@ function gather({ compares, success, failure }: Transaction, parts: Parts): Part
       parts.passes.push(one.kind === "range" ? passOf(one) : { span: one.span, looks: 1, reads: 0 });
   }
   return parts;
+}
+
+/** Counts only where the keyspace's size leaves a doubt: a follower has no other reason to walk the ranges. */
+export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction): Work<boolean> {
+  const { passes, puts } = gather(transaction, { passes: [], puts: [] });
+  // Each key has a row, so this is at least one for each key and for each 256 bytes of keys and values.
+  let units = state.bytes / Math.min(ROW_OVERHEAD, 256);
+  for (const [key, value] of puts) units += 1 + ((key + value) >> 8);
+  const most = passes.reduce((sum, pass) => sum + units * costOf(pass, 0, 0), 0);
+  return most > allowedEffort(state) && (yield* effortOf(state, transaction)) > allowedEffort(state);
 }
 
 /** Of both branches. It stops counting above {@link allowedEffort}. */

@@ -3,7 +3,7 @@ import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
-import { allowedEffort, effortOf } from "./effort.js";
+import { isTooMuchEffort } from "./effort.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { eachLive, range, requireRevision } from "./range.js";
@@ -48,7 +48,7 @@ export function beginRun(state: KeyspaceState, rights: Rights, isApplied = false
 /** Does an operation, and writes its response without a header. Without `reply` it reads nothing that only the caller would see. */
 export function* execute(run: Run, operation: Operation, reply: Reply | undefined): Work<void> {
   if (!run.rights.isRoot) yield* authorize(run, operation);
-  if (run.isApplied && operation.kind === "txn" && (yield* effortOf(run.state, operation)) > allowedEffort(run.state))
+  if (run.isApplied && operation.kind === "txn" && (yield* isTooMuchEffort(run.state, operation)))
     throw ERRORS.tooMuchEffort;
   // etcd looks at the lease of a put first, unless it is inside a transaction.
   if (operation.kind === "put") requireGranted(run.state, operation.request.lease);

@@ -81,6 +81,9 @@ describe("a call at a store that does not lead", () => {
     await rig.time.advance(100);
     assert.equal((await rig.at(2).must("Range", { key: "k", serializable: true })).count, 1);
     assert.equal((await rig.at(2).watch(ALL)).responses[0]?.header?.revision, 3);
+    // Whoever looks into an outage asks about this very member.
+    for (const name of ["Status", "MemberList"] as const)
+      assert.ok(((await rig.at(2).must(name, {})).header?.revision ?? 3) < 3, name);
   });
 
   it("gets only a window of an answer that it does not read, and is not begun anew once it has a part", async () => {

@@ -38,7 +38,7 @@ const SLOW_SNAPSHOT = new EtcdError(
 );
 
 export function* status(exchange: Exchange): Work<Reply> {
-  (yield* exchange.begin(true)).requireUser();
+  (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireUser();
   const { state, group, isLearner } = exchange.replica;
   const { leaderStoreId: leader, appliedIndex } = group;
   const alarms = state.record.isOutOfSpace ? [`memberID:${leader} alarm:NOSPACE `] : [];
@@ -72,7 +72,7 @@ export function* alarm(exchange: Exchange, request: Uint8Array): Work<Reply> {
 }
 
 export function* defragment(exchange: Exchange): Work<Reply> {
-  (yield* exchange.begin(true)).requireRoot();
+  (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireRoot();
   const { host, name } = exchange.replica;
   host.logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
   return exchange.reply(HeaderResponse, {});
@@ -106,7 +106,7 @@ export function* moveLeader(exchange: Exchange, request: Uint8Array): Work<Reply
 }
 
 export function* listMembers(exchange: Exchange): Work<Reply> {
-  (yield* exchange.begin(true)).requireUser();
+  (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireUser();
   const { group, host } = exchange.replica;
   const stores = host.stores();
   // Without a certificate the stores' URLs lead to the default keyspace: a client that followed them would read and write there.

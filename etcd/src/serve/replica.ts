@@ -121,9 +121,14 @@ export class Replica implements Watched {
     }
   }
 
-  /** For calls that etcd answers from what a member has: a member has all that was written through it. */
-  *admit({ caller }: Handed): Work<Rights> {
+  /** For keys and events that etcd gives from what a member has: a member has all that was written through it, also before its restart. */
+  *admit(call: Handed): Work<Rights> {
     if (!this.#hasCaughtUp) yield* this.catchUp();
+    return yield* this.admitAsMember(call);
+  }
+
+  /** For questions about this member, which have to be answered without a quorum too. */
+  *admitAsMember({ caller }: Handed): Work<Rights> {
     if (this.#isBehindOwnWrites) {
       this.#isBehindOwnWrites = false;
       const end = (): void => {

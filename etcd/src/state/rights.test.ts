@@ -61,6 +61,20 @@ describe("a keyspace with auth on", () => {
     }
   });
 
+  it("walks a lease's keys once, however many puts of a transaction name it", async () => {
+    const { rig, ada } = await guarded();
+    await ada.must("LeaseGrant", { id: 1n, ttl: 60 });
+    const puts = ["a1", "a2", "a3"].map((key) => ({ requestPut: { key, lease: 1n } }));
+    await ada.must("Txn", { success: puts });
+    await rig.rest();
+    const { keys } = rig.peer(2).replica.state.leases.get(1n) ?? assert.fail("no lease");
+    let walks = 0;
+    keys[Symbol.iterator] = () => (walks++, keys.values());
+    await ada.must("Txn", { failure: [{ requestTxn: { success: puts, failure: puts } }] });
+    await rig.rest();
+    assert.equal(walks, 1);
+  });
+
   it("takes a token on every replica until the password changes, and keeps passwords out of the log", async () => {
     const { rig, root } = await guarded("open sesame");
     const logIn = (password: string) => rig.at(2).ask("Authenticate", { name: "ada", password });

@@ -59,18 +59,20 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
   if (run.hasWritten) run.state.endRevision();
 }
 
-/** Both branches: what a caller may do must not depend on data that it may not see. */
-function* authorize(run: Run, operation: Operation): Work<void> {
+/** Both branches: what a caller may do must not depend on data that it may not see. Each lease's keys are walked once: the log waits meanwhile. */
+function* authorize(run: Run, operation: Operation, checkedLeases = new Set<bigint>()): Work<void> {
   const { rights, state } = run;
   if (operation.kind === "txn") {
     for (const { span } of operation.compares) rights.requireRead(span);
-    for (const inner of [...operation.success, ...operation.failure]) yield* authorize(run, inner);
+    for (const inner of [...operation.success, ...operation.failure]) yield* authorize(run, inner, checkedLeases);
     yield;
     return;
   }
   if (operation.kind !== "range") rights.requireWrite(operation.span);
   if (operation.kind === "range" || operation.request.prevKv) rights.requireRead(operation.span);
-  if (operation.kind === "put") yield* requireLease(state, rights, operation.request.lease);
+  if (operation.kind !== "put" || checkedLeases.has(operation.request.lease)) return;
+  checkedLeases.add(operation.request.lease);
+  yield* requireLease(state, rights, operation.request.lease);
 }
 
 /** Whoever may use a lease may end its keys. */

@@ -1,5 +1,6 @@
 /** Puts, deletions and transactions. Nothing is changed before all comparisons are made and all that follows from them is known to be possible. */
 import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
+import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
@@ -60,7 +61,7 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
 }
 
 /** Both branches: what a caller may do must not depend on data that it may not see. Each lease's keys are walked once: the log waits meanwhile. */
-function* authorize(run: Run, operation: Operation, checkedLeases = new Set<bigint>()): Work<void> {
+function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<true>()): Work<void> {
   const { rights, state } = run;
   if (operation.kind === "txn") {
     for (const { span } of operation.compares) rights.requireRead(span);
@@ -71,7 +72,7 @@ function* authorize(run: Run, operation: Operation, checkedLeases = new Set<bigi
   if (operation.kind !== "range") rights.requireWrite(operation.span);
   if (operation.kind === "range" || operation.request.prevKv) rights.requireRead(operation.span);
   if (operation.kind !== "put" || checkedLeases.has(operation.request.lease)) return;
-  checkedLeases.add(operation.request.lease);
+  checkedLeases.set(operation.request.lease, true);
   yield* requireLease(state, rights, operation.request.lease);
 }
 

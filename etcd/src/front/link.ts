@@ -49,7 +49,9 @@ class Link {
     this.#calls.set(pipe.call, { call, pipe });
     this.#sender.frameFor(pipe.call).open = { keyspace, path, caller, requiresLeader };
     return {
-      onMessage: (request) => void (pipe.send(request) || call.hold(true)),
+      onMessage: (request) => {
+        if (!pipe.send(request)) call.hold(true);
+      },
       onEnd: DEAF.onEnd,
       onDrain: () => pipe.pause(false),
       onCancel: () => {

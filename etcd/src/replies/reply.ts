@@ -1,6 +1,7 @@
 /** A protobuf message in parts. Versions stand in it by reference, so a list of a GiB takes a few bytes for each key until it is sent. */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { Version } from "../state/key-index.js";
+import type { Work } from "../work.js";
 
 /** A number stands for its varint. */
 type Part = number | Uint8Array | Version | Reply;
@@ -12,6 +13,8 @@ const WEIGHT = { field: 32, object: 96 } as const;
 /** Of the pieces in which an answer leaves. A longer part is a piece of its own, and is not copied. */
 const PIECE = { bytes: 16 << 10, rows: 16 } as const;
 const PREFIX_BYTES = 5;
+/** Where each piece is put together. Its length is known only afterwards, and a buffer for each would be garbage that neighbours wait for. */
+const WORKBENCH = Buffer.allocUnsafeSlow(PIECE.bytes);
 
 function varintSize(value: number): number {
   let size = 1;
@@ -108,12 +111,12 @@ export class ReplyReader {
   }
 
   #fill(): Uint8Array {
-    const piece = Buffer.allocUnsafe(Math.min(this.#left, PIECE.bytes));
+    const [piece, room] = [WORKBENCH, Math.min(this.#left, PIECE.bytes)];
     let [end, rows] = [0, 0];
     if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - PREFIX_BYTES, piece.writeUInt8(0));
     this.#isBegun = true;
     // The longest varint has 8 bytes.
-    while (end < piece.length && end + 8 <= PIECE.bytes && rows < PIECE.rows) {
+    while (end < room && end + 8 <= PIECE.bytes && rows < PIECE.rows) {
       const part = this.#held === undefined ? this.#nextPart() : this.#takeHeld();
       if (typeof part === "number") {
         let rest = part;
@@ -121,7 +124,7 @@ export class ReplyReader {
         piece[end++] = rest;
         continue;
       }
-      if (end + sizeOf(part) > piece.length) {
+      if (end + sizeOf(part) > room) {
         this.#held = part;
         break;
       }
@@ -130,8 +133,9 @@ export class ReplyReader {
       piece.set(bytes, end);
       end += bytes.length;
     }
-    // A short piece must not keep the whole buffer alive while it waits.
-    return end === piece.length ? piece : Buffer.from(piece.subarray(0, end));
+    const own = Buffer.allocUnsafe(end);
+    piece.copy(own, 0, 0, end);
+    return own;
   }
 
   #nextPart(): Exclude<Part, Reply> {
@@ -143,4 +147,11 @@ export class ReplyReader {
     }
     throw new RangeError("a reply is shorter than its size");
   }
+}
+
+/** The same message with its values read, for one that is sent many times. Throws what `read` throws. */
+export function* readOnce(reply: Reply, read: (version: Version) => Uint8Array): Work<Reply> {
+  const pieces: Uint8Array[] = [];
+  for (const reader = new ReplyReader(reply, read); !reader.isDone; yield) pieces.push(reader.next());
+  return new Reply().raw(Buffer.concat(pieces).subarray(PREFIX_BYTES));
 }

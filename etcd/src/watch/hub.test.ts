@@ -30,6 +30,24 @@ function randomWatcher(random: SimRandom, { keys, reference }: Rounds, watchId: 
 describe("watchers", function () {
   this.timeout(120_000);
 
+  it("share one encoding of their events when many watch the same keys", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(40), "old");
+    await rig.rest();
+    const [alone, crowd] = [await rig.at(2).watch({ ...ALL, prevKv: true }), [] as TestCall<"Watch">[]];
+    while (crowd.length < 10) crowd.push(await rig.at(1).watch({ ...ALL, prevKv: true }));
+    const { state } = rig.peer(1).replica;
+    const read = state.read.bind(state);
+    let reads = 0;
+    state.read = (version) => (reads++, read(version));
+    await rig.at(1).fill(keysUpTo(40), "new");
+    await rig.rest();
+    await rig.time.advance(100);
+    assert.equal(eventsOf(alone).length, 40);
+    for (const call of crowd) assert.deepEqual(eventsOf(call), eventsOf(alone));
+    assert.equal(reads, 80);
+  });
+
   it("get every event once, in order and a revision at a time, and no progress before its events", async () => {
     const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
     const rig = await Rig.start({ historyMs: 0, progressMs: 100 });

@@ -3,6 +3,7 @@
  * has had everything up to `revision` whenever the hub is idle: progress cannot overtake an event.
  */
 import type { Backlog } from "../replies/backlog.js";
+import { readOnce } from "../replies/reply.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import type { KeyspaceShare } from "../turns.js";
@@ -36,6 +37,8 @@ interface Audience {
   readonly watchers: Set<Watcher>;
 }
 
+/** For so many watchers of the same keys, events of up to so many bytes are encoded once. */
+const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 /** Memory of one keyspace's watchers on one store: a hundred thousand with short keys. */
 const MAX_WEIGHT = 64 << 20;
 const weightOf = ({ start, end }: Span): number => 512 + 2 * (start.length + end.length);
@@ -160,9 +163,19 @@ export class WatchHub {
         this.#leaveBehind(watcher);
         continue;
       }
-      const pages = (byTaste[tasteKey(watcher)] ??= yield* pagesOf(changes, watcher, 0));
+      const pages = (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
       if (!watcher.isRemoved) listener.deliver(watcher, pages);
     }
+  }
+
+  *#pagesFor(watchers: number, changes: readonly Change[], taste: Taste): Work<readonly Page[]> {
+    const pages = yield* pagesOf(changes, taste, 0);
+    const [page] = pages;
+    if (watchers < CROWD.watchers || page === undefined || pages.length > 1 || page.events.size > CROWD.bytes)
+      return pages;
+    // The same entry may have compacted them. That must end the calls, not the replica.
+    if (changes.some(({ version, previous }) => version.isSwept || previous?.isSwept === true)) return pages;
+    return [{ ...page, events: yield* readOnce(page.events, (version) => this.#means.state.read(version)) }];
   }
 
   #leaveBehind(watcher: Watcher): void {

@@ -28,6 +28,12 @@ describe("turns", () => {
     assert.ok((await heavy("a")()) > 0.99);
   });
 
+  it("share a keyspace's time among its jobs, however short their steps are", async () => {
+    const part = heavy("a");
+    turns.shareOf("a").run(() => (time.stall(STEP_MS / 20), true));
+    assert.ok((await part()) < 0.7);
+  });
+
   it("give two heavy keyspaces half each", async () => {
     const part = heavy("a");
     await part();

@@ -17,6 +17,8 @@ const FREE_USE = 0.1;
 /** So a keyspace gets a fifth of the time while it is held back. */
 const REST_PER_WORK = 4;
 const MAX_REST_MS = 200;
+/** A keyspace's jobs take turns by time: by steps, one with many short ones would wait behind every long one. */
+const JOB_MS = 0.15;
 const SURVEY_MS = 100;
 
 interface Means {
@@ -97,7 +99,7 @@ export class Turns {
   };
 }
 
-/** One keyspace's jobs, which take steps in turn. */
+/** One keyspace's jobs, which take turns. */
 export class KeyspaceShare implements Share {
   readonly budget: Budget = { lentBytes: 0 };
   workedAtMs = 0;
@@ -172,8 +174,13 @@ export class KeyspaceShare implements Share {
     const untilMs = (this.#untilMs = beganMs + sliceMs - this.#spentMs);
     let nowMs = beganMs;
     for (let step = this.#jobs.shift(); step !== undefined; step = nowMs < untilMs ? this.#jobs.shift() : undefined) {
-      if (step()) this.#jobs.push(step);
-      nowMs = clock.monotonicMs();
+      const endMs = Math.min(untilMs, nowMs + JOB_MS);
+      let goesOn: boolean;
+      do {
+        goesOn = step();
+        nowMs = clock.monotonicMs();
+      } while (goesOn && nowMs < endMs);
+      if (goesOn) this.#jobs.push(step);
     }
     this.#untilMs = undefined;
     this.charge(nowMs - beganMs);

@@ -30,6 +30,25 @@ function randomWatcher(random: SimRandom, { keys, reference }: Rounds, watchId: 
 describe("watchers", function () {
   this.timeout(120_000);
 
+  it("keep the next write waiting for 4 MiB of events only, and get the rest afterwards", async () => {
+    const rig = await Rig.start();
+    const createRequest = { key: "k" };
+    const call = await rig.at(1).watch(createRequest);
+    for (let count = 1; count < 100; count++) call.send({ createRequest });
+    await rig.time.until("all are created", () => call.responses.length === 100);
+    let inStep = 0;
+    const [stream = assert.fail("no stream")] = rig.peer(1).replica.streams;
+    const deliver = stream.deliver.bind(stream);
+    // One that has caught up is past the revision already.
+    stream.deliver = (watcher, pages) => {
+      inStep += Number(watcher.next === 2);
+      deliver(watcher, pages);
+    };
+    await rig.at(1).must("Put", { key: "k", value: LARGE });
+    await rig.time.until("all have it", () => eventsOf(call).length === 100);
+    assert.equal(inStep, Math.ceil((4 << 20) / LARGE.length));
+  });
+
   it("share one encoding of their events when many watch the same keys", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(40), "old");

@@ -39,6 +39,10 @@ interface Audience {
 
 /** For so many watchers of the same keys, events of up to so many bytes are encoded once. */
 const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
+/** The log waits while an entry's events are handed out. After so many bytes the other watchers fall behind. */
+const ENTRY_BYTES = 4 << 20;
+/** A response costs as much as so many bytes of events. */
+const RESPONSE_BYTES = 2 << 10;
 /** Memory of one keyspace's watchers on one store: a hundred thousand with short keys. */
 const MAX_WEIGHT = 64 << 20;
 const weightOf = ({ start, end }: Span): number => 512 + 2 * (start.length + end.length);
@@ -59,6 +63,7 @@ export class WatchHub {
   readonly #lagging = new Set<Listener>();
   #awaitingIdle = new Set<Listener>();
   #weight = 0;
+  #entryBytes = 0;
   #isBusy = false;
   #isCatchingUp = false;
 
@@ -99,6 +104,7 @@ export class WatchHub {
   /** Says that an entry is being applied. {@link WatchHub.handOut} has to follow. */
   beginEntry(): void {
     this.#isBusy = true;
+    this.#entryBytes = 0;
   }
 
   whenIdle(listener: Listener): void {
@@ -158,12 +164,14 @@ export class WatchHub {
       yield;
       const { listener } = watcher;
       if (watcher.next > last || listener.behind.has(watcher)) continue;
-      if (watcher.next > first || !listener.hasRoom || !this.#means.backlog.hasRoom) {
+      const hasRoom = this.#entryBytes < ENTRY_BYTES && listener.hasRoom && this.#means.backlog.hasRoom;
+      if (watcher.next > first || !hasRoom) {
         watcher.next = Math.max(watcher.next, first);
         this.#leaveBehind(watcher);
         continue;
       }
       const pages = (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
+      for (const { events } of pages) this.#entryBytes += RESPONSE_BYTES + events.size;
       if (!watcher.isRemoved) listener.deliver(watcher, pages);
     }
   }

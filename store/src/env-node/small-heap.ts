@@ -10,6 +10,7 @@ const GROWTH_BYTES = 24 << 20;
 const AGAIN_AFTER = 5;
 /** A forced collection stops the process for up to 4 ms per MiB, and after 600 ms its groups elect new leaders. Larger heaps are left to V8, which marks in steps. */
 const MAX_HEAP_BYTES = 96 << 20;
+const GROWING_PERCENT = 30;
 
 function heldBytes(): number {
   const { heapUsed, external } = process.memoryUsage();
@@ -38,15 +39,23 @@ export function idleCollector(maxHeapBytes: number): (utilization: number) => bo
   };
 }
 
+/** Buffers count as growth. With a small heap, one tenant's lists would cause four full collections a second, and all tenants would wait for them. */
+function growingPercent(utilization: number, heapBytes: number): number {
+  return utilization > IDLE_RATIO && heapBytes < MAX_HEAP_BYTES ? 200 : GROWING_PERCENT;
+}
+
 /** Collects when the process has grown and is idle, and sooner than V8 would when it is busy. Keeps no process alive. */
-export function keepHeapSmall(): void {
+export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: boolean }): void {
   // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it does not count.
-  setFlagsFromString("--heap-growing-percent=30");
+  let percent = GROWING_PERCENT;
+  setFlagsFromString(`--heap-growing-percent=${percent}`);
   const look = idleCollector(MAX_HEAP_BYTES);
   let use = performance.eventLoopUtilization();
   setInterval(() => {
     const { utilization } = performance.eventLoopUtilization(use);
     use = performance.eventLoopUtilization();
+    const wanted = servesKeyspaces ? growingPercent(utilization, process.memoryUsage().heapUsed) : GROWING_PERCENT;
+    if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`);
     look(utilization);
   }, LOOK_MS).unref();
 }

@@ -52,7 +52,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
-  keepHeapSmall();
+  keepHeapSmall({ servesKeyspaces: config["etcd.address"] !== undefined });
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);

@@ -121,7 +121,7 @@ describe("the check of a stopped store's data", () => {
     const sequence = "stray: a sequence belongs to no region x1 s";
     assert.deepEqual(await found(), ["stray: a value belongs to no region x1 x", sequence]);
     await set(pendingClearKey(1), sealedJson({ start: "t", end: "" }));
-    await set("e?", bytes("?"));
+    await set("f?", bytes("?"));
     assert.deepEqual(await found(), [sequence, "stray: a row is of no kind that a store writes x1"]);
   });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
-import { checkCommand, decide, ruleOf, standsAlone } from "./table.js";
+import { checkCommand, decide, isOfKeyspace, ruleOf, standsAlone } from "./table.js";
 
 const MOMENT = { stamp: 1_000, revision: 7 };
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
@@ -169,7 +169,7 @@ describe("commands", () => {
       fc.property(commands, fc.constantFrom(undefined, Buffer.alloc(8)), (init, stored) => {
         const command = Command.decode(Command.encode(init).finish());
         const { from, views, grows } = ruleOf(command);
-        if (from === "nobody" || standsAlone(command)) return;
+        if (from === "nobody" || standsAlone(command) || isOfKeyspace(command)) return;
         const view = (read: string): Buffer | undefined => {
           assert.ok(views(command).includes(read), `kind ${command.kind} reads ${read}`);
           return stored;

@@ -26,25 +26,27 @@ export function watchIdentity(
   const later = (): void => {
     timer = scheduler.setTimer(INTERVAL_MS, () => void look());
   };
+  const fail = (error: RheaError): void => {
+    if (!isOfDisk(error)) {
+      onFatal(error);
+      return;
+    }
+    const limit = new Promise<undefined>((resolve) => scheduler.setTimer(VERIFY_MS, () => resolve(undefined)));
+    void Promise.race([verify(), limit]).then((found) => {
+      // A failing disk often cannot be read either, which says less than the error itself.
+      onFatal(found?.code === "DISK_LOST" ? found : error);
+    });
+  };
   const look = async (): Promise<void> => {
     const error = await verify();
     if (isClosed) return;
     if (error === undefined) later();
-    else onFatal(error.code === "INTERNAL" && isOfDisk(error) ? diskError(UNREADABLE, error.cause) : error);
+    // The file may have gone in the middle of this look.
+    else fail(error.code === "INTERNAL" && isOfDisk(error) ? diskError(UNREADABLE, error.cause) : error);
   };
   later();
   return {
-    fail: (error) => {
-      if (!isOfDisk(error)) {
-        onFatal(error);
-        return;
-      }
-      const limit = new Promise<undefined>((resolve) => scheduler.setTimer(VERIFY_MS, () => resolve(undefined)));
-      void Promise.race([verify(), limit]).then((found) => {
-        // A failing disk often cannot be read either, which says less than the error itself.
-        onFatal(found?.code === "DISK_LOST" ? found : error);
-      });
-    },
+    fail,
     close: () => {
       isClosed = true;
       timer?.cancel();

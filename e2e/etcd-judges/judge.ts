@@ -22,7 +22,7 @@ export function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-export function fail(what: string): void {
+function fail(what: string): void {
   total.failed++;
   say(`FAILED   ${what}`);
 }

@@ -12,8 +12,6 @@ export interface Span {
   readonly isSingle: boolean;
 }
 
-export const EVERYTHING: Span = { start: "", end: NO_END, isSingle: false };
-
 export const single = (key: string): Span => ({ start: key, end: after(key), isSingle: true });
 
 /** The least key above this one. */

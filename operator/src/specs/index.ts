@@ -21,7 +21,6 @@ export {
   claimName,
   clientSecretName,
   etcdHost,
-  etcdServiceName,
   etcdUrl,
   idOfNamedPlace,
   isCopiedFrom,

@@ -1,7 +1,6 @@
 import type { Admin } from "@rhea/client";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
 import type { PdView } from "../../plan/index.js";
-import type { ClusterObjects } from "./cluster-objects.js";
 
 /** A run of a container as it was first seen. */
 export interface ContainerRun {
@@ -25,7 +24,7 @@ export class ClusterMemory {
   readonly uid: string;
   pd: { readonly identity: string; readonly calls: Admin } | undefined;
   /** Those of the look before. */
-  pods: ClusterObjects["pods"] | undefined;
+  podNames: readonly string[] = [];
   /** A pod has gone since PD's last answer was asked for. */
   hasPodGone = false;
   /** PD's last answer and when it was asked. */

@@ -2,7 +2,7 @@
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { JUST_ASKED_MS, type PdView } from "../../plan/index.js";
-import { clientSecretName, memberAddress, serviceAddress, type Component } from "../../specs/index.js";
+import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -49,9 +49,8 @@ export async function pollPd(deps: Deps, objects: ClusterObjects, memory: Cluste
 
 /** Whether a pod has gone since the look before. It may have registered in its last moment, so no earlier answer of PD proves that its volume is needless. */
 export function notePods({ pods }: ClusterObjects, memory: ClusterMemory): boolean {
-  const lacksOne = (kind: Component) => [...(memory.pods?.[kind].keys() ?? [])].some((name) => !pods[kind].has(name));
-  const hasGone = lacksOne("pd") || lacksOne("store");
-  memory.pods = pods;
+  const hasGone = memory.podNames.some((name) => !pods.pd.has(name) && !pods.store.has(name));
+  memory.podNames = [...pods.pd.keys(), ...pods.store.keys()];
   memory.hasPodGone ||= hasGone;
   return hasGone;
 }

@@ -2177,4 +2177,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 6d5cfe9069e7e116cb3244077ad3333089baa1d786a3d4b6131ea195f4ef33e0
+# checksum: 12babf672d335aaf773b95955b6a9dc2691bc000254ed0ccf8b1668c9ea03dbd

@@ -15,7 +15,8 @@ const done = { listedBytes: 0, puts: 0, beginMs: 0 };
 const refusals = new Map<string, number>();
 
 async function repeat(call: () => Promise<unknown>): Promise<never> {
-  for (;;) await call().catch(({ message }: Error) => refusals.set(message, (refusals.get(message) ?? 0) + 1));
+  const note = (message: string) => refusals.set(message, (refusals.get(message) ?? 0) + 1);
+  for (;;) await call().catch((error: unknown) => note((error as Error).message));
 }
 
 async function fill(): Promise<string> {

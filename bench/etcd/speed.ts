@@ -68,7 +68,10 @@ function compare(ours: readonly Cell[], theirs: readonly Cell[]): void {
 
 export async function speed(etcd: System | undefined, settings: Settings): Promise<void> {
   const missing = missingFor(SOURCE);
-  if (missing !== undefined) return say(`speed is skipped: it needs ${missing}`);
+  if (missing !== undefined) {
+    say(`speed is skipped: it needs ${missing}`);
+    return;
+  }
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   try {
     const program = join(folder, "load");

@@ -130,7 +130,7 @@ export class KeyspaceCluster {
   /** What PD knows of a store. */
   async infoOf(store: string): Promise<StoreInfo & { readonly storeId: number }> {
     const info = (await (await this.admin()).stores()).find((one) => one.store?.name === `${NAME}-${store}`);
-    assert(info?.store != null, `PD does not know ${store}`);
+    assert(info?.store, `PD does not know ${store}`);
     return { ...info, storeId: info.store.storeId };
   }
 
@@ -141,7 +141,7 @@ export class KeyspaceCluster {
       const { routes, stores } = await (await this.admin()).regions({ startKey, limit: 1 });
       const nameOf = (id: number) => stores.find(({ storeId }) => storeId === id)?.name.slice(NAME.length + 1) ?? "";
       const { region, leader } = routes[0] ?? {};
-      if (region == null || leader == null || !startKey.equals(region.startKey)) return undefined;
+      if (!region || !leader || !startKey.equals(region.startKey)) return undefined;
       if (region.peers.length !== 3 || region.peers.some(({ role }) => role !== PeerRole.VOTER)) return undefined;
       const voters = region.peers.map(({ storeId }) => nameOf(storeId));
       return { regionId: region.regionId, leader: nameOf(leader.storeId), voters };

@@ -37,7 +37,7 @@ export class Backlog {
   }
 
   remove(call: Waiting, weight: number, isEmpty: boolean): void {
-    const hadRoom = this.hasRoom;
+    const hadRoom = this.#weight < WEIGHT.soft;
     this.#weight -= weight;
     if (isEmpty) this.#waiting.delete(call);
     if (hadRoom || !this.hasRoom) return;

@@ -515,10 +515,8 @@ export class StoreEngineCore implements StoreEngine {
       get featureLevel() {
         return engine.featureLevel;
       },
-      onFeatureLevel: (level) => {
-        // It fails only if the key-value engine does, which stops the process.
-        engine.raiseFeatureLevel(level).catch(() => undefined);
-      },
+      // It fails only if the key-value engine does, which stops the process.
+      onFeatureLevel: (level) => void engine.raiseFeatureLevel(level).catch(() => undefined),
       clientAddress: (storeId) => options.clientAddress?.(storeId) ?? options.resolveStore(storeId),
       mayCreateChild: (plan) => this.#mayCreateChild(plan),
       startChild: (child, campaign) => {

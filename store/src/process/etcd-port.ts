@@ -38,7 +38,7 @@ export async function serveEtcd(config: StoreConfig, advertised: string, means: 
     if (isOrderly && left !== undefined) {
       await new Promise<void>((resolve) => {
         const timer = scheduler.setTimer(GRACE_MS, resolve);
-        void left.then(() => (timer.cancel(), resolve()));
+        void left.then(resolve).finally(() => timer.cancel());
       });
     }
     await closed;

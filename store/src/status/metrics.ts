@@ -54,16 +54,7 @@ export function createStoreMetrics(
   );
   gauge("raft_links_failing", "Unreachable stores", () => host().links.filter(({ failures }) => failures > 0).length);
   gauge("client_streams", "Open client streams", () => engine.counters.clientStreams);
-  const keyspaces = () => [...engine.keyspaces.all.hosted()];
-  gauge("keyspaces", "Keyspaces with a replica here", () => keyspaces().length);
-  gauge("keyspace_bytes", "What they count against their quotas", () =>
-    keyspaces().reduce((sum, { bytes = 0 }) => sum + bytes, 0),
-  );
-  gauge(
-    "keyspaces_out_of_space",
-    "Those that refuse writes for their quota",
-    () => keyspaces().filter((one) => one.isOutOfSpace).length,
-  );
+  declareKeyspaces(registry, engine);
   const { comparisons } = engine;
   counter("comparisons_total", "Completed replica comparisons of regions led here", () => comparisons.counts.compared);
   counter("odd_replicas_total", "Replicas found to differ or to be damaged", () => comparisons.counts.odd);
@@ -94,6 +85,20 @@ export function createStoreMetrics(
   counter("snapshots_total", "Snapshots by what became of them", () => snapshotsByEvent(engine), "event");
   declareWork(registry, engine);
   return async () => (await registry.metrics()) + histograms(engine, loopLag);
+}
+
+function declareKeyspaces(registry: Registry, engine: StoreEngineCore): void {
+  const gauge = declareIn(registry, Gauge);
+  const keyspaces = () => [...engine.keyspaces.all.hosted()];
+  gauge("keyspaces", "Keyspaces with a replica here", () => keyspaces().length);
+  gauge("keyspace_bytes", "What they count against their quotas", () =>
+    keyspaces().reduce((sum, { bytes = 0 }) => sum + bytes, 0),
+  );
+  gauge(
+    "keyspaces_out_of_space",
+    "Those that refuse writes for their quota",
+    () => keyspaces().filter((one) => one.isOutOfSpace).length,
+  );
 }
 
 /** How much the store has done. */

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { ROOT } from "./setup.mjs";
 
-/** Only ends a command that hangs. The longest, the tests of e2e, take 10 minutes on two quiet cores and twice that on busy ones. */
-const LIMIT_MS = 35 * 60_000;
+/** Only ends a command that hangs. Lint and the campaigns get only the time that other tests leave, and take 26 minutes on two cores. */
+const LIMIT_MS = 50 * 60_000;
 const LEFT_BEHIND_MS = 5_000;
 
 /**

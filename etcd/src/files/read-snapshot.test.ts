@@ -1,7 +1,7 @@
 // Our writer against our reader. e2e/etcd-files.test.ts holds each of them against etcd itself.
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { KeyValue } from "@rhea/proto/etcd";
+import { KeyValue, StoredLease } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
 import type { Image, ImageVersion } from "../image.js";
 import { readSnapshot } from "./read-snapshot.js";
@@ -54,6 +54,14 @@ describe("snapshot files", () => {
     const found = read(await fileOf(imageOf(versions, { leases })));
     assert.deepEqual(found.keys, ["a=3", `${long}2=5`]);
     assert.deepEqual([found.revision, found.keyCount, found.hasHash, found.leases], [8, 2, true, leases.toReversed()]);
+  });
+
+  it("give a lease the time that it was granted, not what was left at a checkpoint", async () => {
+    // Our writer makes no checkpoints, so one takes the place of a record of the same length.
+    const file = (await fileOf(imageOf([], { leases: [{ id: 5n, ttlSeconds: 20_000 }] }))).subarray(0, -32);
+    const at = file.indexOf(StoredLease.encode({ id: 5n, ttl: 20_000 }).finish());
+    file.set(StoredLease.encode({ id: 5n, ttl: 60, remainingTtl: 2 }).finish(), at);
+    assert.deepEqual(read(file).leases, [{ id: 5n, ttlSeconds: 60 }]);
   });
 
   it("keep a revision that no version has", async () => {

@@ -11,7 +11,7 @@ export interface Snapshot {
   /** Whether it ends with a hash, which then is right. Without one, a damaged value goes unnoticed. */
   readonly hasHash: boolean;
   readonly isAuthEnabled: boolean;
-  /** With the time that etcd would give them at its start. */
+  /** With the time that they were granted, which each renewal gives again. */
   readonly leases: readonly ImageLease[];
   readonly keyCount: number;
   /** Reads the file again. The newest version of each key that is not deleted, in the order of their revisions. */
@@ -111,10 +111,10 @@ function parseVersion(file: FileBytes, row: { readonly key: Buffer; readonly val
 function readLeases(file: FileBytes, bolt: BoltReader): ImageLease[] {
   const leases: ImageLease[] = [];
   for (const { key, value } of bolt.bucket("lease") ?? []) {
-    const { id, ttl, remainingTtl } = decode(file, StoredLease, value, "a lease");
+    const { id, ttl } = decode(file, StoredLease, value, "a lease");
     if (key.length !== 8 || key.readBigInt64BE() !== id || id === 0n)
       throw damaged(file, `lease ${id.toString(16)} stands under another id`);
-    checkCount(file, leases.push({ id, ttlSeconds: Math.max(1, remainingTtl > 0 ? remainingTtl : ttl) }), "leases");
+    checkCount(file, leases.push({ id, ttlSeconds: Math.max(1, ttl) }), "leases");
   }
   return leases;
 }

@@ -217,13 +217,32 @@ async function transcript(urls: string[], file: string, lines: readonly Exclude<
   return said;
 }
 
+/** Health, with and without an alarm. etcd lists its checks in any order. */
+async function comparePages(etcd: string, store: string): Promise<void> {
+  const paths = ["health", "health?exclude=NOSPACE&serializable=true", "livez", "readyz?verbose", "readyz/non_learner"];
+  const pagesAt = async (url: string) => {
+    const [side, said] = [new Side([url]), [] as unknown[]];
+    for (const action of [1, 2]) {
+      await side.ask(["Alarm", { action, alarm: 1, memberId: 1 }]);
+      for (const path of paths) {
+        const page = await fetch(`${url}/${path}`);
+        said.push([path, page.status, page.headers.get("content-type"), (await page.text()).split("\n").sort()]);
+      }
+    }
+    for (const client of side.clients) client.close();
+    return said;
+  };
+  assert.deepEqual(await pagesAt(store), await pagesAt(etcd));
+}
+
 describe("etcdctl on a keyspace", function () {
   this.timeout(240_000);
   afterEach(() => stopEtcds());
   const cluster = suiteCluster("etcdctl");
 
-  itWithEtcd("prints what it prints on a real etcd", async () => {
+  itWithEtcd("prints what it prints on a real etcd, and health reads the same", async () => {
     const [[etcd, ...stores], skipsNew] = [await startBoth(cluster), isOld()];
+    if (!skipsNew) await comparePages(etcd, stores[0]!);
     const lines = LINES.map((line) => (typeof line === "string" ? { line } : line)).filter(
       ({ isNew }) => !(isNew && skipsNew),
     );

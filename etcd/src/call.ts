@@ -42,6 +42,17 @@ export interface CallListener {
   onCancel(): void;
 }
 
+/** The answer to a plain GET. */
+export interface Page {
+  readonly httpStatus: number;
+  /** Its `content-type`. */
+  readonly type: string;
+  readonly body: string;
+}
+
+/** Makes the page for a path with its query, perhaps at once. Returns what cancels that. */
+export type Pages = (target: string, onPage: (page: Page) => void) => () => void;
+
 /** A keyspace's part of the event loop's time. */
 export interface Share {
   /** Calls `step` until it returns false: at once as long as the keyspace has time left, else in later turns. A step takes well under 0.2 ms and never throws. */
@@ -60,6 +71,8 @@ export interface ClientCertificate {
 /** One connection's way into its keyspace. */
 export interface Entrance {
   readonly keyspace: string;
+  /** Of the store that has the connection. */
+  readonly storeId: number;
   /** All that the port does for the connection runs on it. */
   readonly share: Share;
   /** Takes a call whose headers have come. May end it at once. Never throws. */

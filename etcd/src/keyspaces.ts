@@ -169,7 +169,7 @@ export class Keyspaces implements Door, Front {
       this.#renewals.add(renewals);
       return renewals;
     };
-    return { keyspace, share, serve };
+    return { keyspace, storeId: this.host.storeId, share, serve };
   }
 
   #serveRelayed(call: Handed): CallListener {

@@ -3,7 +3,9 @@ import { X509Certificate } from "node:crypto";
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
+import { text as textOf } from "node:stream/consumers";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
@@ -19,9 +21,11 @@ describe("the etcd port", () => {
   let port: EtcdPort | undefined;
   let client: grpc.Client | undefined;
   let last: Call;
+  let entered = "";
   let waiting = deferred();
   const entrance: Entrance = {
     keyspace: "a",
+    storeId: 1,
     share: {
       run: (step) => {
         while (step());
@@ -46,7 +50,7 @@ describe("the etcd port", () => {
     port = await openEtcdPort({
       address: "127.0.0.1:0",
       tls,
-      door: { admit, enter: () => entrance },
+      door: { admit, enter: (name) => ((entered = name), entrance) },
       logger: silentLogger,
     });
     if (tls === undefined) client = new grpc.Client(port.address, grpc.credentials.createInsecure());
@@ -89,11 +93,21 @@ describe("the etcd port", () => {
     assert.equal(await answer, "14 etcdserver: server stopped");
   });
 
-  it("tells HTTP/1.1 that it speaks gRPC, also after a keyspace's name", async () => {
+  it("answers one GET of HTTP/1.1, also after a keyspace's name", async () => {
     const socket = connect(Number((await open()).split(":")[1]), "127.0.0.1");
-    socket.write("KEYSPACE b\nGET /health HTTP/1.1\r\n\r\n");
-    assert.match(String((await once(socket, "data"))[0]), /^HTTP\/1.1 505 .*gRPC only/s);
-    socket.destroy();
+    socket.write("KEYSPACE b\nGET /metrics HTTP/1.1\r\nHost: a\r\n\r\nGET /version HTTP/1.1\r\n\r\n");
+    assert.match(await textOf(socket), /^HTTP\/1.1 200 .*\nprocess_resident_memory_bytes \d{7,}\n$/s);
+    assert.equal(entered, "b");
+    const refused = await fetch(`http://${port!.address}/v3/kv/range`, { method: "POST" });
+    assert.match(`${refused.status} ${await refused.text()}`, /^405 this port speaks gRPC/);
+  });
+
+  it("answers a GET of HTTP/2 within the caller's window", async () => {
+    const session = connectHttp2(`http://${await open()}`, { settings: { initialWindowSize: 8 } });
+    const stream = session.request({ ":path": "/health" });
+    const [head] = (await once(stream, "response")) as [Record<string, unknown>];
+    assert.deepEqual([head[":status"], await textOf(stream)], [503, '{"health":"false","reason":"RAFT NO LEADER"}\n']);
+    session.destroy();
   });
 
   it("tells the server of token, leader and timeout, and refuses what is compressed", async () => {
@@ -165,6 +179,10 @@ describe("the etcd port", () => {
         }
         assert.deepEqual(served, [true, false, false, false]);
       }
+      const asAda = { ...owners[0], ca: server.cert, servername: "server", ALPNProtocols: ["http/1.1"] };
+      const socket = connectTls(Number(address.split(":")[1]), "127.0.0.1", asAda);
+      socket.write("GET /livez HTTP/1.1\r\n\r\n");
+      assert.match(await textOf(socket), /^HTTP\/1.1 200 .*\nok\n$/s);
       assert.deepEqual([...new Set(seen)], ["ada of ca", "ca of ca"]);
     },
   );

@@ -6,9 +6,10 @@ import { EMPTY_BYTES, RheaError, seldomLogger } from "@rhea/common";
 import type { Environment, Logger, TimerHandle, TlsFiles } from "@rhea/common";
 import { ConnectionLimit, listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
-import type { Door, Entrance, Status } from "../call.js";
+import type { Door, Entrance, Page, Status } from "../call.js";
+import { pagesOf } from "../front/pages.js";
 import { Connection } from "../http2/connection.js";
-import { HTTP1_ANSWER, readGreeting } from "../http2/greeting.js";
+import { http1Answer, readGreeting } from "../http2/greeting.js";
 import { KeyspaceLoad } from "../http2/keyspace-load.js";
 import { LOOK_MS, PER_KEYSPACE } from "../http2/limits.js";
 import { GRPC } from "../http2/protocol.js";
@@ -35,7 +36,7 @@ export interface EtcdPort {
 type Time = Pick<Environment, "clock" | "scheduler">;
 
 const CONNECTIONS = 32_768;
-/** Connections that have not reached a keyspace yet: how many, and for how long. */
+/** Connections that have not reached a keyspace yet, and all of HTTP/1.1: how many, and for how long. */
 const STRANGERS = { connections: 512, timeoutMs: 10_000 } as const;
 const LINGER_MS = 500;
 const STOPPED: Status = { code: GRPC.unavailable, message: "etcdserver: server stopped" };
@@ -142,13 +143,17 @@ class Port {
       if (greeting.kind === "unfinished") return;
       bytes = EMPTY_BYTES;
       socket.off("data", onData);
-      if (greeting.kind === "foreign") {
-        // It is closed when the peer has read that. One that goes on talking is not read, and runs out of time.
-        socket.end(HTTP1_ANSWER).once("data", () => socket.pause());
-        return;
-      }
+      // It is closed when the peer has read its answer. One that goes on talking is not read, and runs out of time.
+      if (greeting.kind !== "http2") socket.once("data", () => socket.pause());
+      const answer = (page: Page): void => {
+        if (socket.writable) socket.end(http1Answer(page));
+      };
       try {
-        this.#open(socket, tcp, enter(greeting.keyspace), expiresMs).receive(greeting.rest);
+        if (greeting.kind === "refused") answer(greeting.page);
+        else if (greeting.kind === "get") {
+          const cancel = pagesOf(enter(greeting.keyspace), residentBytes)(greeting.target, answer);
+          tcp.once("close", cancel);
+        } else this.#open(socket, tcp, enter(greeting.keyspace), expiresMs).receive(greeting.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);
       }
@@ -161,7 +166,8 @@ class Port {
     const keyspace = this.#keyspaces.get(name) ?? { load: new KeyspaceLoad(), connections: 0 };
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
-    const connection = new Connection(new SocketLink(socket, tcp), entrance, keyspace.load, this.#logger);
+    const pages = pagesOf(entrance, residentBytes);
+    const connection = new Connection(new SocketLink(socket, tcp), entrance, pages, keyspace.load, this.#logger);
     keyspace.connections++;
     this.#keyspaces.set(name, keyspace);
     this.#connections.set(connection, expiresMs);
@@ -200,6 +206,10 @@ class Port {
   #logRefusal(remote: string | undefined, why: string): void {
     this.#logger.log("warn", "refused a connection to the etcd port", { remote, why });
   }
+}
+
+function residentBytes(): number {
+  return process.memoryUsage.rss();
 }
 
 function isOpen(socket: Socket): boolean {

@@ -20,7 +20,7 @@ export function createTlsListener(
   const source = new TlsSource(files, { logger });
   // etcd's clients before 3.4.25 and 3.5.8 speak nothing newer than TLS 1.2.
   const context = (): SecureContextOptions => ({ ...source.material.options, ...SCREENED_TLS_1_2, ca: [] });
-  // HTTP/1.1 only to be told that it is not served.
+  // HTTP/1.1 is for health and metrics.
   const ALPNProtocols = ["h2", "http/1.1"];
   const server = createServer({ ...context(), ALPNProtocols, requestCert: true, rejectUnauthorized: false });
   const charge = readInTurns(server, {

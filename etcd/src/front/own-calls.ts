@@ -1,11 +1,12 @@
-/** Calls that a store makes itself: for administrators, and for each request of a stream of lease renewals. */
+/** Calls that a store makes itself: for administrators, for pages, and for each request of a stream of lease renewals. */
 import type { Loan } from "../budget.js";
 import type { Call, CallListener, Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
 import { Queue } from "../work.js";
 
-const PREFIX_BYTES = 5;
+/** gRPC puts so many before each message. */
+export const PREFIX_BYTES = 5;
 /** Renewals of one stream that are under way or not read yet; above it the stream is held. */
 const RENEWALS = 1_024;
 /** Memory of a renewal that is under way. It may have come as 5 bytes. */
@@ -16,21 +17,27 @@ const WAITING_BYTES = 512;
 /** Begins a call. */
 export type Route = (call: Call) => CallListener;
 
+/** `onEnd` gets the response as gRPC frames it. */
+export function ownCall(path: string, timeoutMs: number, onEnd: (status: Status, response: Uint8Array) => void): Call {
+  const pieces: Uint8Array[] = [];
+  return {
+    path,
+    token: "",
+    requiresLeader: false,
+    timeoutMs,
+    write: (bytes) => pieces.push(bytes) > 0,
+    hold: () => undefined,
+    end: (status = SUCCESS) => onEnd(status, Buffer.concat(pieces)),
+  };
+}
+
 /** Resolves to the response, as gRPC frames it. Rejects with an EtcdError. */
 function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const pieces: Uint8Array[] = [];
-    const listener = route({
-      path,
-      token: "",
-      requiresLeader: false,
-      timeoutMs: Infinity,
-      write: (bytes) => pieces.push(bytes) > 0,
-      hold: () => undefined,
-      end: ({ code, message } = SUCCESS) =>
-        code === 0 ? resolve(Buffer.concat(pieces)) : reject(new EtcdError(code, message)),
-    });
-    listener.onMessage(request);
+    const call = ownCall(path, Infinity, ({ code, message }, response) =>
+      code === 0 ? resolve(response) : reject(new EtcdError(code, message)),
+    );
+    route(call).onMessage(request);
   });
 }
 

@@ -196,3 +196,25 @@ describe("an HTTP/2 connection", () => {
     assert.equal(peer.connection.sender.queuedBytes, 0);
   });
 });
+
+describe("a GET over HTTP/2", () => {
+  const get = frame(1, 5, 1, Buffer.from("\x82\x86\x04\x07/health", "latin1"));
+  const headOf = (peer: Peer) => String(peer.frames.find(({ type }) => type === 1)?.payload);
+
+  it("counts as a call, and is cancelled with 503 when the port stops", () => {
+    const load = new KeyspaceLoad();
+    const peer = new Peer(load);
+    peer.send(get);
+    assert.deepEqual([load.calls, peer.pages.size], [1, 1]);
+    peer.connection.stop({ code: 14, message: "stopped" });
+    peer.send();
+    assert.deepEqual([load.calls, peer.pages.size], [0, 0]);
+    assert.match(headOf(peer), /503/);
+  });
+
+  it("gets 503 where the keyspace has too many calls", () => {
+    const peer = new Peer(Object.assign(new KeyspaceLoad(), { calls: Infinity }));
+    peer.send(get);
+    assert.match(headOf(peer), /503/);
+  });
+});

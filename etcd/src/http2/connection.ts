@@ -1,6 +1,6 @@
 /** One HTTP/2 connection after its preface: when it reads, writes and tells listeners, which calls it takes, and how it ends. */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
-import type { Entrance, Status } from "../call.js";
+import type { Entrance, Pages, Status } from "../call.js";
 import { Allowance } from "./allowance.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
@@ -52,6 +52,7 @@ export class Connection implements StreamHost {
   readonly streams = new Map<number, Stream>();
   readonly #link: Link;
   readonly #entrance: Entrance;
+  readonly #pages: Pages;
   readonly #load: KeyspaceLoad;
   readonly #logger: Logger;
   readonly #frames = new FrameWriter(() => this.wake());
@@ -75,9 +76,10 @@ export class Connection implements StreamHost {
   readonly #looks = { stalled: 0, silent: 0, lingering: 0 };
 
   /** `load` is that of the entrance's keyspace. `logger` gets a line for each connection that is ended for a reason. */
-  constructor(link: Link, entrance: Entrance, load: KeyspaceLoad, logger: Logger) {
+  constructor(link: Link, entrance: Entrance, pages: Pages, load: KeyspaceLoad, logger: Logger) {
     this.#link = link;
     this.#entrance = entrance;
+    this.#pages = pages;
     this.#load = load;
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
@@ -151,7 +153,9 @@ export class Connection implements StreamHost {
       return;
     }
     this.#lastTakenId = streamId;
-    const head = this.#load.calls < PER_KEYSPACE.calls ? readHead(fields) : TOO_MANY;
+    let head = readHead(fields);
+    if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isPage" in head)
+      head = head.isPage ? { ...TOO_MANY, httpStatus: 503 } : TOO_MANY;
     if (head === undefined) {
       this.#frames.reset(streamId, FAULT.protocol);
     } else if ("httpStatus" in head) {
@@ -162,7 +166,8 @@ export class Connection implements StreamHost {
       this.streams.set(streamId, stream);
       this.#load.calls++;
       stream.hasAllRequests = isLast;
-      stream.serveAt(this.#entrance);
+      if (head.isPage) stream.servePage(this.#pages);
+      else stream.serveAt(this.#entrance);
       if (isLast) stream.afterFrame();
     }
   }

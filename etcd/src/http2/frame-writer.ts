@@ -1,6 +1,6 @@
 /** Puts frames one after the other into the bytes of a connection's next write. Headers use no table, so they are the same bytes everywhere. */
 import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
-import type { Status } from "../call.js";
+import type { Page, Status } from "../call.js";
 import { FLAG, FRAME, FRAME_HEADER_BYTES, GRPC } from "./protocol.js";
 
 /** Even if each takes nine bytes, the trailers stay below the 8 KiB that some clients take. */
@@ -15,8 +15,8 @@ function literal(text: string): string {
   return (over < 128 ? String.fromCharCode(127, over) : String.fromCharCode(127, 128 | (over & 127), over >> 7)) + text;
 }
 
-function headFields(httpStatus: number): string {
-  return `${httpStatus === 200 ? "\x88" : `\x08${literal(String(httpStatus))}`}\x0f\x10${literal("application/grpc")}`;
+function headFields(httpStatus: number, type = "application/grpc"): string {
+  return `${httpStatus === 200 ? "\x88" : `\x08${literal(String(httpStatus))}`}\x0f\x10${literal(type)}`;
 }
 
 function statusFields({ code, message }: Status): string {
@@ -81,6 +81,10 @@ export class FrameWriter {
   /** The headers before a call's first answer. */
   head(streamId: number): void {
     this.frame(FRAME.headers, FLAG.endHeaders, streamId, HEAD);
+  }
+
+  pageHead(streamId: number, { httpStatus, type }: Page): void {
+    this.frame(FRAME.headers, FLAG.endHeaders, streamId, fromLatin1(NO_TABLE + headFields(httpStatus, type)));
   }
 
   /** Ends a call after its head. */

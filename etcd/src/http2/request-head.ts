@@ -4,14 +4,18 @@ import type { Field } from "./hpack.js";
 import { PER_CALL } from "./limits.js";
 import { GRPC } from "./protocol.js";
 
-export type RequestHead = Pick<Call, "path" | "token" | "requiresLeader" | "timeoutMs">;
+export interface RequestHead extends Pick<Call, "path" | "token" | "requiresLeader" | "timeoutMs"> {
+  /** A plain GET. */
+  readonly isPage: boolean;
+}
 
 /** A request that is good HTTP/2, and no call that could be served. */
 export interface Refusal extends Status {
   readonly httpStatus: number;
 }
 
-export const GRPC_ONLY = "this port speaks gRPC only: use etcdctl or another client of etcd's API v3";
+export const NOT_SERVED =
+  "this port speaks gRPC, and GET for health and metrics: use etcdctl or another client of etcd's API v3";
 
 /** Each must come exactly once. */
 const REQUIRED = { method: 1, scheme: 2, path: 4, all: 7 } as const;
@@ -24,7 +28,7 @@ function meaningOf({ name, value }: Field): string {
     case "grpc-timeout":
       return "timeout";
     case ":method":
-      return value === "POST" ? "post" : "method";
+      return value === "POST" ? "post" : value === "GET" ? "get" : "method";
     case ":scheme":
       return "scheme";
     case ":path":
@@ -49,7 +53,7 @@ function meaningOf({ name, value }: Field): string {
 }
 
 function pseudoBitOf(meaning: string): number {
-  if (meaning === "post" || meaning === "method") return REQUIRED.method;
+  if (meaning === "post" || meaning === "get" || meaning === "method") return REQUIRED.method;
   if (meaning === "scheme") return REQUIRED.scheme;
   if (meaning === "path") return REQUIRED.path;
   return meaning === "authority" ? AUTHORITY : 0;
@@ -62,7 +66,7 @@ function timeoutMsOf(text: string): number {
 
 /** Undefined: HTTP/2 calls the request malformed. */
 export function readHead(fields: readonly Field[]): RequestHead | Refusal | undefined {
-  const head = { path: "", token: "", requiresLeader: false, timeoutMs: Infinity };
+  const head = { path: "", token: "", requiresLeader: false, timeoutMs: Infinity, isPage: false };
   let authorization = "";
   let pseudoBits = 0;
   let isPastPseudo = false;
@@ -81,14 +85,16 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
     else if (meaning === "leader") head.requiresLeader = true;
     else if (meaning === "token") head.token ||= field.value;
     else if (meaning === "authorization") authorization ||= field.value;
+    else if (meaning === "get") head.isPage = true;
     else if (meaning === "malformed") return undefined;
   }
   head.token ||= authorization;
   if ((pseudoBits & REQUIRED.all) !== REQUIRED.all) return undefined;
-  if (!isGrpc || !isPost) return { httpStatus: isGrpc ? 405 : 415, code: GRPC.internal, message: GRPC_ONLY };
+  if (isGrpc ? !isPost : !head.isPage)
+    return { httpStatus: isGrpc ? 405 : 415, code: GRPC.internal, message: NOT_SERVED };
   if (Number.isNaN(head.timeoutMs)) return { httpStatus: 400, code: GRPC.internal, message: "malformed grpc-timeout" };
   const keptBytes = head.path.length + head.token.length;
   if (keptBytes <= PER_CALL.keptHeaderBytes) return head;
   const message = `path and token have ${keptBytes} bytes; at most ${PER_CALL.keptHeaderBytes} are allowed`;
-  return { httpStatus: 200, code: GRPC.resourceExhausted, message };
+  return { httpStatus: head.isPage ? 431 : 200, code: GRPC.resourceExhausted, message };
 }

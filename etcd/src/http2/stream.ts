@@ -1,11 +1,12 @@
 /** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
-import type { Call, CallListener, Entrance, Status } from "../call.js";
+import type { Call, CallListener, Entrance, Pages, Status } from "../call.js";
+import { DEAF } from "../handed.js";
 import type { Allowance } from "./allowance.js";
 import type { FrameReader } from "./frame-reader.js";
 import { Inbox } from "./inbox.js";
 import { PER_CALL } from "./limits.js";
 import { Outbox, type Sender } from "./outbox.js";
-import { FAULT, GRPC } from "./protocol.js";
+import { FAULT, FLAG, FRAME, GRPC } from "./protocol.js";
 import type { RequestHead } from "./request-head.js";
 
 const SUCCESS: Status = { code: GRPC.ok, message: "" };
@@ -42,6 +43,7 @@ export class Stream implements Call {
   /** The caller has sent all. */
   hasAllRequests = false;
   readonly #host: StreamHost;
+  readonly #isPage: boolean;
   /** `ending`: its status waits behind queued answers. */
   #state: "open" | "ending" | "closed" = "open";
   #status = SUCCESS;
@@ -56,6 +58,7 @@ export class Stream implements Call {
     this.token = head.token;
     this.requiresLeader = head.requiresLeader;
     this.timeoutMs = head.timeoutMs;
+    this.#isPage = head.isPage;
     this.#host = host;
     this.inbox = new Inbox(id, host.sender.frames, host.allowance);
     this.outbox = new Outbox(id, host.sender, this);
@@ -85,6 +88,17 @@ export class Stream implements Call {
 
   serveAt(entrance: Entrance): void {
     this.#listener = entrance.serve(this);
+  }
+
+  servePage(pages: Pages): void {
+    const onCancel = pages(this.path, (page) => {
+      if (this.#state !== "open") return;
+      this.#host.sender.frames.pageHead(this.id, page);
+      this.outbox.hasHead = true;
+      this.outbox.push(Buffer.from(page.body));
+      this.end();
+    });
+    this.#listener = { ...DEAF, onCancel };
   }
 
   /** Hands on one request of a frame at most. */
@@ -156,8 +170,10 @@ export class Stream implements Call {
       if (REPEATABLE.test(this.path)) frames.reset(this.id, FAULT.refusedStream);
       else this.#host.breakOff(`an answer was cut short: ${this.#status.message.slice(0, 200)}`);
     } else {
-      if (this.outbox.hasHead) frames.trailers(this.id, this.#status);
-      else frames.trailersOnly(this.id, this.#status);
+      // Who has asked for a page reads no status of gRPC, and would take 200 for health.
+      if (!this.outbox.hasHead) frames.trailersOnly(this.id, this.#status, this.#isPage ? 503 : 200);
+      else if (this.#isPage) frames.begin(FRAME.data, FLAG.endStream, this.id, 0);
+      else frames.trailers(this.id, this.#status);
       if (!this.hasAllRequests) frames.reset(this.id, FAULT.none);
     }
     this.#close();

@@ -24,12 +24,12 @@ import { requireRevision } from "../state/range.js";
 import { ROW, subOfKey } from "../state/rows.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
-import type { Exchange } from "./exchange.js";
+import type { Exchange, Service } from "./exchange.js";
 import { asList } from "./kv-service.js";
 import type { Replica } from "./replica.js";
 
 /** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
-const VERSION = "3.6.0";
+export const VERSION = "3.6.0";
 /** While one is sent, the engine can give back no space of any keyspace. So they are few, and must flow. */
 const SNAPSHOT = { atOnce: 2, leastMs: 60_000, bytesPerMs: 1_000 } as const;
 const SLOW_SNAPSHOT = new EtcdError(
@@ -39,6 +39,19 @@ const SLOW_SNAPSHOT = new EtcdError(
 
 export function* status(exchange: Exchange): Work<Reply> {
   (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireUser();
+  return statusNow(exchange);
+}
+
+/** The status, after waiting for all that a read of this kind waits for. As etcd's health and metrics, it needs no user. */
+export function probe(kind: "member" | "serializable" | "linearizable"): Service {
+  return function* (exchange) {
+    if (kind === "member") yield* exchange.replica.admitAsMember(exchange.outbox.call);
+    else yield* exchange.begin(kind === "serializable");
+    return statusNow(exchange);
+  };
+}
+
+function statusNow(exchange: Exchange): Reply {
   const { state, group, isLearner } = exchange.replica;
   const { leaderStoreId: leader, appliedIndex } = group;
   const alarms = state.record.isOutOfSpace ? [`memberID:${leader} alarm:NOSPACE `] : [];

@@ -35,6 +35,13 @@ export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 /** The store that has the connection makes a call of each of its requests. */
 export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
 
+/** The paths of the calls that pages are made of. */
+export const PROBE = {
+  member: "/rhea.Probe/Member",
+  serializable: "/rhea.Probe/Serializable",
+  linearizable: "/rhea.Probe/Linearizable",
+} as const;
+
 const OF_ETCD: Readonly<Record<string, Method>> = {
   "KV/Range": reads(kv.range),
   "KV/Put": writes(kv.put),
@@ -75,9 +82,12 @@ const OF_ETCD: Readonly<Record<string, Method>> = {
 };
 
 /** By path: what a keyspace's own clients may call. */
-export const METHODS: ReadonlyMap<string, Method> = new Map(
-  Object.entries(OF_ETCD).map(([name, method]) => [`/etcdserverpb.${name}`, method]),
-);
+export const METHODS: ReadonlyMap<string, Method> = new Map([
+  ...Object.entries(OF_ETCD).map(([name, method]) => [`/etcdserverpb.${name}`, method] as const),
+  [PROBE.member, reads(maintenance.probe("member"))],
+  [PROBE.serializable, reads(maintenance.probe("serializable"))],
+  [PROBE.linearizable, reads(maintenance.probe("linearizable"))],
+]);
 
 /** For administrators of the cluster. */
 export const MANAGE = repeats(maintenance.manage);

@@ -1,5 +1,5 @@
 import { silentLogger } from "@rhea/common";
-import type { Call } from "../../call.js";
+import type { Call, Page, Pages } from "../../call.js";
 import { Connection, type Link } from "../connection.js";
 import { FrameReader } from "../frame-reader.js";
 import { KeyspaceLoad } from "../keyspace-load.js";
@@ -18,6 +18,8 @@ export function headers(id: number, path = "/a/b"): Buffer {
 export class Peer {
   readonly connection: Connection;
   readonly calls: { readonly call: Call; readonly heard: string[] }[] = [];
+  /** Answer the pages that were asked for, and not cancelled. */
+  readonly pages = new Set<(page: Page) => void>();
   readonly frames: { readonly type: number; readonly id: number; readonly payload: Buffer }[] = [];
   readonly socket = { writes: 0, isReading: true, isPaused: false, isEnded: false, errors: 0 };
   readonly #due: (() => void)[] = [];
@@ -53,7 +55,12 @@ export class Peer {
       while (step());
     };
     const log = (level: string) => (socket.errors += Number(level === "error"));
-    this.connection = new Connection(link, { keyspace: "a", share: { run }, serve }, load, { ...silentLogger, log });
+    const pages: Pages = (_, onPage) => {
+      this.pages.add(onPage);
+      return () => this.pages.delete(onPage);
+    };
+    const entrance = { keyspace: "a", storeId: 1, share: { run }, serve };
+    this.connection = new Connection(link, entrance, pages, load, { ...silentLogger, log });
     this.send(frame(4, 0, 0), frame(4, 1, 0));
     this.frames.length = socket.writes = 0;
   }

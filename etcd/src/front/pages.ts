@@ -1,0 +1,128 @@
+/** What etcd answers to a plain GET, in its words. A page is made of calls to its keyspace, one at a time, which are routed and bounded as all others. */
+import { EMPTY_BYTES } from "@rhea/common";
+import { StatusResponse } from "@rhea/proto/etcd";
+import type { CallListener, Entrance, Page, Pages } from "../call.js";
+import { VERSION } from "../serve/maintenance-service.js";
+import { PROBE } from "../serve/methods.js";
+import { PREFIX_BYTES, ownCall } from "./own-calls.js";
+
+/** A page makes two at most, and over HTTP/1.1 its connection lasts 10 s. */
+const PROBE_MS = 4_000;
+const READY_CHECKS = ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+const CHECKS = new Map([
+  ["/livez", ["serializable_read"]],
+  ["/readyz", READY_CHECKS],
+]);
+const NOT_FOUND = "404 page not found: this port has gRPC, /health, /livez, /readyz, /version and /metrics\n";
+
+/** A replica's status, or why there is none. */
+type Finding = StatusResponse | string;
+/** Yields the paths of probes. */
+type Probing<T> = Generator<string, T, Finding>;
+
+const text = (httpStatus: number, body: string): Page => ({ httpStatus, type: "text/plain; charset=utf-8", body });
+
+/** Empty if the keyspace is healthy. */
+function* ailment(query: URLSearchParams): Probing<string> {
+  const isSerializable = query.get("serializable") === "true";
+  // The first tells of an alarm or a missing leader at once.
+  for (const probe of [PROBE.member, isSerializable ? PROBE.serializable : PROBE.linearizable]) {
+    const found = yield probe;
+    if (typeof found === "string") return `RANGE ERROR:${found}`;
+    const isFull = found.errors.some((error) => error.includes("alarm:NOSPACE"));
+    if (isFull && !query.getAll("exclude").includes("NOSPACE")) return "ALARM NOSPACE";
+    if (found.leader === 0 && !isSerializable) return "RAFT NO LEADER";
+  }
+  return "";
+}
+
+function* health(query: URLSearchParams): Probing<Page> {
+  const reason = yield* ailment(query);
+  const body = JSON.stringify({ health: String(reason === ""), reason });
+  return reason === "" ? text(200, body) : text(503, `${body}\n`);
+}
+
+function* check(names: readonly string[], query: URLSearchParams, storeId: number): Probing<Page> {
+  let local: Finding | undefined;
+  let lines = "";
+  let isWell = true;
+  for (const name of names) {
+    let found: Finding | undefined;
+    if (name === "linearizable_read") found = yield PROBE.linearizable;
+    // A keyspace has no alarm for corruption.
+    else if (name !== "data_corruption") found = local ??= yield PROBE.serializable;
+    if (name === "non_learner" && typeof found === "object" && found.isLearner && found.header?.memberId === storeId)
+      found = "not supported for learner";
+    isWell &&= typeof found !== "string";
+    lines += typeof found === "string" ? `[-]${name} failed: ${found}\n` : `[+]${name} ok\n`;
+  }
+  return isWell ? text(200, `${query.has("verbose") ? lines : ""}ok\n`) : text(503, `${lines}\n`);
+}
+
+function* metrics(storeId: number, residentBytes: () => number): Probing<Page> {
+  const found = yield PROBE.member;
+  if (typeof found === "string") return text(503, `${found}\n`);
+  const isOwn = found.header?.memberId === storeId;
+  const gauges = [
+    ["etcd_debugging_mvcc_current_revision", "The keyspace's revision.", found.header?.revision ?? 0],
+    ["etcd_mvcc_db_total_size_in_bytes", "What counts against the keyspace's quota.", found.dbSize],
+    ["etcd_mvcc_db_total_size_in_use_in_bytes", "Always the total size.", found.dbSizeInUse],
+    ["etcd_server_has_leader", "1 if the keyspace has a leader.", found.leader !== 0],
+    ["etcd_server_is_leader", "1 if this store leads the keyspace.", isOwn && found.leader === storeId],
+    ["etcd_server_is_learner", "1 if this store's replica is a learner.", isOwn && found.isLearner],
+    ["etcd_server_proposals_applied_total", "The last applied index of the keyspace's log.", found.raftAppliedIndex],
+    ["etcd_server_quota_backend_bytes", "The keyspace's quota.", found.dbSizeQuota],
+    ["process_resident_memory_bytes", "Resident memory of the whole store.", residentBytes()],
+  ] as const;
+  const body = gauges
+    .map(([name, help, value]) => `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} ${Number(value)}\n`)
+    .join("");
+  return { httpStatus: 200, type: "text/plain; version=0.0.4; charset=utf-8", body };
+}
+
+function* pageAt(target: string, storeId: number, residentBytes: () => number): Probing<Page> {
+  const [path = ""] = target.split("?", 1);
+  const query = new URLSearchParams(target.slice(path.length));
+  if (path === "/health") return yield* health(query);
+  if (path === "/metrics") return yield* metrics(storeId, residentBytes);
+  if (path === "/version") {
+    const body = JSON.stringify({ etcdserver: VERSION, etcdcluster: VERSION, storage: VERSION });
+    return { httpStatus: 200, type: "application/json", body };
+  }
+  const excluded = query.getAll("exclude");
+  for (const [root, all] of CHECKS) {
+    const names = all.filter((name) => (path === root ? !excluded.includes(name) : path === `${root}/${name}`));
+    if (path === root || names.length > 0) return yield* check(names, query, storeId);
+  }
+  return text(404, NOT_FOUND);
+}
+
+/** `residentBytes`: the memory of the process. */
+export function pagesOf(entrance: Entrance, residentBytes: () => number): Pages {
+  return (target, onPage) => {
+    const making = pageAt(target, entrance.storeId, residentBytes);
+    let probe: CallListener | undefined;
+    let isCancelled = false;
+    const ask = (path: string): void => {
+      const call = ownCall(path, PROBE_MS, ({ code, message }, response) => {
+        probe = undefined;
+        goOn(code === 0 ? StatusResponse.decode(response.subarray(PREFIX_BYTES)) : message);
+      });
+      probe = entrance.serve(call);
+      probe.onMessage(EMPTY_BYTES);
+    };
+    const goOn = (found: Finding): void =>
+      entrance.share.run(() => {
+        if (isCancelled) return false;
+        const next = making.next(found);
+        if (next.done === true) onPage(next.value);
+        else ask(next.value);
+        return false;
+      });
+    goOn("");
+    return () => {
+      isCancelled = true;
+      probe?.onCancel();
+    };
+  };
+}

@@ -137,6 +137,18 @@ describe("a hostile tenant", function () {
     for (const call of calls) assert.equal((await call.answer()).error, undefined);
   });
 
+  it("has its writes served while hundreds of its lists are being sent", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(100), "v".repeat(2_000));
+    const lists = times(300, () => rig.at(1).begin("Range", ALL, { readMs: Infinity }));
+    await rig.time.advance(100);
+    rig.tickMs = 0.05;
+    for (const list of lists) list.readOn();
+    const beganMs = rig.time.nowMs;
+    await rig.at(1).must("Put", { key: "k" });
+    assert.ok(rig.time.nowMs - beganMs < 30, `${rig.time.nowMs - beganMs} ms`);
+  });
+
   it("gets no more small answers queued on a watch while the keyspace's backlog is full", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k" }, { readMs: Infinity });
@@ -161,9 +173,12 @@ describe("a hostile tenant", function () {
     for (const watched of [{ key: "a" }, { key: "a", rangeEnd: "b" }]) {
       const rig = await Rig.start();
       await rig.at(1).watch(watched);
-      const { state, hub } = rig.peer(1).replica;
+      const { state, hub, share } = rig.peer(1).replica;
       times(10, (at) => state.put(`${key}${at}`, Uint8Array.of(), 0n, undefined));
-      assert.equal([...hub.handOut(state.takeChanges())].length, 10);
+      let steps = 0;
+      share.perform = (work) => void (steps = [...work].length);
+      hub.handOut(state.takeChanges());
+      assert.equal(steps, 10);
     }
   });
 

@@ -34,6 +34,13 @@ describe("turns", () => {
     assert.ok((await part()) < 0.7);
   });
 
+  it("give each lane the same time, however many jobs it has and however long it had none", async () => {
+    const part = heavy("a");
+    await part();
+    for (let jobs = 0; jobs < 100; jobs++) turns.shareOf("a").run(() => (time.stall(STEP_MS), true), "bulk");
+    assert.ok(Math.abs((await part()) - 0.5) < 0.05);
+  });
+
   it("give two heavy keyspaces half each", async () => {
     const part = heavy("a");
     await part();
@@ -67,7 +74,7 @@ describe("turns", () => {
     }
     let isWanted = true;
     const failure = new Error("failed");
-    turns.shareOf("a").perform(work(Promise.resolve()), assert.ifError, () => isWanted);
+    turns.shareOf("a").perform(work(Promise.resolve()), assert.ifError, { isWanted: () => isWanted });
     isWanted = false;
     turns.shareOf("a").perform(work(Promise.reject(failure)), (error) => said.push(error));
     await time.settle();

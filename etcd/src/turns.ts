@@ -99,12 +99,33 @@ export class Turns {
   };
 }
 
+/**
+ * The kinds of a keyspace's work: proposing and applying; taking and serving calls; events and long answers. Those that have jobs get equal time, however many
+ * each has.
+ */
+export type LaneName = "log" | "calls" | "bulk";
+
+class Lane {
+  readonly jobs = new Queue<() => boolean>();
+  usedMs = 0;
+}
+
+interface Manner {
+  /** Default: calls. */
+  readonly lane?: LaneName;
+  /** Asked before each step; once it says no, the work's `finally` blocks run and nothing else does. */
+  readonly isWanted?: () => boolean;
+}
+
 /** One keyspace's jobs, which take turns. */
 export class KeyspaceShare implements Share {
   readonly budget: Budget = { lentBytes: 0 };
   workedAtMs = 0;
   readonly #turns: Turns;
-  readonly #jobs = new Queue<() => boolean>();
+  readonly #lanes = { log: new Lane(), calls: new Lane(), bulk: new Lane() };
+  readonly #allLanes = Object.values(this.#lanes);
+  /** Of the job that works, or has worked last. */
+  #lane = this.#lanes.calls;
   /** Ms of work, fading. */
   #usedMs = 0;
   /** Since it last stepped aside. */
@@ -117,19 +138,21 @@ export class KeyspaceShare implements Share {
     this.#turns = turns;
   }
 
-  run(step: () => boolean): void {
-    const untilMs = this.#untilMs;
-    if (untilMs !== undefined) while (this.#turns.means.clock.monotonicMs() < untilMs) if (!step()) return;
-    this.#jobs.push(step);
+  run(step: () => boolean, name: LaneName = "calls"): void {
+    const [untilMs, lane] = [this.#untilMs, this.#lanes[name]];
+    // Bulk must not take the time of the job that has caused it.
+    if (untilMs !== undefined && (name !== "bulk" || lane === this.#lane))
+      while (this.#turns.means.clock.monotonicMs() < untilMs) if (!step()) return;
+    lane.jobs.push(step);
     if (untilMs === undefined && !this.#isAside) this.#work()?.();
   }
 
-  /** Does work to its end. `isWanted` is asked before each step; once it says no, the work's `finally` blocks run and nothing else does. */
-  perform(work: Work<void>, onError: (error: unknown) => void, isWanted?: () => boolean): void {
+  /** Does work to its end. */
+  perform(work: Work<void>, onError: (error: unknown) => void, { lane, isWanted }: Manner = {}): void {
     let [given, hasFailed]: [unknown, boolean] = [undefined, false];
     const resume = (value: unknown, isError = false): void => {
       [given, hasFailed] = [value, isError];
-      this.run(step);
+      this.run(step, lane);
     };
     const step = (): boolean => {
       try {
@@ -144,7 +167,7 @@ export class KeyspaceShare implements Share {
         return false;
       }
     };
-    this.run(step);
+    this.run(step, lane);
   }
 
   /** Counts time that the keyspace has cost outside of its steps: in the log, the engine, the network. */
@@ -161,8 +184,31 @@ export class KeyspaceShare implements Share {
   /** Its next slice. What makes it step aside again is left to the caller. */
   resume(later: (() => void)[]): void {
     [this.#isAside, this.#spentMs] = [false, 0];
-    const stepAside = this.#jobs.length > 0 ? this.#work() : undefined;
+    const stepAside = this.#dueLane() && this.#work();
     if (stepAside !== undefined) later.push(stepAside);
+  }
+
+  #dueLane(): Lane | undefined {
+    let due: Lane | undefined;
+    for (const lane of this.#allLanes) if (lane.jobs.length > 0 && lane.usedMs < (due?.usedMs ?? Infinity)) due = lane;
+    return due;
+  }
+
+  /** Gives a lane's next job its turn, and returns the time afterwards. */
+  #doJob(lane: Lane, beganMs: number, endMs: number): number {
+    const step = lane.jobs.shift();
+    if (step === undefined) return beganMs;
+    // A lane without jobs saves no time up.
+    for (const other of this.#allLanes) other.usedMs = Math.max(other.usedMs, lane.usedMs);
+    this.#lane = lane;
+    let goesOn: boolean, nowMs: number;
+    do {
+      goesOn = step();
+      nowMs = this.#turns.means.clock.monotonicMs();
+    } while (goesOn && nowMs < endMs);
+    if (goesOn) lane.jobs.push(step);
+    lane.usedMs += nowMs - beganMs;
+    return nowMs;
   }
 
   #work(): (() => void) | undefined {
@@ -173,18 +219,11 @@ export class KeyspaceShare implements Share {
     const sliceMs = this.#turns.begin(this, beganMs);
     const untilMs = (this.#untilMs = beganMs + sliceMs - this.#spentMs);
     let nowMs = beganMs;
-    for (let step = this.#jobs.shift(); step !== undefined; step = nowMs < untilMs ? this.#jobs.shift() : undefined) {
-      const endMs = Math.min(untilMs, nowMs + JOB_MS);
-      let goesOn: boolean;
-      do {
-        goesOn = step();
-        nowMs = clock.monotonicMs();
-      } while (goesOn && nowMs < endMs);
-      if (goesOn) this.#jobs.push(step);
-    }
+    for (let lane = this.#dueLane(); lane !== undefined; lane = nowMs < untilMs ? this.#dueLane() : undefined)
+      nowMs = this.#doJob(lane, nowMs, Math.min(untilMs, nowMs + JOB_MS));
     this.#untilMs = undefined;
     this.charge(nowMs - beganMs);
-    if (this.#spentMs < sliceMs && this.#jobs.length === 0) return undefined;
+    if (this.#spentMs < sliceMs && this.#dueLane() === undefined) return undefined;
     this.#isAside = true;
     return () => this.#turns.stepAside(this, this.#spentMs, nowMs);
   }

@@ -1,15 +1,19 @@
 /** One call's answers, sent in order as fast as its caller reads and its keyspace has time. */
-import type { Share, Status } from "../call.js";
+import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type Handed } from "../handed.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
 import { Queue } from "../work.js";
 import type { Backlog, Waiting } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 
+/** Longer answers are sent as bulk. */
+const SHORT_BYTES = 16 << 10;
+
 /** The replica that answers. */
 export interface Sender {
-  readonly share: Share;
+  readonly share: KeyspaceShare;
   readonly backlog: Backlog;
   /** Its calls that are not over. */
   readonly calls: Set<Outbox>;
@@ -24,6 +28,7 @@ export class Outbox implements Waiting {
   /** Told whenever all that was queued has left, and once when the call is over. */
   onNews: (() => void) | undefined;
   readonly #sender: Sender;
+  readonly #isOfWatch: boolean;
   readonly #replies = new Queue<Reply>();
   #sending: { readonly reply: Reply; readonly reader: ReplyReader } | undefined;
   #bytes = 0;
@@ -33,7 +38,8 @@ export class Outbox implements Waiting {
   #isPumping = false;
   #hasMoved = true;
 
-  constructor(call: Handed, sender: Sender) {
+  constructor(call: Handed, sender: Sender, isOfWatch = false) {
+    this.#isOfWatch = isOfWatch;
     this.call = call;
     this.#sender = sender;
     sender.calls.add(this);
@@ -107,7 +113,7 @@ export class Outbox implements Waiting {
   pump(): void {
     if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
     this.#isPumping = true;
-    this.#sender.share.run(this.#step);
+    this.#sender.share.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : "calls");
   }
 
   readonly #step = (): boolean => {

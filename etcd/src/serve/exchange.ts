@@ -39,11 +39,7 @@ export class Exchange implements CallListener {
     if (this.#service === undefined) return;
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
-    replica.share.perform(
-      work,
-      (error) => outbox.fail(replica.statusOf(error)),
-      () => !outbox.isOver,
-    );
+    replica.share.perform(work, (error) => outbox.fail(replica.statusOf(error)), { isWanted: () => !outbox.isOver });
   }
 
   onEnd(): void {

@@ -141,7 +141,7 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
   const { replica, outbox } = exchange;
   (yield* exchange.begin()).requireRoot();
   // Between two entries, the rows are what the state says.
-  while (!replica.hub.isIdle) yield;
+  while (replica.isApplying) yield;
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
   const walks = [replica.group.rows.walk(ROW.version), replica.group.rows.walk(ROW.version)];
   const limitMs = SNAPSHOT.leastMs + replica.state.bytes / SNAPSHOT.bytesPerMs;

@@ -71,7 +71,7 @@ export class Proposals {
   #feed(): void {
     if (this.#isFeeding || this.#waiting.length === 0) return;
     this.#isFeeding = true;
-    this.#share.run(this.#step);
+    this.#share.run(this.#step, "log");
   }
 
   readonly #step = (): boolean => {

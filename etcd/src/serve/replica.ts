@@ -39,6 +39,8 @@ export class Replica implements Watched {
   readonly proposals: Proposals;
   /** Snapshots that are being sent. */
   snapshots = 0;
+  /** An entry is half done: the state is ahead of the published rows. */
+  isApplying = false;
   readonly #upkeep: Upkeep;
   /** Undefined once the state is in memory. */
   #loading: Promise<void> | undefined;
@@ -60,7 +62,7 @@ export class Replica implements Watched {
     ({ host: this.host, share: this.share, passwords: this.passwords } = means);
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
-    this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, onError });
+    this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, group, onError });
     this.backlog.onRoom = () => this.hub.wake();
     this.proposals = new Proposals(group, this.share);
     this.#upkeep = new Upkeep(this);
@@ -102,11 +104,12 @@ export class Replica implements Watched {
       outcome.isDone = true;
       outcome.waited?.resolve();
     };
-    this.share.perform(this.#applyEntry(commands, stamp, publish, finish), (error) => {
+    const fail = (error: unknown): void => {
       outcome.failure = RheaError.from(error);
       outcome.waited?.reject(outcome.failure);
       this.close();
-    });
+    };
+    this.share.perform(this.#applyEntry(commands, stamp, publish, finish), fail, { lane: "log" });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
@@ -240,7 +243,7 @@ export class Replica implements Watched {
   *#applyEntry(commands: readonly Committed[], stamp: number, publish: () => void, finish: () => void): Work<void> {
     const { state } = this;
     const before = state.record;
-    this.hub.beginEntry();
+    this.isApplying = true;
     for (const [at, { command, proposer }] of commands.entries()) {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);
@@ -258,7 +261,8 @@ export class Replica implements Watched {
       if (state.record !== record) yield* this.#review(record);
     }
     publish();
-    yield* this.hub.handOut(state.takeChanges());
+    this.isApplying = false;
+    this.hub.handOut(state.takeChanges());
     if (state.record !== before) this.#upkeep.sweep();
     this.#nextEntry?.resolve();
     this.#nextEntry = undefined;

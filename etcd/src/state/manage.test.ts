@@ -87,10 +87,10 @@ describe("a keyspace that is deleted", () => {
     rig.log.proposed.push(managing({ action: CREATE, id: 2 }), ...Array.from({ length: 50 }, () => logged("sweep")));
     rig.tickMs = 1;
     rig.log.commit();
-    const { state, hub } = rig.peer(1).replica;
+    const { state } = rig.peer(1).replica;
     await rig.time.until("the next keyspace", () => state.record.id === 2);
     const watch = await rig.at(1).watch(ALL);
-    assert.equal(hub.isIdle, false);
+    assert.ok(rig.peer(1).replica.isApplying);
     await rig.at(1).must("Put", { key: "new" });
     await rig.time.advance(500);
     assert.deepEqual([watch.status, eventsOf(watch).map(({ kv }) => kv?.key)], [undefined, ["new"]]);

@@ -48,6 +48,7 @@ export class MemoryPeer implements Group, Rows {
   isServing = true;
   isShortOfSpace = false;
   isLearner = false;
+  readBytes = 0;
   /** While set, it applies nothing. Call {@link MemoryPeer.goOn} afterwards. */
   isStalled = false;
   readonly #log: MemoryLog;
@@ -107,8 +108,8 @@ export class MemoryPeer implements Group, Rows {
     this.#log.elect(storeId);
   }
 
-  noteRead(): void {
-    // No scheduler listens.
+  noteRead(bytes: number): void {
+    this.readBytes += bytes;
   }
 
   fail(): void {

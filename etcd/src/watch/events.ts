@@ -20,6 +20,8 @@ export interface Page {
   /** Of its last event. */
   readonly revision: number;
   readonly isFragment: boolean;
+  /** Its values are in it: sending it reads no row. */
+  readonly isRead?: boolean;
 }
 
 /** A response ends with the revision that takes it over this; for one who takes fragments, before the event that does. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
 import { createRandom, type SimRandom } from "@rhea/testkit";
 import type { Request } from "../testing/api.js";
 import { eventsOf, type TestCall } from "../testing/caller.js";
@@ -27,26 +28,91 @@ function randomWatcher(random: SimRandom, { keys, reference }: Rounds, watchId: 
   };
 }
 
+/** Each on a stream of its own. All watch the key `k`. */
+async function crowdOf(rig: Rig, length: number, rangeEndOf?: (at: number) => string): Promise<TestCall<"Watch">[]> {
+  const begin = (at: number) => rig.at(1).begin("Watch", { createRequest: { key: "k", rangeEnd: rangeEndOf?.(at) } });
+  const calls = Array.from({ length }, (_, at) => begin(at));
+  await rig.time.advance(10);
+  return calls;
+}
+
 describe("watchers", function () {
   this.timeout(120_000);
 
-  it("keep the next write waiting for 4 MiB of events only, and get the rest afterwards", async () => {
+  for (const [what, rangeEndOf] of [
+    ["the same keys", () => "l"],
+    ["a range each", (at: number) => `l${at}`],
+  ] as const) {
+    it(`hold no write or renewal up when a thousand watch ${what}, and get all events before progress`, async () => {
+      const rig = await Rig.start();
+      const caller = rig.at(1);
+      await caller.must("LeaseGrant", { id: 1n, ttl: 60 });
+      const calls = await crowdOf(rig, 1_000, rangeEndOf);
+      const renewals = caller.open("LeaseKeepAlive");
+      rig.tickMs = 0.05;
+      const beganMs = rig.time.nowMs;
+      for (let count = 1; count <= 10; count++) {
+        await caller.must("Put", { key: "k" });
+        renewals.send({ id: 1n });
+        await rig.time.until("the renewal", () => renewals.responses.length === count);
+      }
+      assert.ok(rig.time.nowMs - beganMs < 500, `${rig.time.nowMs - beganMs} ms`);
+      for (const call of calls) call.send({ progressRequest: {} });
+      await rig.time.advance(5_000);
+      for (const call of calls) {
+        assert.deepEqual(revisionsOf(call), [2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+        assert.deepEqual(call.responses.at(-1), { header: { revision: 11 }, watchId: -1n });
+      }
+    });
+  }
+
+  it("are told of progress while the log stays ahead of them, and never of less than they have had", async () => {
     const rig = await Rig.start();
-    const createRequest = { key: "k" };
-    const call = await rig.at(1).watch(createRequest);
-    for (let count = 1; count < 100; count++) call.send({ createRequest });
-    await rig.time.until("all are created", () => call.responses.length === 100);
-    let inStep = 0;
-    const [stream = assert.fail("no stream")] = rig.peer(1).replica.streams;
-    const deliver = stream.deliver.bind(stream);
-    // One that has caught up is past the revision already.
-    stream.deliver = (watcher, pages) => {
-      inStep += Number(watcher.next === 2);
-      deliver(watcher, pages);
-    };
-    await rig.at(1).must("Put", { key: "k", value: LARGE });
-    await rig.time.until("all have it", () => eventsOf(call).length === 100);
-    assert.equal(inStep, Math.ceil((4 << 20) / LARGE.length));
+    await crowdOf(rig, 300);
+    rig.tickMs = 0.05;
+    const late: TestCall<"Watch">[] = [];
+    for (let count = 0; count < 30; count++) {
+      await rig.at(1).must("Put", { key: "k" });
+      if (count < 8) late.push(await rig.at(1).watch({ key: "k", startRevision: 2 }));
+      for (const call of late) call.send({ progressRequest: {} });
+    }
+    for (const { responses } of late) {
+      let had = 1;
+      for (const { events, header } of responses.slice(1)) {
+        for (const { kv } of events ?? []) assert.equal(kv?.modRevision, ++had);
+        assert.equal(header?.revision, had);
+      }
+      assert.ok(responses.some(({ watchId }) => watchId === -1n));
+    }
+  });
+
+  it("find in the index what was too much to keep for them", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(1).watch({ key: "k00000" });
+    const { state, hub, share } = rig.peer(1).replica;
+    share.run(() => {
+      for (const count of [1, 40_000, 1, 1]) {
+        for (const key of keysUpTo(count)) state.put(key, Uint8Array.of(), 0n, undefined);
+        state.endRevision();
+        hub.handOut(state.takeChanges());
+      }
+      return false;
+    });
+    await rig.at(1).must("Put", { key: "k00000" });
+    assert.deepEqual(revisionsOf(call), [2, 3, 4, 5, 6]);
+  });
+
+  it("get nothing of an earlier keyspace of their name", async () => {
+    const rig = await Rig.start();
+    await crowdOf(rig, 500);
+    rig.tickMs = 0.05;
+    for (let count = 0; count < 3; count++) await rig.at(1).must("Put", { key: "k" });
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
+    await rig.time.until("it is gone", () => rig.peer(1).replica.state.record.id === 0);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2 });
+    const call = (await rig.at(1).watch(ALL)).send({ progressRequest: {} });
+    await rig.time.advance(1_000);
+    assert.deepEqual(call.responses.slice(1), [{ header: { revision: 1 }, watchId: -1n }]);
   });
 
   it("share one encoding of their events when many watch the same keys", async () => {
@@ -65,6 +131,7 @@ describe("watchers", function () {
     assert.equal(eventsOf(alone).length, 40);
     for (const call of crowd) assert.deepEqual(eventsOf(call), eventsOf(alone));
     assert.equal(reads, 80);
+    assert.ok(rig.peer(1).readBytes >= 10 * rig.peer(2).readBytes, "each counts as load");
   });
 
   it("get every event once, in order and a revision at a time, and no progress before its events", async () => {

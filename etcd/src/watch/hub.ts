@@ -1,11 +1,14 @@
 /**
- * All watchers of one replica. The changes of an entry are handed out before the next entry is applied, in the same thread, so a watcher that is in step
- * has had everything up to `revision` whenever the hub is idle: progress cannot overtake an event.
+ * All watchers of one replica. The log does not wait for them: changes are handed out in rounds, each with all that was applied during the one before.
+ * Progress names the revision of the last round that has ended, so it cannot overtake an event.
  */
+import { firstWhere } from "@rhea/common";
+import type { Group } from "../host.js";
 import type { Backlog } from "../replies/backlog.js";
 import { readOnce } from "../replies/reply.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
+import { ERRORS } from "../status.js";
 import type { KeyspaceShare } from "../turns.js";
 import { STEP_KEYS, keyCounter, type Work } from "../work.js";
 import { changesSince, pagesOf, tasteKey, type Page, type Taste } from "./events.js";
@@ -19,8 +22,8 @@ export interface Listener {
   onCompacted(watcher: Watcher): void;
   /** Those of its watchers that are behind, the longest waiting first. The hub keeps it. */
   readonly behind: Set<Watcher>;
-  /** The hub is idle, as the stream has asked to be told. */
-  onIdle(): void;
+  /** Those in step have had all events up to this revision. True: it is to be told again after the next round. */
+  onProgress(revision: number): boolean;
 }
 
 export interface Watcher extends Taste {
@@ -37,22 +40,40 @@ interface Audience {
   readonly watchers: Set<Watcher>;
 }
 
-/** For so many watchers of the same keys, events of up to so many bytes are encoded once. */
+/** For so many watchers of the same keys, events are encoded once: up to so many bytes, or if that takes no more memory. */
 const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
-/** The log waits while an entry's events are handed out. After so many bytes the other watchers fall behind. */
-const ENTRY_BYTES = 4 << 20;
-/** A response costs as much as so many bytes of events. */
-const RESPONSE_BYTES = 2 << 10;
+/** With more changes waiting for a round, none are kept, and all watchers fall behind. */
+const WAITING_CHANGES = 32_768;
 /** Memory of one keyspace's watchers on one store: a hundred thousand with short keys. */
 const MAX_WEIGHT = 64 << 20;
 const weightOf = ({ start, end }: Span): number => 512 + 2 * (start.length + end.length);
 const nameOf = ({ start, end, isSingle }: Span): string => (isSingle ? start : `${start}\u0100${end}`);
+const since = (changes: readonly Change[], revision: number): Change[] =>
+  changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
 
 interface Means {
   readonly state: KeyspaceState;
   readonly share: KeyspaceShare;
   readonly backlog: Backlog;
+  readonly group: Pick<Group, "noteRead">;
   readonly onError: (error: unknown) => void;
+}
+
+/** The changes on their way to those in step. It lasts from a first watcher to the last, so it never outlives its keyspace. */
+class Feed {
+  /** Of the revisions above `begun`, by entry; none if they are too many. */
+  entries: (readonly Change[])[] = [];
+  changeCount = 0;
+  /** The revisions up to which changes have come, rounds have begun, and rounds have ended. */
+  applied: number;
+  begun: number;
+  ended: number;
+  isRunning = false;
+  readonly awaitingProgress = new Set<Listener>();
+
+  constructor(revision: number) {
+    this.applied = this.begun = this.ended = revision;
+  }
 }
 
 export class WatchHub {
@@ -61,19 +82,17 @@ export class WatchHub {
   readonly #ofRanges = new Map<string, Audience>();
   /** Streams that have a watcher behind, and may have room. */
   readonly #lagging = new Set<Listener>();
-  #awaitingIdle = new Set<Listener>();
+  #feed: Feed | undefined;
   #weight = 0;
-  #entryBytes = 0;
-  #isBusy = false;
   #isCatchingUp = false;
 
   constructor(means: Means) {
     this.#means = means;
   }
 
-  /** Whether those in step have had all events up to the state's revision. */
+  /** Whether those in step have had the events of all entries. */
   get isIdle(): boolean {
-    return !this.#isBusy;
+    return this.#feed?.isRunning !== true;
   }
 
   takes(span: Span): boolean {
@@ -87,7 +106,8 @@ export class WatchHub {
     audiences.set(nameOf(span), audience);
     audience.watchers.add(watcher);
     this.#weight += weightOf(span);
-    if (watcher.next <= this.#means.state.revision) this.#leaveBehind(watcher);
+    this.#feed ??= new Feed(this.#means.state.revision);
+    this.#leaveBehind(watcher);
   }
 
   remove(watcher: Watcher): void {
@@ -99,30 +119,25 @@ export class WatchHub {
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
     this.#weight -= weightOf(span);
+    if (this.#weight === 0) this.#feed = undefined;
   }
 
-  /** Says that an entry is being applied. {@link WatchHub.handOut} has to follow. */
-  beginEntry(): void {
-    this.#isBusy = true;
-    this.#entryBytes = 0;
+  tellProgress(listener: Listener): void {
+    if (listener.onProgress(this.#feed?.ended ?? 0)) this.#feed?.awaitingProgress.add(listener);
   }
 
-  whenIdle(listener: Listener): void {
-    if (this.#isBusy) this.#awaitingIdle.add(listener);
-    else listener.onIdle();
-  }
-
-  *handOut(changes: readonly Change[]): Work<void> {
-    if (changes.length > 0 && this.#ofKeys.size > 0) yield* this.#toKeys(changes);
-    if (changes.length > 0 && this.#ofRanges.size > 0) yield* this.#toRanges(changes);
-    this.#isBusy = false;
-    if (this.#awaitingIdle.size === 0) return;
-    const listeners = this.#awaitingIdle;
-    this.#awaitingIdle = new Set();
-    for (const listener of listeners) {
-      listener.onIdle();
-      yield;
-    }
+  /** Takes the changes of an entry. */
+  handOut(changes: readonly Change[]): void {
+    const { state, share, onError } = this.#means;
+    const feed = this.#feed;
+    if (feed === undefined || changes.length === 0) return;
+    if (feed.changeCount > WAITING_CHANGES) feed.entries = [];
+    else feed.entries.push(changes);
+    feed.changeCount += changes.length;
+    feed.applied = state.revision;
+    if (feed.isRunning) return;
+    feed.isRunning = true;
+    share.perform(this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
   }
 
   /** Goes on with those who are behind: a stream, or the keyspace, has room again. */
@@ -130,7 +145,36 @@ export class WatchHub {
     if (listener !== undefined && listener.behind.size > 0) this.#lagging.add(listener);
     if (this.#isCatchingUp || this.#lagging.size === 0) return;
     this.#isCatchingUp = true;
-    this.#means.share.perform(this.#catchUp(), this.#means.onError);
+    this.#means.share.perform(this.#catchUp(), this.#means.onError, { lane: "bulk" });
+  }
+
+  /** What it throws ends all watchers, and so the feed. */
+  *#rounds(feed: Feed): Work<void> {
+    while (feed.changeCount > 0) {
+      const changes = feed.entries.length === 1 ? (feed.entries[0] ?? []) : feed.entries.flat();
+      [feed.entries, feed.changeCount, feed.begun] = [[], 0, feed.applied];
+      if (changes.length === 0) yield* this.#leaveAllBehind(feed.ended + 1);
+      if (this.#ofKeys.size > 0) yield* this.#toKeys(changes);
+      if (this.#ofRanges.size > 0) yield* this.#toRanges(changes);
+      feed.ended = feed.begun;
+      for (const listener of [...feed.awaitingProgress]) {
+        feed.awaitingProgress.delete(listener);
+        this.tellProgress(listener);
+        yield;
+      }
+    }
+    feed.isRunning = false;
+  }
+
+  *#leaveAllBehind(from: number): Work<void> {
+    for (const audiences of [this.#ofKeys, this.#ofRanges]) {
+      for (const { watchers } of audiences.values()) {
+        for (const watcher of watchers) {
+          yield;
+          this.#leaveBehind(watcher, from);
+        }
+      }
+    }
   }
 
   *#toKeys(changes: readonly Change[]): Work<void> {
@@ -164,14 +208,15 @@ export class WatchHub {
       yield;
       const { listener } = watcher;
       if (watcher.next > last || listener.behind.has(watcher)) continue;
-      const hasRoom = this.#entryBytes < ENTRY_BYTES && listener.hasRoom && this.#means.backlog.hasRoom;
-      if (watcher.next > first || !hasRoom) {
-        watcher.next = Math.max(watcher.next, first);
-        this.#leaveBehind(watcher);
+      if (!listener.hasRoom || !this.#means.backlog.hasRoom) {
+        this.#leaveBehind(watcher, first);
         continue;
       }
-      const pages = (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
-      for (const { events } of pages) this.#entryBytes += RESPONSE_BYTES + events.size;
+      const pages =
+        watcher.next > first
+          ? yield* pagesOf(since(changes, watcher.next), watcher, 0)
+          : (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
+      if (pages[0]?.isRead === true) this.#means.group.noteRead(pages[0].events.size);
       if (!watcher.isRemoved) listener.deliver(watcher, pages);
     }
   }
@@ -179,15 +224,22 @@ export class WatchHub {
   *#pagesFor(watchers: number, changes: readonly Change[], taste: Taste): Work<readonly Page[]> {
     const pages = yield* pagesOf(changes, taste, 0);
     const [page] = pages;
-    if (watchers < CROWD.watchers || page === undefined || pages.length > 1 || page.events.size > CROWD.bytes)
-      return pages;
-    // The same entry may have compacted them. That must end the calls, not the replica.
-    if (changes.some(({ version, previous }) => version.isSwept || previous?.isSwept === true)) return pages;
-    return [{ ...page, events: yield* readOnce(page.events, (version) => this.#means.state.read(version)) }];
+    if (watchers < CROWD.watchers || page === undefined || pages.length > 1) return pages;
+    if (page.events.size > Math.max(CROWD.bytes, page.events.weight)) return pages;
+    try {
+      const events = yield* readOnce(page.events, (version) => this.#means.state.read(version));
+      return [{ ...page, events, isRead: true }];
+    } catch (error) {
+      // That must end only the calls of these watchers.
+      if (error === ERRORS.overtaken) return pages;
+      throw error;
+    }
   }
 
-  #leaveBehind(watcher: Watcher): void {
-    if (watcher.isRemoved) return;
+  /** `from`: it has had all events below that, if it is in step. */
+  #leaveBehind(watcher: Watcher, from = watcher.next): void {
+    if (watcher.isRemoved || watcher.listener.behind.has(watcher) || watcher.next > this.#means.state.revision) return;
+    watcher.next = Math.max(watcher.next, from);
     watcher.listener.behind.add(watcher);
     this.wake(watcher.listener);
   }
@@ -202,7 +254,7 @@ export class WatchHub {
         if (watcher === undefined || !listener.hasRoom) continue;
         yield* this.#advance(watcher);
         if (listener.behind.size > 0) this.#lagging.add(listener);
-        else this.whenIdle(listener);
+        else this.tellProgress(listener);
         yield;
       }
     } finally {
@@ -224,8 +276,8 @@ export class WatchHub {
     if (watcher.isRemoved || isOvertaken) return;
     watcher.next = to + 1;
     listener.behind.delete(watcher);
-    // What has come meanwhile was handed out without it.
-    if (to < state.revision) listener.behind.add(watcher);
+    // A round that has begun may have passed it over.
+    if (to < (this.#feed?.begun ?? 0)) listener.behind.add(watcher);
     listener.deliver(watcher, pages);
   }
 }

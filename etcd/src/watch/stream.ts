@@ -63,14 +63,15 @@ export class WatchStream implements CallListener, Listener {
   #requestBytes = 0;
   #nextId = 0n;
   #isReading = false;
-  #owesProgress = false;
+  /** The state's revisions at the first and the last request for progress that have no answer yet. */
+  #asked: { readonly first: number; readonly last: number } | undefined;
   #owesPeriodic = false;
   #periodBeganMs: number | undefined;
 
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
     this.#loan = new Loan(replica.share.budget);
-    this.outbox = new Outbox(call, replica);
+    this.outbox = new Outbox(call, replica, true);
     this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
     replica.streams.add(this);
   }
@@ -118,28 +119,34 @@ export class WatchStream implements CallListener, Listener {
     this.#remove(watcher, { compactRevision: Math.max(1, this.#replica.state.record.compactedRevision) });
   }
 
-  onIdle(): void {
-    const { revision } = this.#replica.state;
-    // A client that is told of a revision below its start would resume from there.
-    const isTold = (watcher: OwnWatcher) => watcher.startRevision <= revision && !this.behind.has(watcher);
-    if (this.#owesProgress && this.behind.size === 0) {
-      this.#owesProgress = false;
-      if (this.#watchers.size > 0 && [...this.#watchers.values()].every(isTold)) this.#say({ watchId: NO_WATCHER });
+  onProgress(revision: number): boolean {
+    // A client that is told of a revision below its start, or below an event that it has, would resume from there.
+    const isTold = (watcher: OwnWatcher) =>
+      watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.behind.has(watcher);
+    if (this.#watchers.size === 0) this.#asked = undefined;
+    if (this.#asked !== undefined && this.#asked.first <= revision && this.behind.size === 0) {
+      const { last } = this.#asked;
+      if ([...this.#watchers.values()].every(isTold)) {
+        this.#asked = last > revision ? { first: last, last } : undefined;
+        this.#say({ watchId: NO_WATCHER }, revision);
+      } else if (revision === this.#replica.state.revision) this.#asked = undefined;
     }
-    if (!this.#owesPeriodic) return;
-    this.#owesPeriodic = false;
-    for (const watcher of this.#watchers.values()) {
-      if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasRoom)
-        this.#say({ watchId: watcher.id });
-      watcher.hadEvents = false;
+    if (this.#owesPeriodic) {
+      this.#owesPeriodic = false;
+      for (const watcher of this.#watchers.values()) {
+        if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasRoom)
+          this.#say({ watchId: watcher.id }, revision);
+        watcher.hadEvents = false;
+      }
     }
+    return this.#asked !== undefined && this.behind.size === 0;
   }
 
   tick(nowMs: number): void {
     const periodMs = this.#replica.state.record.settings?.progressMs ?? KEYSPACE_SETTINGS.progressMs.default;
     if (nowMs - (this.#periodBeganMs ??= nowMs) < periodMs) return;
     [this.#periodBeganMs, this.#owesPeriodic] = [nowMs, true];
-    this.#replica.share.run(() => (this.#replica.hub.whenIdle(this), false));
+    this.#replica.share.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
   }
 
   /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
@@ -157,7 +164,7 @@ export class WatchStream implements CallListener, Listener {
     if (this.#isReading || this.#requests.length === 0) return;
     this.#isReading = true;
     const fail = (error: unknown) => this.outbox.fail(this.#replica.statusOf(error));
-    this.#replica.share.perform(this.#readRequests(), fail, () => !this.outbox.isOver);
+    this.#replica.share.perform(this.#readRequests(), fail, { isWanted: () => !this.outbox.isOver });
   }
 
   *#readRequests(): Work<void> {
@@ -169,8 +176,9 @@ export class WatchStream implements CallListener, Listener {
       else if (cancelRequest !== null) this.#remove(this.#watchers.get(cancelRequest.watchId), {});
       else if (progressRequest !== null) {
         yield* this.#refusal(() => undefined);
-        this.#owesProgress = true;
-        this.#replica.hub.whenIdle(this);
+        const last = this.#replica.state.revision;
+        this.#asked = { first: this.#asked?.first ?? last, last };
+        this.#replica.hub.tellProgress(this);
       }
     }
     this.#isReading = false;
@@ -234,12 +242,12 @@ export class WatchStream implements CallListener, Listener {
     this.#say({ ...why, watchId: watcher.id, canceled: true });
   }
 
-  #say(response: WatchResponseInit): void {
-    this.outbox.send(this.#response(response));
+  #say(response: WatchResponseInit, revision?: number): void {
+    this.outbox.send(this.#response(response, revision));
   }
 
-  #response(response: WatchResponseInit): Reply {
-    const header = this.#replica.header(this.#replica.state.revision);
+  #response(response: WatchResponseInit, revision = this.#replica.state.revision): Reply {
+    const header = this.#replica.header(revision);
     return new Reply().field(1, header).raw(toBytes(WatchResponse, response));
   }
 

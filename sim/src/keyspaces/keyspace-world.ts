@@ -130,7 +130,7 @@ async function playChaos(site: KeyspaceSite, { natives }: Cast): Promise<void> {
   const lurk = (): void => {
     if (!isLurking) return;
     const store = stores().find(({ engine }) =>
-      ledgers.some(({ name }) => engine?.keyspaces.all.replicaOf(name)?.hub.isIdle === false),
+      ledgers.some(({ name }) => engine?.keyspaces.all.replicaOf(name)?.isApplying === true),
     );
     if (store === undefined || !random.chance(0.1)) return;
     isLurking = false;

@@ -82,6 +82,8 @@ export interface KnownStore {
 export interface Host extends Omit<Environment, "disk"> {
   readonly clusterId: number;
   readonly storeId: number;
+  /** What the JavaScript heap may grow to. */
+  readonly heapLimitBytes: number;
   /** All that are known, this one too. */
   stores(): readonly KnownStore[];
   /** Resolves to true only if this store can prove that a keyspace has no region now. */

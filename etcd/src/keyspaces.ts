@@ -16,6 +16,7 @@ import { RelayService } from "./front/relay-service.js";
 import { Routed, type Front } from "./front/routed.js";
 import { DEAF, outcomeOf, type Handed } from "./handed.js";
 import type { Group, Host } from "./host.js";
+import { HeapGuard } from "./serve/heap-guard.js";
 import { KEEP_ALIVE_PATH, MANAGE, METHODS, WATCH_PATH, serveHere, unknownMethod } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
@@ -32,6 +33,7 @@ export class Keyspaces implements Door, Front {
   readonly locator: Locator;
   readonly #turns: Turns;
   readonly #passwords: Passwords;
+  readonly #heap: HeapGuard;
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
   readonly #calls = new Set<Routed>();
@@ -49,6 +51,7 @@ export class Keyspaces implements Door, Front {
     this.locator = new Locator(host, this.links, (name) => this.#locate(name));
     this.#turns = new Turns(host);
     this.#passwords = new Passwords(host.rng);
+    this.#heap = new HeapGuard(host);
     this.#management = new Management(
       host,
       (keyspace) => (call) => new Routed(this, call, { keyspace, caller: null }, MANAGE),
@@ -58,7 +61,7 @@ export class Keyspaces implements Door, Front {
   /** Makes the replica for a peer whose range is a keyspace's. It reads its rows in the background. */
   open(name: string, group: Group): Replica {
     this.drop(name);
-    const means = { host: this.host, share: this.#turns.shareOf(name), passwords: this.#passwords };
+    const means = { host: this.host, share: this.#turns.shareOf(name), passwords: this.#passwords, heap: this.#heap };
     const replica = new Replica(name, group, means);
     this.#replicas.set(name, replica);
     this.#tickSoon();
@@ -196,6 +199,7 @@ export class Keyspaces implements Door, Front {
       this.#timer = undefined;
       for (const call of this.#calls) call.tick(nowMs);
       for (const replica of this.#replicas.values()) replica.tick(nowMs);
+      this.#heap.tick(nowMs, this.#replicas.values());
       if (this.#calls.size + this.#replicas.size > 0) this.#tickSoon();
     });
   }

@@ -86,15 +86,17 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
 
-function requireDisk({ replica }: Exchange): void {
-  if (replica.group.isShortOfSpace) throw ERRORS.noSpace;
+function requireRoom({ replica: { group, heap, state } }: Exchange, isPut = true): void {
+  // Deleted keys leave the index only with a compaction at a later revision, and without keys only a put makes one.
+  const needsRevision = isPut && state.index.liveKeys === 0 && state.record.compactedRevision === state.revision;
+  if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(state))) throw ERRORS.noSpace;
 }
 
 export const range: Service = (exchange, request) => read(exchange, rangeOperation(decode(RangeRequest, request)));
 
 export const put: Service = (exchange, request) => {
   const operation = putOperation(decode(PutRequest, request));
-  requireDisk(exchange);
+  requireRoom(exchange);
   return exchange.write("put", request, EMPTY_BYTES, copiedBy(operation));
 };
 
@@ -110,7 +112,7 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
-  if (puts) requireDisk(exchange);
+  if (puts) requireRoom(exchange);
   const surcharge = sumOver(transaction, copiedBy) + (yield* effortOf(exchange.replica.state, transaction));
   return yield* exchange.write("txn", request, EMPTY_BYTES, surcharge);
 }
@@ -128,7 +130,7 @@ export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
 
 export const grantLease: Service = (exchange, request) => {
   decode(LeaseGrantRequest, request);
-  requireDisk(exchange);
+  requireRoom(exchange, false);
   return exchange.write("grantLease", request, exchange.replica.host.rng.bytes(8));
 };
 

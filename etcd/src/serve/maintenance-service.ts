@@ -193,6 +193,11 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
   checkManagement(request);
   if (request.action === KeyspaceAction.KEYSPACE_LOAD && group.isShortOfSpace)
     throw new EtcdError(CODE.failedPrecondition, `keyspace ${name}: its stores have too little free disk space`);
+  if (request.action === KeyspaceAction.KEYSPACE_LOAD && !replica.heap.mayGrow(state))
+    throw new EtcdError(
+      CODE.failedPrecondition,
+      `keyspace ${name}: store ${replica.host.storeId} has too little memory for more keys: see its log`,
+    );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.catchUp();
   else yield* exchange.write("manage", bytes);
   const { regionId, leaderStoreId } = group;

@@ -16,6 +16,7 @@ import type { KeyspaceShare } from "../turns.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
 import type { Work } from "../work.js";
+import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
 import { Proposal, Proposals } from "./proposals.js";
 import { Upkeep } from "./upkeep.js";
@@ -31,6 +32,7 @@ export class Replica implements Watched {
   readonly host: Host;
   readonly share: KeyspaceShare;
   readonly passwords: Passwords;
+  readonly heap: HeapGuard;
   readonly state: KeyspaceState;
   readonly backlog = new Backlog();
   readonly calls = new Set<Outbox>();
@@ -56,10 +58,10 @@ export class Replica implements Watched {
   #hasProbeFailed = false;
   #ledAtMs: number;
 
-  constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords">) {
+  constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords" | "heap">) {
     this.name = name;
     this.group = group;
-    ({ host: this.host, share: this.share, passwords: this.passwords } = means);
+    ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, group, onError });

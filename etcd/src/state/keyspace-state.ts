@@ -33,6 +33,8 @@ export interface Change {
 const ALARM_RATIO = 0.9;
 /** Rows that were just written are kept up to so many bytes: each may go to thousands of watchers. */
 const FRESH_BYTES = 256 << 10;
+/** Memory of each, a key without its own bytes. */
+const HEAP_BYTES = { key: 250, version: 120, lease: 400 } as const;
 
 const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 
@@ -62,6 +64,7 @@ export class KeyspaceState {
   #changes: Change[] = [];
   #versions = 0;
   #versionBytes = 0;
+  #keyHeapBytes = 0;
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -87,6 +90,11 @@ export class KeyspaceState {
   /** What counts against the quota. */
   get bytes(): number {
     return this.#versionBytes + this.accounts.bytes + this.rowCount * ROW_OVERHEAD;
+  }
+
+  /** What the index and the leases take of the heap, estimated. */
+  get heapBytes(): number {
+    return this.#keyHeapBytes + this.#versions * HEAP_BYTES.version + this.leases.size * HEAP_BYTES.lease;
   }
 
   get isNearQuota(): boolean {
@@ -174,6 +182,7 @@ export class KeyspaceState {
       this.#versions--;
       this.#versionBytes -= version.size + history.key.length;
     }
+    if (history.versions.length === 0) this.#keyHeapBytes -= HEAP_BYTES.key + history.key.length;
   }
 
   /** Grants or renews. */
@@ -221,6 +230,7 @@ export class KeyspaceState {
     const formerLease = history.versions.at(-2)?.lease ?? 0n;
     if (formerLease !== 0n) this.leases.get(formerLease)?.keys.delete(history);
     if (lease !== 0n) this.leases.get(lease)?.keys.add(history);
+    if (history.versions.length === 1) this.#keyHeapBytes += HEAP_BYTES.key + key.length;
     this.#versions++;
     this.#versionBytes += size + key.length;
     return [history, version];

@@ -32,6 +32,8 @@ export class Rig {
   readonly net = new TestNet(this.time, 0.5);
   /** Each look at the clock takes so long. Above 0, work is cut into slices, between which other calls run. */
   tickMs = 0;
+  /** The fields of each that a store has logged. */
+  readonly warnings: Parameters<Logger["log"]>[2][] = [];
   readonly #stores = new Map<number, Keyspaces>();
   readonly #logs = new Map<string, MemoryLog>();
 
@@ -94,6 +96,7 @@ export class Rig {
   #hostOf(storeId: number, address: string): Host {
     const { time } = this;
     const log: Logger["log"] = (level, message, fields) => {
+      if (level === "warn") this.warnings.push(fields);
       if (level === "error") time.plan(0, () => assert.fail(`${message}: ${JSON.stringify(fields)}`));
     };
     return {
@@ -104,6 +107,7 @@ export class Rig {
       rng: createRandom(storeId),
       net: this.net.of(address),
       logger: { ...silentLogger, log },
+      heapLimitBytes: Infinity,
       stores: () => STORES,
       hasNoRegion: async (name) => !this.#logs.has(name),
       place: async (name) => {

@@ -99,6 +99,8 @@ export interface StoreEngineOptions {
    * none, and a removed peer ends at once.
    */
   readonly storeBook?: () => readonly StoreInit[];
+  /** What the JavaScript heap may grow to; keyspaces' indexes get a part. Default: no limit. */
+  readonly heapLimitBytes?: number | undefined;
   /** Asks PD to make the region of a keyspace; true when it is there. Default: keyspaces cannot be created. */
   readonly placeKeyspace?: ((name: string) => Promise<boolean>) | undefined;
   /** What a caller of role `client` may reach; undefined, the default: nothing. Asked for each message, so that changes act on open streams. */

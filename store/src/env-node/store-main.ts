@@ -1,4 +1,5 @@
 /** The store process on Node: configuration, status pages, signals. */
+import { getHeapStatistics } from "node:v8";
 import { RheaError, tlsFiles, type LogLevel, type Logger } from "@rhea/common";
 import {
   createLogger,
@@ -66,6 +67,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     const starting = startStore(config, {
       env,
       procedures,
+      heapLimitBytes: getHeapStatistics().heap_size_limit,
       fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readConfigFile(config.fakePd)),
       statusAddress: status.address,
       openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),

@@ -49,6 +49,7 @@ export interface StoreDependencies {
   readonly fakePd: FakePd | undefined;
   /** The modules that the configuration names, compiled. */
   readonly procedures?: StoreEngineOptions["procedures"];
+  readonly heapLimitBytes?: StoreEngineOptions["heapLimitBytes"];
   /** Known before the start: the status pages' address for PD's list. */
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
@@ -249,6 +250,7 @@ function engineOptions(
     ...dependencies.engine,
     env,
     procedures: dependencies.procedures,
+    heapLimitBytes: dependencies.heapLimitBytes,
     clusterId: identity.clusterId,
     storeId: identity.storeId,
     incarnation: identity.incarnation,

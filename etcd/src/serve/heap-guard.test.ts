@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+
+const NO_SPACE = "8 etcdserver: mvcc: database space exceeded";
+
+describe("a keyspace whose index fills its part of a store's heap", () => {
+  let rig: Rig;
+  beforeEach(async () => {
+    rig = await Rig.start();
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
+    await rig.at(1).fill(keysUpTo(500));
+    Object.assign(rig.store(1).host, { heapLimitBytes: 3.5 * rig.peer(1).replica.state.heapBytes });
+    await rig.time.advance(1_000);
+  });
+
+  it("gets nothing into its log that makes it grow, while a small one does", async () => {
+    const [caller, { length }, requestPut] = [rig.at(2), rig.log.entries, { key: "k" }];
+    assert.equal((await caller.ask("Put", requestPut)).error, NO_SPACE);
+    assert.equal((await caller.ask("Txn", { success: [{ requestPut }] })).error, NO_SPACE);
+    assert.equal((await caller.ask("LeaseGrant", { ttl: 60 })).error, NO_SPACE);
+    await assert.rejects(rig.manage({ action: KeyspaceAction.KEYSPACE_LOAD }), /too little memory/);
+    assert.equal(rig.log.entries.length, length);
+    await rig.at(2, "b").must("Put", requestPut);
+    assert.deepEqual(
+      rig.warnings.map((fields) => fields?.["largest"]),
+      ["a"],
+    );
+  });
+
+  it("renews, deletes and compacts, and then takes puts again", async () => {
+    const caller = rig.at(1);
+    const renewals = caller.begin("LeaseKeepAlive", { id: 1n });
+    await caller.must("DeleteRange", { ...ALL, key: "k00001" });
+    const { header } = await caller.must("DeleteRange", ALL);
+    await caller.must("Compact", { revision: header?.revision, physical: true });
+    await rig.time.advance(1_000);
+    assert.equal(renewals.responses[0]?.ttl, 60);
+    await caller.must("Put", { key: "k" });
+    await rig.rest();
+    const { state } = rig.rebuild(2).replica;
+    await rig.rest();
+    assert.equal(rig.peer(1).replica.state.heapBytes, state.heapBytes);
+  });
+
+  it("can free all that it has deleted at once", async () => {
+    const { header } = await rig.at(1).must("DeleteRange", ALL);
+    await rig.at(1).must("Compact", { revision: header?.revision, physical: true });
+    await rig.time.advance(1_000);
+    await rig.at(1).must("Put", { key: "k" });
+    await rig.time.advance(1_000);
+    assert.equal((await rig.at(1).ask("Put", { key: "k" })).error, NO_SPACE);
+    await rig.at(1).must("Compact", { revision: header!.revision! + 1, physical: true });
+    await rig.time.advance(1_000);
+    await rig.at(1).fill(keysUpTo(200));
+  });
+
+  it("applies there what another leader has taken", async () => {
+    rig.log.elect(2);
+    await rig.at(1).must("Put", { key: "k" });
+    await rig.rest();
+    assert.deepEqual(rig.peer(1).published, rig.peer(2).published);
+  });
+});

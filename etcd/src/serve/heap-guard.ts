@@ -1,0 +1,46 @@
+/** Keeps the indexes of a store's replicas within its heap. It is asked before a write is proposed, never when one is applied: heaps differ, replicas must not. */
+import type { Host } from "../host.js";
+import type { KeyspaceState } from "../state/keyspace-state.js";
+
+/** The indexes' part of the heap's limit. The rest is for calls, for writes under way, and for deletions, which add versions and are never refused. */
+const HEAP_RATIO = 1 / 3;
+/** An index may grow to so many times the room that is left. So the largest stops first, and leaves room for the others. */
+const SIZE_PER_ROOM = 4;
+const WARN_EVERY_MS = 60_000;
+
+interface Indexed {
+  readonly name: string;
+  readonly state: KeyspaceState;
+}
+
+export class HeapGuard {
+  readonly #host: Host;
+  /** Of all indexes at the last tick. */
+  #bytes = 0;
+  #warnedMs = -Infinity;
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
+
+  mayGrow({ heapBytes }: KeyspaceState): boolean {
+    return heapBytes < SIZE_PER_ROOM * (HEAP_RATIO * this.#host.heapLimitBytes - this.#bytes);
+  }
+
+  tick(nowMs: number, replicas: Iterable<Indexed>): void {
+    let largest: Indexed | undefined;
+    this.#bytes = 0;
+    for (const replica of replicas) {
+      this.#bytes += replica.state.heapBytes;
+      if (replica.state.heapBytes > (largest?.state.heapBytes ?? 0)) largest = replica;
+    }
+    if (largest === undefined || this.mayGrow(largest.state) || nowMs - this.#warnedMs < WARN_EVERY_MS) return;
+    this.#warnedMs = nowMs;
+    const { logger, heapLimitBytes } = this.#host;
+    logger.log(
+      "warn",
+      "keyspaces' indexes fill their part of the heap, so the largest take no puts while this store leads them: delete keys and compact, or give all stores more memory and a larger --max-old-space-size in NODE_OPTIONS",
+      { largest: largest.name, largestBytes: largest.state.heapBytes, allBytes: this.#bytes, heapLimitBytes },
+    );
+  }
+}

@@ -147,11 +147,13 @@ export interface RelayFrames {
   clusterId: number;
   frames: RelayFrame[];
   isLeaving: boolean;
+  isMark: boolean;
 }
 export interface RelayFramesInit {
   readonly clusterId?: number | undefined;
   readonly frames?: readonly RelayFrameInit[] | undefined;
   readonly isLeaving?: boolean | undefined;
+  readonly isMark?: boolean | undefined;
 }
 export declare const RelayFrames: MessageCodec<RelayFrames, RelayFramesInit>;
 export interface RelayFrame {

@@ -244,21 +244,24 @@ function readRelayFrames(r) {
   let $clusterId = 0;
   let $frames = [];
   let $isLeaving = false;
+  let $isMark = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $clusterId = r.uint64(); break;
       case 18: { const end = r.enter(); $frames.push(readRelayFrame(r)); r.leave(end); break; }
       case 24: $isLeaving = r.bool(); break;
+      case 32: $isMark = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving };
+  return { clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark };
 }
-function writeRelayFrames({ clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving }, w = new Writer()) {
+function writeRelayFrames({ clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($frames != null) for (let i = 0; i < $frames.length; i++) writeRelayFrame($frames[i], w.uint32(18).fork()).ldelim();
   if ($isLeaving != null && $isLeaving !== false) w.uint32(24).bool($isLeaving);
+  if ($isMark != null && $isMark !== false) w.uint32(32).bool($isMark);
   return w;
 }
 export const RelayFrames = { encode: writeRelayFrames, decode: (bytes) => readRelayFrames(readerOf(bytes)) };

@@ -74,7 +74,8 @@ class Link {
     for (const { call } of calls) call.end(outcomeOf(ERRORS.connectionLost));
   }
 
-  #take({ frames, isLeaving }: RelayFrames): void {
+  #take({ frames, isLeaving, isMark }: RelayFrames): void {
+    if (isMark) this.#stream.send({ isMark });
     if (this.state === "opening") {
       this.state = "open";
       this.#timer.cancel();

@@ -5,6 +5,7 @@ import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
 import type { Host } from "../host.js";
 import { FrameSender, Pipe } from "./pipe.js";
+import { Transit } from "./transit.js";
 
 interface Means {
   readonly host: Host;
@@ -17,6 +18,10 @@ export class RelayService implements StreamListener<RelayFrames> {
   readonly #means: Means;
   readonly #sender: FrameSender;
   readonly #calls = new Map<number, { readonly pipe: Pipe; listener?: CallListener }>();
+  readonly #transit = new Transit(() => {
+    this.#sender.flush();
+    this.#stream.send({ isMark: true });
+  });
   #isGreeted = false;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, means: Means) {
@@ -25,7 +30,8 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#sender = new FrameSender(stream, means.host.scheduler);
   }
 
-  onMessage({ clusterId, frames }: RelayFrames): void {
+  onMessage({ clusterId, frames, isMark }: RelayFrames): void {
+    if (isMark) this.#transit.onMark();
     if (this.#isGreeted) for (const frame of frames) this.#take(frame);
     else if (clusterId === this.#means.host.clusterId) {
       this.#isGreeted = true;
@@ -61,12 +67,18 @@ export class RelayService implements StreamListener<RelayFrames> {
     const pipe = new Pipe(id, this.#sender);
     const call: { readonly pipe: Pipe; listener?: CallListener } = { pipe };
     this.#calls.set(id, call);
+    const onRoom = () => this.#calls.get(id)?.listener?.onDrain();
     call.listener = this.#means.serve({
       keyspace,
       path,
       caller,
       requiresLeader,
-      write: (bytes) => pipe.send(bytes),
+      mayWrite: () => this.#transit.admits(keyspace, onRoom),
+      write: (bytes) => {
+        const hasRoom = pipe.send(bytes);
+        this.#transit.onSent(keyspace, bytes.length);
+        return hasRoom;
+      },
       hold: (isHeld) => pipe.pause(isHeld),
       end: (outcome) => {
         if (this.#calls.delete(id)) this.#sender.frameFor(id).end = outcome;

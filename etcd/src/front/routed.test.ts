@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
 import { eventsOf } from "../testing/caller.js";
 import { ALL, Rig, keysUpTo } from "../testing/rig.js";
 
@@ -99,6 +100,22 @@ describe("a call at a store that does not lead", () => {
     assert.match((await broken!.answer()).error ?? "", /^14 .*connection lost/);
     await rig.time.advance(100);
     assert.equal(rig.peer(1).replica.calls.size, 0);
+  });
+
+  it("waits on the link behind a MiB of another keyspace's answers at most, however many calls that has", async () => {
+    const rig = await Rig.start();
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+    await rig.at(4).fill(keysUpTo(20), "v".repeat(10_000));
+    await rig.at(4, "b").fill(keysUpTo(2), "v".repeat(10_000));
+    const lists = Array.from({ length: 100 }, () => rig.at(4).begin("Range", ALL, { readMs: Infinity }));
+    await rig.at(4, "b").must("Range", ALL);
+    const ahead = lists.reduce((sum, { receivedBytes }) => sum + receivedBytes, 0);
+    assert.ok(ahead < 1.1 * 2 ** 20, `${ahead} bytes`);
+    // Neither calls that have gone nor those that are not read keep the room.
+    for (const list of lists.splice(0, 50)) list.cancel();
+    await rig.at(4).must("Range", ALL);
+    for (const list of lists) list.readOn();
+    for (const list of lists) assert.equal((await list.answer()).kvs?.length, 20);
   });
 
   it("is held while it sends requests and reads no answers, and loses none", async () => {

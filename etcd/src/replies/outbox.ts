@@ -10,6 +10,8 @@ import { ReplyReader, type Reply } from "./reply.js";
 
 /** Longer answers are sent as bulk. */
 const SHORT_BYTES = 16 << 10;
+/** Answers up to this, such as those to puts and renewals, do not wait for their keyspace's room on a link. */
+const TINY_BYTES = 256;
 
 /** The replica that answers. */
 export interface Sender {
@@ -130,6 +132,8 @@ export class Outbox implements Waiting {
   };
 
   #sendPiece(): void {
+    this.#isBlocked = (this.#isOfWatch || this.#bytes > TINY_BYTES) && this.call.mayWrite?.() === false;
+    if (this.#isBlocked) return;
     if (this.#sending === undefined) {
       const reply = this.#replies.shift();
       if (reply === undefined) return;

@@ -1,0 +1,63 @@
+/**
+ * Each keyspace's answers on their way over one link, where all others wait behind them. The calls' windows do not bound them: there are thousands of calls,
+ * and a cancelled one leaves its bytes behind. Once they have arrived, the other store's port counts them.
+ */
+import { Queue } from "../work.js";
+
+const KEYSPACE_BYTES = 1 << 20;
+/** A mark follows after so many bytes of all keyspaces. So one that has no room always has a mark to wait for. */
+const MARK_BYTES = KEYSPACE_BYTES / 4;
+
+export class Transit {
+  readonly #sendMark: () => void;
+  /** By keyspace. Invariant: the sum of `#marked` and `#unmarked`. */
+  readonly #bytes = new Map<string, number>();
+  readonly #marked = new Queue<Map<string, number>>();
+  #unmarked = new Map<string, number>();
+  #unmarkedBytes = 0;
+  readonly #waiting = new Map<string, Set<() => void>>();
+
+  constructor(sendMark: () => void) {
+    this.#sendMark = sendMark;
+  }
+
+  /** False: `onRoom` is called when it is worth asking again. */
+  admits(keyspace: string, onRoom: () => void): boolean {
+    if (this.#hasRoom(keyspace)) return true;
+    this.#waiting.set(keyspace, (this.#waiting.get(keyspace) ?? new Set<() => void>()).add(onRoom));
+    return false;
+  }
+
+  onSent(keyspace: string, bytes: number): void {
+    add(this.#bytes, keyspace, bytes);
+    add(this.#unmarked, keyspace, bytes);
+    if ((this.#unmarkedBytes += bytes) < MARK_BYTES) return;
+    this.#marked.push(this.#unmarked);
+    [this.#unmarked, this.#unmarkedBytes] = [new Map<string, number>(), 0];
+    this.#sendMark();
+  }
+
+  /** The oldest mark has come back. */
+  onMark(): void {
+    for (const [keyspace, bytes] of this.#marked.shift() ?? []) {
+      add(this.#bytes, keyspace, -bytes);
+      const waiting = this.#waiting.get(keyspace) ?? new Set();
+      for (const onRoom of waiting) {
+        if (!this.#hasRoom(keyspace)) break;
+        waiting.delete(onRoom);
+        onRoom();
+      }
+      if (waiting.size === 0) this.#waiting.delete(keyspace);
+    }
+  }
+
+  #hasRoom(keyspace: string): boolean {
+    return (this.#bytes.get(keyspace) ?? 0) < KEYSPACE_BYTES;
+  }
+}
+
+function add(sums: Map<string, number>, keyspace: string, bytes: number): void {
+  const sum = (sums.get(keyspace) ?? 0) + bytes;
+  if (sum === 0) sums.delete(keyspace);
+  else sums.set(keyspace, sum);
+}

@@ -15,7 +15,6 @@ export class Locator {
   readonly #askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
   readonly #hints = new Map<string, number>();
   readonly #searches = new Map<string, Promise<Whereabouts>>();
-  readonly #leaderSearches = new Map<string, Promise<Whereabouts>>();
 
   constructor(host: Host, links: Links, askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
     this.#host = host;
@@ -39,24 +38,22 @@ export class Locator {
   async search(keyspace: string): Promise<Whereabouts> {
     const earlier = this.#searches.get(keyspace);
     const found = earlier === undefined ? "absent" : await earlier;
-    if (found !== "absent") return found;
-    let search = this.#searches.get(keyspace);
-    if (search === undefined) {
-      search = this.#askAll(keyspace).finally(() => this.#searches.delete(keyspace));
-      this.#searches.set(keyspace, search);
-    }
-    return search;
+    return found === "absent" ? this.#join(keyspace, false) : found;
   }
 
   /** Names only a store that says that it leads. Its "absent" proves nothing. */
   searchLeader(keyspace: string): Promise<Whereabouts> {
-    const searches = this.#leaderSearches;
-    const search = searches.get(keyspace) ?? this.#askAll(keyspace, true).finally(() => searches.delete(keyspace));
-    searches.set(keyspace, search);
+    return this.#join(keyspace, true);
+  }
+
+  #join(keyspace: string, needsLeader: boolean): Promise<Whereabouts> {
+    const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
+    const search = searches.get(name) ?? this.#askAll(keyspace, needsLeader).finally(() => searches.delete(name));
+    searches.set(name, search);
     return search;
   }
 
-  #askAll(keyspace: string, needsLeader = false): Promise<Whereabouts> {
+  #askAll(keyspace: string, needsLeader: boolean): Promise<Whereabouts> {
     return new Promise((resolve) => {
       let best: Whereabouts = "unknown";
       const answers = this.#host.stores().map(async ({ storeId }) => {

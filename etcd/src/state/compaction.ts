@@ -8,7 +8,7 @@ import type { Application } from "./command.js";
 import { obsoleteCount, type History } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { Rights } from "./rights.js";
-import { NO_END, after } from "./span.js";
+import { NO_END } from "./span.js";
 
 /** What one sweep does at most. All replicas must have the same numbers, so changing one takes a feature level. */
 const SWEEP = { keys: 8_192, rows: 512 } as const;
@@ -50,7 +50,7 @@ function* sweepVersions(
   countOf: (one: History) => number,
 ): Work<string | undefined> {
   let [keys, rows] = [0, 0];
-  for (let slice = state.index.slice(from, NO_END); slice.length > 0;) {
+  for (const slice of state.index.slices(from, NO_END)) {
     for (const history of slice) {
       const count = Math.min(countOf(history), SWEEP.rows - rows);
       if (count > 0) state.sweep(history, count);
@@ -58,7 +58,6 @@ function* sweepVersions(
       if (rows === SWEEP.rows || ++keys === SWEEP.keys) return history.key;
       if (count > 0 || keys % STEP_KEYS === 0) yield;
     }
-    slice = state.index.slice(after(slice.at(-1)?.key ?? ""), NO_END);
   }
   return undefined;
 }
@@ -88,7 +87,7 @@ function* sweepTheRest(state: KeyspaceState): Work<void> {
 export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> {
   const { compactedRevision } = state.record;
   let hash = 0;
-  for (let slice = state.index.slice("", NO_END); slice.length > 0;) {
+  for (const slice of state.index.slices("", NO_END)) {
     for (const history of slice) {
       for (const version of history.versions.slice(obsoleteCount(history, compactedRevision))) {
         if (version.revision > revision) break;
@@ -97,7 +96,6 @@ export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> 
       }
     }
     yield;
-    slice = state.index.slice(after(slice.at(-1)?.key ?? ""), NO_END);
   }
   if (state.record.compactedRevision !== compactedRevision) throw ERRORS.overtaken;
   return hash;

@@ -8,7 +8,7 @@ import { liveAt } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { OperationOf, Transaction } from "./requests.js";
 import { ROW_OVERHEAD } from "./rows.js";
-import { after, type Span } from "./span.js";
+import type { Span } from "./span.js";
 
 /** A walk over the keys of a span: how often it looks at each key, and how often it reads each value. */
 interface Pass {
@@ -72,13 +72,12 @@ export function* effortOf(state: KeyspaceState, transaction: Transaction): Work<
     const { start, end, isSingle } = pass.span;
     if (!isSingle) for (const [key, value] of puts) effort += costOf(pass, key, value);
     // Deleted keys count too: a pass has to step over them.
-    for (let slice = state.index.slice(start, end); slice.length > 0;) {
+    for (const slice of state.index.slices(start, end)) {
       for (const history of slice) {
         effort += costOf(pass, history.key.length, liveAt(history, pass.revision ?? Infinity)?.size ?? 0);
         if (effort > allowed) return effort;
         if (endsStep(history.key)) yield;
       }
-      slice = state.index.slice(after(slice.at(-1)?.key ?? ""), end);
     }
     yield;
   }

@@ -111,6 +111,12 @@ export class KeyIndex {
     return histories.slice(placeIn(histories, from), placeIn(histories, end));
   }
 
+  /** All keys from `start` on, before `end`, a few at a time. The index may change in between. */
+  *slices(start: string, end: string): Iterable<History[]> {
+    for (let some = this.slice(start, end); some.length > 0; some = this.slice(after(some.at(-1)?.key ?? ""), end))
+      yield some;
+  }
+
   /** Counts the keys of a span that were there at a revision. */
   *count({ start, end }: Span, revision: number): Work<number> {
     let count = 0;

@@ -8,7 +8,7 @@ import { STEP_KEYS, keyCounter, sortInSteps, type Work } from "../work.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { OperationOf } from "./requests.js";
-import { after, type Span } from "./span.js";
+import type { Span } from "./span.js";
 
 const FIELD = { kvs: 2, more: 3, count: 4 } as const;
 
@@ -31,13 +31,12 @@ export function* eachLive(
     return;
   }
   const endsStep = keyCounter(perStep);
-  for (let slice = index.slice(span.start, span.end); slice.length > 0;) {
+  for (const slice of index.slices(span.start, span.end)) {
     for (const history of slice) {
       const version = liveAt(history, revision);
       if (version !== undefined && !visit(history.key, version)) return;
       if (endsStep(history.key)) yield;
     }
-    slice = index.slice(after(slice.at(-1)?.key ?? ""), span.end);
   }
 }
 

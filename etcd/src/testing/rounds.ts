@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { KeyspaceCommand } from "@rhea/proto";
 import type { SimRandom } from "@rhea/testkit";
+import { ERRORS } from "../status.js";
 import { encodeRequest, type Ask } from "./api.js";
 import { randomAsk } from "./random-asks.js";
 import { Reference } from "./reference.js";
@@ -38,6 +39,7 @@ export class Rounds {
   async #play(asks: readonly Ask[]): Promise<void> {
     const [rig, random] = [this.#rig, this.#random];
     const from = rig.log.entries.length;
+    const peers = [...rig.log.peers.values()];
     const byBytes = new Map(asks.map((ask) => [hex(encodeRequest(ask[0], ask[1])), ask]));
     const calls = [...byBytes.values()].map((ask) => {
       return { ask, call: rig.at(random.between(1, 4)).begin(ask[0], ask[1], { readMs: random.pick([0, 0, 3]) }) };
@@ -46,6 +48,9 @@ export class Rounds {
     const [open, excused] = [new Map<Ask, unknown>(), new Set<Ask>()];
     for (const { ask, call } of calls) {
       const answer = await call.answer();
+      // A read is not begun anew once it has a part of its answer.
+      const mayBeCut = call.receivedBytes > 0 && peers.some(({ isServing }) => !isServing);
+      if (mayBeCut && answer.error?.endsWith(ERRORS.replicaGone.message) === true) continue;
       // The form of a request is for a real etcd to judge.
       if (answer.error?.includes("duplicate key") === true || (mayCompact && answer.error?.includes("overtaken")))
         excused.add(ask);

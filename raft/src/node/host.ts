@@ -405,7 +405,7 @@ class Host implements RaftHost, GroupHost<Group> {
         this.#guard(() => {
           this.#readTime();
           this.#receiving.takeBatch(from, life, batch);
-          this.#schedule();
+          if (this.#links.needsFlush) this.#schedule();
         });
       },
     });
@@ -514,8 +514,9 @@ class Host implements RaftHost, GroupHost<Group> {
       if (group.quiet.rest === undefined) group.passTick();
     }
     this.#quiet.onTick(isLate);
-    if (isBeat && !this.isDiskStalled) {
-      this.#owesDigests = true;
+    if (isBeat) {
+      this.#owesDigests = !this.isDiskStalled;
+      this.#links.onBeat();
       this.#schedule();
     }
     if (this.tick % Math.max(1, Math.round(1_000 / tickMs)) === 0) this.#quiet.upkeep();

@@ -38,6 +38,7 @@ export class Links {
   readonly #options: LinksOptions;
   readonly #links = new Map<number, PeerLink>();
   readonly #touched = new Set<PeerLink>();
+  readonly #awaitingBeat = new Set<PeerLink>();
   #messagesSent = 0;
   #condition: ProcessConditionInit | undefined;
 
@@ -58,6 +59,22 @@ export class Links {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
     this.#touched.add(link);
     return link.outbox;
+  }
+
+  /** The same for what may wait: it leaves with whatever goes to that store next, at the latest after {@link onBeat}. */
+  laterOutboxOf(storeId: number): Outbox {
+    const link = this.#links.get(storeId) ?? this.#open(storeId);
+    this.#awaitingBeat.add(link);
+    return link.outbox;
+  }
+
+  onBeat(): void {
+    for (const link of this.#awaitingBeat) this.#touched.add(link);
+    this.#awaitingBeat.clear();
+  }
+
+  get needsFlush(): boolean {
+    return this.#touched.size > 0;
   }
 
   /** Sends what was put into outboxes since the last flush. */

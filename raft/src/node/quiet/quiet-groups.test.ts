@@ -77,6 +77,23 @@ describe("raft host: groups in which nothing happens", () => {
 
   afterEach(() => world.assertNoFatal());
 
+  it("cost one message for each pair, direction and heartbeat interval where all stores lead", async () => {
+    const groups = [1, 2, 3];
+    await startResting(groups);
+    for (const id of groups) {
+      const [leader, heir] = [world.leader(id), world.store(id)];
+      if (leader !== heir) void leader?.node(id).transferLeadershipTo(heir.node(id).peerId);
+      await world.time.until(`store ${id} leads`, () => world.leader(id) === heir);
+    }
+    await untilQuiet();
+    await world.time.advance(3_000);
+    const batches: RaftBatch[] = [];
+    meddle(world.store(1), world.store(2), (batch) => (batches.push(batch), batch));
+    await world.time.advance(3_000);
+    const kinds = batches.map(({ heartbeat, heartbeatAck }) => heartbeat !== null && heartbeatAck !== null);
+    deepEqual([kinds, isQuiet()], [new Array<boolean>(20).fill(true), true]);
+  });
+
   it("rest after a while: nothing is said of them, and their leaders stay", async () => {
     const groups = Array.from({ length: 50 }, (_, i) => 100 + i);
     await startResting(groups);

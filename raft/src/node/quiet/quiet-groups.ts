@@ -208,7 +208,16 @@ export class QuietGroups {
     } else if (comparison !== undefined) this.#passedOver.delete(fromStore);
     if (set !== undefined) for (const { groupId } of comparison?.groups ?? []) this.#dismiss(set, groupId);
     const [compared, differing] = [comparison !== undefined, comparison?.differing ?? []];
-    this.#options.links.outboxOf(fromStore).answer({ sentMs, compared, differing, left: set?.left ?? [] });
+    const left = set?.left ?? [];
+    // "All the same" rides on the next digest in the other direction. That is half of the messages of an idle cluster.
+    const mayWait = items.length + differing.length + left.length === 0 && this.#led.get(fromStore)?.hasNews === true;
+    const { links } = this.#options;
+    (mayWait ? links.laterOutboxOf(fromStore) : links.outboxOf(fromStore)).answer({
+      sentMs,
+      compared,
+      differing,
+      left,
+    });
   }
 
   /** When a follower answers a heartbeat: lets its group rest if the heartbeat offered it. Returns the commit index at which it rests, or 0. */

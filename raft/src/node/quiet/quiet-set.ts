@@ -19,6 +19,8 @@ export class RestSet<E extends RestTerms> {
   readonly #buckets: readonly Map<number, E>[] = Array.from({ length: BUCKETS }, () => new Map<number, E>());
   /** Two hashes per bucket: the exclusive-or over its entries. */
   readonly #hashes = new Uint32Array(2 * BUCKETS);
+  /** Of the buckets. Each tick reads all of them, and an idle process has none of the maps in its processor's cache. */
+  readonly #sizes = new Uint32Array(BUCKETS);
   #size = 0;
 
   get size(): number {
@@ -34,6 +36,7 @@ export class RestSet<E extends RestTerms> {
     this.remove(entry.groupId);
     const bucket = bucketOf(entry.groupId);
     this.#bucket(bucket).set(entry.groupId, entry);
+    this.#sizes[bucket] = this.#bucket(bucket).size;
     this.#size++;
     this.#mix(bucket, entry);
   }
@@ -44,6 +47,7 @@ export class RestSet<E extends RestTerms> {
     const entry = entries.get(groupId);
     if (entry === undefined) return undefined;
     entries.delete(groupId);
+    this.#sizes[bucket] = entries.size;
     this.#size--;
     this.#mix(bucket, entry);
     return entry;
@@ -55,12 +59,12 @@ export class RestSet<E extends RestTerms> {
   }
 
   isEmptyBucket(bucket: number): boolean {
-    return this.#bucket(bucket).size === 0;
+    return this.#sizes[bucket] === 0;
   }
 
   /** Returns the digests of all buckets that are not empty. */
   digest(): Uint8Array {
-    const out = Buffer.alloc(ENTRY_BYTES * BUCKETS);
+    const out = Buffer.allocUnsafe(ENTRY_BYTES * BUCKETS);
     let at = 0;
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
       if (this.isEmptyBucket(bucket)) continue;

@@ -36,7 +36,7 @@ class Link {
     this.#sender = new FrameSender(this.#stream, host.scheduler);
     this.#timer = host.scheduler.setTimer(HELLO_MS, () => this.close());
     this.#stream.listen({ onMessage: (message) => this.#take(message), onClose: () => this.close() });
-    this.#stream.send({ clusterId: host.clusterId });
+    this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
   serve(call: Handed): CallListener {

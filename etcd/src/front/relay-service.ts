@@ -23,6 +23,8 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#stream.send({ isMark: true });
   });
   #isGreeted = false;
+  /** Older stores do not. Their calls have only their own windows. */
+  #returnsMarks = false;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, means: Means) {
     this.#stream = stream;
@@ -34,7 +36,7 @@ export class RelayService implements StreamListener<RelayFrames> {
     if (isMark) this.#transit.onMark();
     if (this.#isGreeted) for (const frame of frames) this.#take(frame);
     else if (clusterId === this.#means.host.clusterId) {
-      this.#isGreeted = true;
+      [this.#isGreeted, this.#returnsMarks] = [true, isMark];
       this.#stream.send({ clusterId });
     } else this.#stream.close(new RheaError("CLUSTER_MISMATCH", `this store is not of cluster ${clusterId}`));
   }
@@ -76,7 +78,7 @@ export class RelayService implements StreamListener<RelayFrames> {
       mayWrite: () => this.#transit.admits(keyspace, onRoom),
       write: (bytes) => {
         const hasRoom = pipe.send(bytes);
-        this.#transit.onSent(keyspace, bytes.length);
+        if (this.#returnsMarks) this.#transit.onSent(keyspace, bytes.length);
         return hasRoom;
       },
       hold: (isHeld) => pipe.pause(isHeld),

@@ -75,6 +75,8 @@ export interface DiskStat {
   readonly inode: number;
   /** When the file was made, in ms: a copy of it has another time. Absent where the file system does not say. */
   readonly bornMs?: number;
+  /** When its content or its rights last changed, in ms. Absent where the file system does not say. */
+  readonly changedMs?: number;
 }
 
 /** A file system at the level the log, snapshots and identity need. Paths are absolute or relative to the process. */

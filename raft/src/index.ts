@@ -30,6 +30,7 @@ export {
   noteFoundFrame,
   noteTakingPart,
   readIdentity,
+  identityVerifier,
   verifyIdentity,
 } from "./identity/identity.js";
 export type { ClaimedIdentity, Identity, IdentityDirectories } from "./identity/identity.js";

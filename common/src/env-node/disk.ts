@@ -154,6 +154,7 @@ export const nodeDisk: Disk = {
         kind: found.isFile() ? "file" : found.isDirectory() ? "directory" : "other",
         size: found.size,
         inode: found.ino,
+        changedMs: found.ctimeMs,
         ...(found.birthtimeMs > 0 && tellsBirths() && { bornMs: found.birthtimeMs }),
       };
     } catch (error) {

@@ -23,6 +23,8 @@ import { Upkeep } from "./upkeep.js";
 
 /** Streams that asked for a leader end when there has been none for about three elections. */
 const LEADERLESS_MS = 3_000;
+/** A replica without calls, leases or new entries is looked at only so often. */
+const REST_MS = 1_000;
 /** What reading a slice of rows costs outside of the keyspace's steps. */
 const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
@@ -57,6 +59,8 @@ export class Replica implements Watched {
   #isProbing = false;
   #hasProbeFailed = false;
   #ledAtMs: number;
+  /** Ticks before this are passed over, unless it has calls. */
+  #restsUntilMs = 0;
 
   constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords" | "heap">) {
     this.name = name;
@@ -189,6 +193,7 @@ export class Replica implements Watched {
   }
 
   tick(nowMs: number): void {
+    if (nowMs < this.#restsUntilMs && this.calls.size === 0) return;
     if (!this.isServing) {
       this.endCalls(ERRORS.replicaGone);
       return;
@@ -205,6 +210,7 @@ export class Replica implements Watched {
     this.state.forgetFresh();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
+    if (this.#hasCaughtUp && this.state.leases.size === 0) this.#restsUntilMs = nowMs + REST_MS;
   }
 
   endCalls(status: Status): void {
@@ -246,6 +252,7 @@ export class Replica implements Watched {
     const { state } = this;
     const before = state.record;
     this.isApplying = true;
+    this.#restsUntilMs = 0;
     for (const [at, { command, proposer }] of commands.entries()) {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);

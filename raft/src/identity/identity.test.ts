@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { RheaError, type Scheduler } from "@rhea/common";
 import { nodeDisk, nodeScheduler } from "@rhea/common/env-node";
@@ -11,6 +11,7 @@ import {
   noteFoundFrame,
   noteTakingPart,
   readIdentity,
+  identityVerifier,
   verifyIdentity,
   type Identity,
   type IdentityDirectories,
@@ -181,6 +182,18 @@ describe("identity", () => {
     assert.equal(await verifyIdentity(places, claimed), undefined);
     renameSync(at("data"), at("elsewhere"));
     assert.equal((await verifyIdentity(places, claimed))?.code, "DISK_LOST");
+  });
+
+  it("reads the files of a running process again only when they have changed", async () => {
+    const claimed = await claimIdentity(places);
+    let reads = 0;
+    const open: typeof places.disk.open = (...args) => (reads++, places.disk.open(...args));
+    const verify = identityVerifier({ ...places, disk: { ...places.disk, open } }, claimed);
+    assert.deepEqual([await verify(), await verify(), reads], [undefined, undefined, 2]);
+    // In place and as long as before. A file system's clock moves in steps.
+    const { ctimeMs, size } = statSync(file("log"));
+    while (statSync(file("log")).ctimeMs === ctimeMs) writeFileSync(file("log"), Buffer.alloc(size));
+    assert.deepEqual([(await verify())?.code, (await verify())?.code], ["CORRUPTION", "CORRUPTION"]);
   });
 
   it("makes no directory anew that was renamed away before the process took part in anything", async () => {

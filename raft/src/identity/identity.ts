@@ -174,6 +174,26 @@ export async function verifyIdentity(places: IdentityDirectories, identity: Iden
   return undefined;
 }
 
+/** {@link verifyIdentity} for one who asks again and again: files that were right, and have not changed since, are not read. */
+export function identityVerifier(
+  places: IdentityDirectories,
+  identity: Identity,
+): () => Promise<RheaError | undefined> {
+  let verified: string | undefined;
+  const stampOf = async (directory: string): Promise<string | undefined> => {
+    // If that fails, reading says why.
+    const found = await places.disk.stat(`${directory}/${FILE}`).catch(() => undefined);
+    return found?.changedMs === undefined ? undefined : `${found.inode} ${found.size} ${found.changedMs}`;
+  };
+  return async () => {
+    const stamps = await Promise.all([places.logDirectory, places.dataDirectory].map(stampOf));
+    if (stamps.join() === verified) return undefined;
+    const error = await verifyIdentity(places, identity);
+    verified = error === undefined && !stamps.includes(undefined) ? stamps.join() : undefined;
+    return error;
+  };
+}
+
 /**
  * Takes the directories of a copied store over into another cluster, where they are still of one of `copyOf`; all else stays. File by file:
  * where it was cut, the next start goes on with it.

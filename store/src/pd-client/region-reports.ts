@@ -15,6 +15,8 @@ const DOWN_AFTER_MS = 10_000;
 const LOAD_INTERVAL_MS = 5_000;
 /** Regions looked at per round for silent changes (a peer that went down, one that caught up). */
 const LOOKS_PER_ROUND = 200;
+/** Few regions are not looked at more often for being few. */
+const ROUNDS_PER_LOOK = 4;
 
 interface Reported {
   /** What of the report is news when it changes. */
@@ -74,7 +76,7 @@ export class RegionReports {
 
   /** Of the regions whose turn it is, those in which something may have changed. */
   *#nextToLookAt(): Generator<number> {
-    for (let left = Math.min(LOOKS_PER_ROUND, this.#reported.size); left > 0; left--) {
+    for (let left = Math.min(LOOKS_PER_ROUND, this.#reported.size / ROUNDS_PER_LOOK); left > 0; left--) {
       const next = this.#cursor.next().value ?? (this.#cursor = this.#reported.entries()).next().value;
       if (next === undefined) return;
       const [regionId, { isWhole, hadTraffic }] = next;

@@ -12,7 +12,7 @@ import {
   noteFoundFrame,
   noteTakingPart,
   readIdentity,
-  verifyIdentity,
+  identityVerifier,
   watchIdentity,
   type ClaimedIdentity,
   type IdentityDirectories,
@@ -105,7 +105,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     closers.add(() => pd?.close());
     const claimed = await claim(config, dependencies, places, kv, pd, replaces);
     const { identity } = claimed;
-    const watch = closers.keep(watchIdentity(() => verifyIdentity(places, identity), scheduler, dependencies.onFatal));
+    const watch = closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, dependencies.onFatal));
     const books = await loadBooks(dependencies, dataDirectory);
     let client: PdClient | undefined = undefined;
     onPhase?.("recovering its log");

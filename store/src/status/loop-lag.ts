@@ -2,9 +2,9 @@
 import type { Clock, Scheduler } from "@rhea/common";
 import { Durations } from "../engine/durations.js";
 
-const PERIOD_MS = 100;
+const PERIOD_MS = 250;
 
-/** Looks ten times a second until it is closed. */
+/** Looks four times a second until it is closed. */
 export function watchLoopLag({ clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler }) {
   const times = new Durations();
   let dueMs = clock.monotonicMs() + PERIOD_MS;

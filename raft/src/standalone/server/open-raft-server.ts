@@ -5,7 +5,7 @@ import {
   claimIdentity,
   createIdentity,
   readIdentity,
-  verifyIdentity,
+  identityVerifier,
   type IdentityDirectories,
 } from "../../identity/identity.js";
 import { watchIdentity } from "../../identity/identity-watch.js";
@@ -127,7 +127,7 @@ async function openStorage(
   const places: IdentityDirectories = { disk, dataDirectory, logDirectory };
   const { incarnation, previousIncarnation, uuid } = await claim(places, settings, env);
   const identity = { clusterId, storeId, name: address, uuid, incarnation };
-  closers.keep(watchIdentity(() => verifyIdentity(places, identity), scheduler, failure.onFatal));
+  closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, failure.onFatal));
   const place = { disk, directory: logDirectory, clock, logger };
   const log = await openLog({ ...place, incarnation, sync, segmentBytes, cacheBytes, onFailed: failure.onFatal });
   // A disk that failed is not written again, not even to say that the log was closed.

@@ -1,6 +1,6 @@
 // Makes one file of each program that has to start fast: `node scripts/setup/programs.mjs ROOT`, part of the build. A store loads some 700
 // modules, which is two thirds of the processor time of its start; when all stores of a site start together, everybody waits for that.
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 
@@ -10,13 +10,21 @@ const PROGRAMS = ["store/src/bin/rhea-store.ts", "pd/src/bin/rhea-pd.ts"];
 /** Packages that are loaded when first needed are named like this in the sources. In one file a plain `require` does the same. */
 const LATE_REQUIRE = "createRequire(import.meta.url)(";
 
+/**
+ * V8 keeps a program's text, with two bytes for every character if one needs them. esbuild leaves some in comments and patterns.
+ * @param {string} text
+ */
+const inAscii = (text) =>
+  text.replace(/[\u0080-\uffff]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
 const root = process.argv[2] ?? ".";
 await Promise.all(
-  PROGRAMS.filter((source) => existsSync(join(root, source))).map((source) =>
-    build({
+  PROGRAMS.filter((source) => existsSync(join(root, source))).map(async (source) => {
+    const outfile = source.replace("/src/", "/dist/").replace(/\.ts$/, ".js");
+    await build({
       absWorkingDir: root,
       entryPoints: [source],
-      outfile: source.replace("/src/", "/dist/").replace(/\.ts$/, ".js"),
+      outfile,
       bundle: true,
       platform: "node",
       target: "node20",
@@ -37,6 +45,7 @@ await Promise.all(
             })),
         },
       ],
-    }),
-  ),
+    });
+    writeFileSync(join(root, outfile), inAscii(readFileSync(join(root, outfile), "utf8")));
+  }),
 );

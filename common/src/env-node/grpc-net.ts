@@ -34,6 +34,7 @@ const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   "grpc.dns_min_time_between_resolutions_ms": 1_000,
   "grpc.use_local_subchannel_pool": 1,
   "grpc.enable_retries": 0,
+  "grpc.enable_channelz": 0,
   "grpc.enable_http_proxy": 0,
   "grpc.service_config_disable_resolution": 1,
   "grpc-node.flow_control_window": 4 * 1024 * 1024,

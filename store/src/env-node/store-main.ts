@@ -25,6 +25,7 @@ import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { keepHeapSmall } from "./small-heap.js";
 import { openStoreKv } from "./open-kv.js";
+import { optimizeSooner } from "./optimize-sooner.js";
 import { readProcedures } from "./read-procedures.js";
 
 /** A store that was told that its disk is an older image. */
@@ -53,7 +54,8 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
-  keepHeapSmall({ servesKeyspaces: config["etcd.address"] !== undefined });
+  const servesKeyspaces = config["etcd.address"] !== undefined;
+  keepHeapSmall({ servesKeyspaces });
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);
@@ -87,6 +89,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
     if (store === undefined) return undefined;
     served.store = store;
+    if (servesKeyspaces) optimizeSooner();
     process.stdout.write(
       `rhea-store ${config.name} ready: store ${store.storeId}, address ${store.address}, status ${status.address}\n`,
     );

@@ -327,11 +327,12 @@ export class Group extends NodeCalls implements RaftNode {
   }
 
   /** Tells the embedder what happened and applies what is committed. */
-  applyCommitted(): void {
+  applyCommitted(isForNextTurn: boolean): void {
     if (this.#state === "shutting" || this.#state === "shutdown") return;
     const failure = this.#notices.tell(this.groupId);
     if (failure !== undefined) this.fail(failure);
-    if (this.#applier.hasWork) {
+    if (this.#applier.hasWork && isForNextTurn) this.host.markDirty(this);
+    else if (this.#applier.hasWork) {
       this.#applier.run();
       this.admin.onApplied(this.applied);
       this.log.release?.(this.#raw?.spentIndex() ?? 0);

@@ -43,6 +43,18 @@ describe("raft host: what follows a commit", () => {
     await untilQuiet();
   });
 
+  it("a follower's disk works on the next entry while it applies the one before", async () => {
+    propose("lazy");
+    await world.time.advance(SOON_MS);
+    const [follower] = followers;
+    const order: string[] = [];
+    follower.disk.intercept = (call, path) => void (path.endsWith(".wal") && order.push(call));
+    follower.machine().beforeApply = () => void order.push("apply");
+    propose("next");
+    await world.time.advance(SOON_MS);
+    deepEqual(order, ["write", "datasync", "apply"]);
+  });
+
   it("a follower that missed the word of a lazy commit does not rest without it", async () => {
     propose("lazy");
     await world.time.advance(SOON_MS);

@@ -19,6 +19,7 @@ export class Turn {
   readonly #options: TurnOptions;
   #dirty: Group[] = [];
   #count = 0;
+  #hasPutOff = false;
 
   constructor(options: TurnOptions) {
     this.#options = options;
@@ -49,10 +50,12 @@ export class Turn {
     for (const group of groups) group.isDirty = false;
     const output: TurnOutput<Group> = { records: [], awaited: [] };
     for (const group of groups) group.collect(output);
-    // The write starts first: it takes longest. Nothing of the embedder has run since the records were collected.
+    // Nothing of the embedder has run since the records were collected.
     this.#options.write(output);
     this.#options.flush();
-    for (const group of groups) group.applyCommitted();
+    // The disk begins when this turn ends. A lone follower applies while it works, not before: its leader waits for the disk alone. Never twice in a row.
+    this.#hasPutOff = !this.#hasPutOff && groups.length === 1 && output.records.length > 0;
+    for (const group of groups) group.applyCommitted(this.#hasPutOff && !group.knownIsLeader);
     this.#options.onApplied();
   }
 }

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+
+describe("optimizing sooner", () => {
+  it("gets a function optimized within 1,000 calls, which V8 alone does not, and V8 knows the flags", function () {
+    this.timeout(60_000);
+    if (![20, 22, 24].includes(Number.parseInt(process.versions.node))) this.skip(); // there are no flags for others
+    const run = (call: string) => {
+      const program = `
+        import { optimizeSooner } from ${JSON.stringify(new URL("optimize-sooner.ts", import.meta.url))};
+        ${call};
+        new Array(1_000).fill(7).forEach(function round(n) { return (n * 3 + 1) % 5; });`;
+      const flags = [
+        "--import=tsx",
+        "--trace-opt",
+        "--no-concurrent-recompilation",
+        "--input-type=module",
+        "--eval",
+        program,
+      ];
+      const { stdout, stderr } = spawnSync(process.execPath, flags, { encoding: "utf8" });
+      return [/JSFunction round .*TURBOFAN/.test(stdout), stderr];
+    };
+    assert.deepEqual(run(""), [false, ""]);
+    assert.deepEqual(run("optimizeSooner()"), [true, ""]);
+  });
+});

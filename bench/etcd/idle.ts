@@ -7,6 +7,8 @@ import { number, row, say } from "../report.js";
 import { Connection } from "../../e2e/harness/etcd-connection.js";
 import { withKeyspaceCluster, type System } from "./subjects.js";
 
+/** In multiples of `--seconds`. */
+const SETTLING = 6;
 const AT_A_TIME = 16;
 const RESTART_LIMIT_MS = 600_000;
 const GOALS: Readonly<Record<number, { mib: number; cores?: number; seconds?: number }>> = {
@@ -22,14 +24,18 @@ async function inParallel(count: number, work: (index: number) => Promise<unknow
   await Promise.all(Array.from({ length: AT_A_TIME }, worker));
 }
 
-/** Waits as long as it measures, so that what came before has died down. */
-async function reportRest(name: string, pids: ReadonlyMap<string, number>, seconds: number, count = 0): Promise<void> {
-  await sleep(seconds * 1000);
+async function reportUse(name: string, pids: ReadonlyMap<string, number>, seconds: number, count = 0): Promise<void> {
   const { used } = await withCpu(pids, () => sleep(seconds * 1000));
   const cores = [...used.values()].reduce((sum, us) => sum + us, 0) / seconds / 1e6;
   const mib = [...pids.values()].reduce((sum, pid) => sum + (residentBytes(pid) ?? NaN), 0) / 2 ** 20;
   row({ name: `${name}: memory`, unit: "MiB", measured: mib, goal: GOALS[count]?.mib, better: "less" });
   row({ name: `${name}: CPU`, unit: "cores", measured: cores, goal: GOALS[count]?.cores, better: "less" });
+}
+
+/** In its first minute a process still compiles, and collects the garbage of its start. The goals are for the time after that. */
+async function reportRest(name: string, pids: ReadonlyMap<string, number>, seconds: number, count = 0): Promise<void> {
+  await reportUse(`${name}, first ${SETTLING * seconds} s`, pids, SETTLING * seconds);
+  await reportUse(name, pids, 2 * seconds, count);
 }
 
 async function measure(cluster: KeyspaceCluster, count: number, seconds: number): Promise<void> {

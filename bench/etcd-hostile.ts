@@ -34,7 +34,7 @@ async function attack(): Promise<string> {
     await connect().watch(below("written"), Math.min(left, PER_STREAM));
   done.beginMs = performance.now();
   for (const lister of Array.from({ length: LISTS }, connect))
-    void repeat(() => lister.list("listed").then((bytes) => (done.listedBytes += bytes)));
+    void repeat(() => lister.list("listed", (bytes) => (done.listedBytes += bytes)));
   const [writer, value] = [connect(), randomBytes(100)];
   for (let i = 0; i < WRITERS; i++) void repeat(() => writer.put(`written/${i}`, value).then(() => done.puts++));
   return "attacking";

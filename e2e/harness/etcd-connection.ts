@@ -67,11 +67,9 @@ export class Connection {
     return found && Buffer.from(found.value).toString();
   }
 
-  /** Lists the keys {@link below} a name in one answer, and gives its bytes. */
-  async list(name: string): Promise<number> {
-    let bytes = 0;
-    await this.#call("KV/Range", RangeRequest.encode(below(name)), ({ length }) => (bytes += length));
-    return bytes;
+  /** Lists the keys {@link below} a name in one answer. */
+  async list(name: string, onBytes: (count: number) => void): Promise<void> {
+    await this.#call("KV/Range", RangeRequest.encode(below(name)), ({ length }) => onBytes(length));
   }
 
   /** Resolves when `count` watchers are created on one stream. Without `onResponse`, what follows is not decoded. */

@@ -1,4 +1,6 @@
 /** Reads from a running etcd: as much of a client as an import needs. */
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import { Client, Metadata, credentials, status, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
 import { RheaError, asBuffer, type ErrorCode } from "@rhea/common";
 import {
@@ -58,7 +60,10 @@ export class EtcdClient {
     this.#endpoints = options.from
       .split(",")
       .map((url) => ({ url, ...endpointOf(context.cli.cwd, url, options) }))
-      .map(({ url, address, security }) => ({ url, client: new Client(address, security, limits) }));
+      .map(({ url, address, security }) => ({
+        url,
+        client: new Client(address, security, { ...limits, ...namingOf(address) }),
+      }));
   }
 
   close(): void {
@@ -160,6 +165,15 @@ function userOf(text: string | undefined, fromEnvironment: string | undefined) {
   throw new RheaError("INVALID_ARGUMENT", `--from-user ${name}: put the password in RHEA_FROM_PASSWORD`);
 }
 
+function hostOf(address: string): string {
+  return address.replace(/^\[|\]?:\d+$/g, "");
+}
+
+/** TLS's name indication must not be an address, and grpc-js cannot leave it out. */
+function namingOf(address: string) {
+  return isIP(hostOf(address)) === 0 ? {} : { "grpc.ssl_target_name_override": "etcd.invalid" };
+}
+
 function endpointOf(cwd: string, url: string, options: FromOptions): { address: string; security: ChannelCredentials } {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--from ${JSON.stringify(url)}: ${why}`);
   const [, scheme, address] = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(url) ?? [];
@@ -172,7 +186,10 @@ function endpointOf(cwd: string, url: string, options: FromOptions): { address: 
   if (scheme === "http" && hasFiles) throw refuse("certificates are given, so use https://");
   if (scheme !== "https" && !hasFiles) return { address, security: credentials.createInsecure() };
   try {
-    return { address, security: credentials.createSsl(ca, key, cert) };
+    const security = credentials.createSsl(ca, key, cert, {
+      checkServerIdentity: (_indicated, certificate) => checkServerIdentity(hostOf(address), certificate),
+    });
+    return { address, security };
   } catch (thrown) {
     throw refuse(`the certificates cannot be used: ${RheaError.from(thrown).message}`);
   }

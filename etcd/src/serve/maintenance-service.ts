@@ -91,9 +91,17 @@ export function* defragment(exchange: Exchange): Work<Reply> {
   return exchange.reply(HeaderResponse, {});
 }
 
+/** A survivor's state is all that is left when the quorum is lost for good, so root gets it as in etcd. True: that is the case, and it may be old. */
+function* beginRescue(exchange: Exchange): Work<boolean> {
+  const { replica, outbox } = exchange;
+  const { isLeaderless } = replica;
+  (yield* isLeaderless ? replica.admitAsMember(outbox.call) : exchange.begin()).requireRoot();
+  return isLeaderless;
+}
+
 export function* hash(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const asked = decode(HashKVRequest, request).revision;
-  (yield* exchange.begin()).requireRoot();
+  yield* beginRescue(exchange);
   return yield* asList(exchange, hashAt(exchange, asked));
 }
 
@@ -139,7 +147,10 @@ export function* listMembers(exchange: Exchange): Work<Reply> {
 
 export function* snapshot(exchange: Exchange): Work<Reply> {
   const { replica, outbox } = exchange;
-  (yield* exchange.begin()).requireRoot();
+  if (yield* beginRescue(exchange)) {
+    const fields = { keyspace: replica.name, revision: replica.state.revision };
+    replica.host.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
+  }
   // Between two entries, the rows are what the state says.
   while (replica.isApplying) yield;
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;

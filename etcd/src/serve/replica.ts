@@ -85,6 +85,11 @@ export class Replica implements Watched {
     return this.group.leaderStoreId;
   }
 
+  /** For longer than an election takes. */
+  get isLeaderless(): boolean {
+    return this.leaderStoreId === 0 && this.host.clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
+  }
+
   get isLearner(): boolean {
     return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }

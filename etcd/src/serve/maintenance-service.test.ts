@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { Rig } from "../testing/rig.js";
+
+describe("a keyspace without a quorum", () => {
+  it("gives a snapshot and a hash, also after a restart, but only when an election would be over", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("Put", { key: "k" });
+    await rig.rest();
+    rig.log.elect(0);
+    assert.match((await rig.at(2).ask("Snapshot", {}, { timeoutMs: 1_000 })).error ?? "", /^4 /);
+    rig.rebuild(2);
+    await rig.time.advance(3_500);
+    await rig.at(2).must("Snapshot", {});
+    await rig.at(2).must("HashKV", {});
+    assert.deepEqual(
+      rig.warnings.map((fields) => fields?.["revision"]),
+      [2],
+    );
+  });
+});

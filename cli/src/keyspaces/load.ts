@@ -62,7 +62,7 @@ function refuseTaken(info: KeyspaceInfo | undefined): void {
       ? `is loading: unless another run is at work, begin anew after rheactl keyspace delete ${name}`
       : state === KeyspaceState.KEYSPACE_DELETING
         ? "is still being deleted: retry in a moment"
-        : "exists, and was not changed: choose another name";
+        : "exists, and was not changed: choose another name, or delete it first";
   throw new RheaError("ALREADY_EXISTS", `keyspace ${name} ${advice}`);
 }
 

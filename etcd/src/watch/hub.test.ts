@@ -86,6 +86,35 @@ describe("watchers", function () {
     }
   });
 
+  it("hear of no progress below their last event while a long round serves the others", async () => {
+    const rig = await Rig.start({ progressMs: 100 });
+    const call = await rig.at(1).watch({ key: "k", progressNotify: true });
+    await crowdOf(rig, 500);
+    rig.tickMs = 0.5;
+    await rig.at(1).must("Put", { key: "k" });
+    await rig.time.advance(2_000);
+    rig.tickMs = 0;
+    await rig.time.advance(1_000);
+    const later = call.responses.slice(call.responses.findIndex(({ events }) => events !== undefined) + 1);
+    assert.deepEqual(new Set(later.map(({ header }) => header?.revision)), new Set([2]));
+  });
+
+  it("hear of no progress below their last event when a watcher that held it up is cancelled", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(1).watch({ key: "k" });
+    call.send({ createRequest: { key: "k", watchId: 7n, startRevision: 100 } });
+    await crowdOf(rig, 500);
+    rig.tickMs = 0.05;
+    await rig.at(1).must("Put", { key: "k" });
+    call.send({ progressRequest: {} });
+    await rig.at(1).must("Put", { key: "k" });
+    await rig.time.until("both events", () => eventsOf(call).length === 2);
+    call.send({ cancelRequest: { watchId: 7n } }).send({ progressRequest: {} });
+    await rig.time.advance(1_000);
+    const told = call.responses.filter(({ watchId }) => watchId === -1n);
+    assert.deepEqual(told, [{ header: { revision: 3 }, watchId: -1n }]);
+  });
+
   it("find in the index what was too much to keep for them", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k00000" });

@@ -29,7 +29,7 @@ export interface Listener {
 export interface Watcher extends Taste {
   readonly span: Span;
   readonly listener: Listener;
-  /** It gets no event below this revision. While it is behind, it has had all of those. */
+  /** It gets no more events below this revision, and has had none from it on. While it is behind, it has had all below. */
   next: number;
   isRemoved: boolean;
 }
@@ -217,6 +217,8 @@ export class WatchHub {
           ? yield* pagesOf(since(changes, watcher.next), watcher, 0)
           : (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
       if (pages[0]?.isRead === true) this.#means.group.noteRead(pages[0].events.size);
+      // Until the round ends, progress would name a revision below these events.
+      watcher.next = Math.max(watcher.next, (pages.at(-1)?.revision ?? 0) + 1);
       if (!watcher.isRemoved) listener.deliver(watcher, pages);
     }
   }

@@ -60,6 +60,20 @@ describe("a call at a store that does not lead", () => {
     assert.equal((await call.answer()).count, 1);
   });
 
+  for (const name of ["Put", "Range"] as const) {
+    it(`finds the next leader soon after a ${name} went to one that has fallen silent, which is repeated only if it reads`, async () => {
+      const rig = await Rig.start();
+      await rig.at(4).must("Put", { key: "k" });
+      rig.net.isolate("s1", ["s2", "s3", "s4"]);
+      const stuck = rig.at(4).begin(name, { key: "k" });
+      rig.log.elect(2);
+      await rig.time.advance(1_000);
+      assert.equal(stuck.responses.length, name === "Range" ? 1 : 0);
+      assert.equal((await rig.at(4).ask("Put", { key: "k" }, { timeoutMs: 200 })).error, undefined);
+      assert.equal(rig.peer(2).replica.state.revision, 3);
+    });
+  }
+
   it("goes on to another replica if its own lags, or has lost a row", async () => {
     const rig = await Rig.start();
     await rig.rest();

@@ -15,8 +15,8 @@ import type { Locator } from "./locator.js";
 
 /** etcd's time for a request. */
 const LIMIT_MS = 7_000;
-/** A renewal without an answer looks for another leader after so long. A silent link is given up only after seconds, which a lease may not have. */
-const RENEWAL_MS = 500;
+/** A renewal or a relayed call without an answer looks for another leader after so long. A silent link is given up only after seconds, which a lease may not have. */
+const DOUBT_MS = 500;
 const PAUSE_MS = { first: 2, most: 100 } as const;
 /** A stream that has sent more without an answer stays where it is. */
 const KEPT_BYTES = 4 << 20;
@@ -137,7 +137,7 @@ export class Routed implements CallListener {
 
   tick(nowMs: number): void {
     const ageMs = nowMs - (this.#beganMs ?? nowMs);
-    if (ageMs >= RENEWAL_MS && this.call.path === KEEP_ALIVE_PATH) void this.#followLeader();
+    if (ageMs >= DOUBT_MS && ageMs < LIMIT_MS && this.#requests !== undefined) void this.#followLeader();
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
     else if (ageMs < LIMIT_MS || this.#requests === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
@@ -181,15 +181,17 @@ export class Routed implements CallListener {
     attempt.listener?.onCancel();
   }
 
-  /** Only for a call that may be done twice. A leader that is merely slow keeps it. */
+  /** A leader that is merely slow keeps the call. So does a silent one if it is a write: then only later calls gain. */
   async #followLeader(): Promise<void> {
     const attempt = this.#attempt;
-    if (attempt === undefined) return;
-    const { locator } = this.#front;
+    const { locator, host } = this.#front;
+    const isRenewal = this.call.path === KEEP_ALIVE_PATH;
+    if (attempt === undefined || (attempt.storeId === host.storeId && !isRenewal)) return;
     const found = await locator.searchLeader(this.origin.keyspace);
     const isWaiting = this.#attempt === attempt && this.#requests !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
     locator.note(this.origin.keyspace, found);
+    if (this.method.needsLeader && !isRenewal) return;
     this.#giveUpAttempt();
     this.#handTo(found);
   }

@@ -204,6 +204,7 @@ describe("watchers", function () {
           seen += events?.length ?? 0;
           promises += Number(events === undefined);
           assert.ok((due[seen]?.kv?.modRevision ?? Infinity) > header!.revision!, "a header promises too much");
+          assert.ok((due[seen - 1]?.kv?.modRevision ?? 0) <= header!.revision!, "a header is below an event");
           assert.ok(header!.revision! >= create.startRevision!, "a header is below the start");
         }
       }

@@ -56,6 +56,32 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     await rig.at(1).fill(keysUpTo(200));
   });
 
+  it("gets no further with writes that come all at once", async () => {
+    const { state } = rig.peer(1).replica;
+    const room = 2 * state.heapBytes;
+    Object.assign(rig.store(1).host, { heapLimitBytes: 3 * room });
+    const begins = [
+      (key: string) => rig.at(1).begin("Put", { key }),
+      (key: string) => rig.at(1).begin("Txn", { success: [{ requestPut: { key: `${key}t` } }] }),
+      () => rig.at(1).begin("LeaseGrant", { ttl: 60 }),
+    ];
+    for (const round of ["x", "y"]) {
+      for (const key of keysUpTo(400)) for (const begin of begins) begin(round + key).cancel();
+      await rig.rest();
+      assert.equal((state.heapBytes / room).toFixed(2), "0.80");
+    }
+  });
+
+  it("gets one put for a new revision, and only when its sweep has ended", async () => {
+    const { header } = await rig.at(1).must("DeleteRange", ALL);
+    await rig.at(1).must("Compact", { revision: header?.revision });
+    assert.equal((await rig.at(1).ask("Put", { key: "k" })).error, NO_SPACE);
+    await rig.rest();
+    for (const key of keysUpTo(10)) rig.at(1).begin("Put", { key });
+    await rig.rest();
+    assert.equal(rig.peer(1).replica.state.index.liveKeys, 1);
+  });
+
   it("applies there what another leader has taken", async () => {
     rig.log.elect(2);
     await rig.at(1).must("Put", { key: "k" });

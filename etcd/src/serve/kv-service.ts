@@ -13,6 +13,7 @@ import {
 } from "@rhea/proto/etcd";
 import { Reply } from "../replies/reply.js";
 import { effortOf } from "../state/effort.js";
+import { HEAP_BYTES } from "../state/keyspace-state.js";
 import { isThorough } from "../state/range.js";
 import {
   checkDuplicates,
@@ -85,19 +86,31 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
+const indexedBy = (one: Operation): number =>
+  one.kind === "put" ? HEAP_BYTES.key + HEAP_BYTES.version + one.request.key.length : 0;
 
-function requireRoom({ replica: { group, heap, state } }: Exchange, isPut = true): void {
+/** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
+function withRoom(
+  { replica: { group, heap, state } }: Exchange,
+  bytes: number,
+  write: () => Work<Reply>,
+  isPut = true,
+): Work<Reply> {
+  const { compactedRevision, sweepFrom } = state.record;
+  const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
   // Deleted keys leave the index only with a compaction at a later revision, and without keys only a put makes one.
-  const needsRevision = isPut && state.index.liveKeys === 0 && state.record.compactedRevision === state.revision;
+  const needsRevision = isPut && state.index.liveKeys === 0 && isSettled;
   if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(state))) throw ERRORS.noSpace;
+  return heap.during(state, bytes, write());
 }
 
 export const range: Service = (exchange, request) => read(exchange, rangeOperation(decode(RangeRequest, request)));
 
 export const put: Service = (exchange, request) => {
   const operation = putOperation(decode(PutRequest, request));
-  requireRoom(exchange);
-  return exchange.write("put", request, EMPTY_BYTES, copiedBy(operation));
+  return withRoom(exchange, indexedBy(operation), () =>
+    exchange.write("put", request, EMPTY_BYTES, copiedBy(operation)),
+  );
 };
 
 export const deleteRange: Service = (exchange, request) => {
@@ -112,9 +125,9 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
-  if (puts) requireRoom(exchange);
   const surcharge = sumOver(transaction, copiedBy) + (yield* effortOf(exchange.replica.state, transaction));
-  return yield* exchange.write("txn", request, EMPTY_BYTES, surcharge);
+  const write = () => exchange.write("txn", request, EMPTY_BYTES, surcharge);
+  return yield* puts ? withRoom(exchange, sumOver(transaction, indexedBy), write) : write();
 }
 
 const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boolean =>
@@ -130,8 +143,8 @@ export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
 
 export const grantLease: Service = (exchange, request) => {
   decode(LeaseGrantRequest, request);
-  requireRoom(exchange, false);
-  return exchange.write("grantLease", request, exchange.replica.host.rng.bytes(8));
+  const write = () => exchange.write("grantLease", request, exchange.replica.host.rng.bytes(8));
+  return withRoom(exchange, HEAP_BYTES.lease, write, false);
 };
 
 export const revokeLease: Service = (exchange, request) => exchange.write("revokeLease", request);

@@ -34,7 +34,7 @@ const ALARM_RATIO = 0.9;
 /** Rows that were just written are kept up to so many bytes: each may go to thousands of watchers. */
 const FRESH_BYTES = 256 << 10;
 /** Memory of each, a key without its own bytes. */
-const HEAP_BYTES = { key: 250, version: 120, lease: 400 } as const;
+export const HEAP_BYTES = { key: 250, version: 120, lease: 400 } as const;
 
 const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 

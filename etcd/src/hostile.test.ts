@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { KeyspaceState as Phase } from "@rhea/proto";
-import { RangeRequest, SortTarget } from "@rhea/proto/etcd";
+import { KeyspaceState as Phase, toBytes } from "@rhea/proto";
+import { RangeRequest, SortTarget, TxnRequest } from "@rhea/proto/etcd";
 import { Reply } from "./replies/reply.js";
 import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
@@ -62,6 +62,17 @@ describe("a hostile tenant", function () {
       for (const storeId of [1, 2, 3]) assert.equal(rig.peer(storeId).replica.state.revision, revision);
     });
   }
+
+  it("has half a million comparisons refused before they are decoded", async () => {
+    const rig = await Rig.start();
+    // Only who reads to the end finds the last one cut off.
+    const flat = Buffer.alloc((1 << 20) + 1, Buffer.of(0x0a, 0));
+    const nested = toBytes(TxnRequest, { success: [{ requestTxn: flat }] });
+    for (const request of [flat, nested]) {
+      const { error } = await rig.at(1).open("Txn").sendBytes(request).answer();
+      assert.equal(error, "3 etcdserver: too many operations in txn request");
+    }
+  });
 
   it("gets few costly transactions into one entry", async () => {
     const rig = await Rig.start();

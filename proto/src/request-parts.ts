@@ -49,6 +49,39 @@ class CountingReader extends Reader {
   }
 }
 
+/** Does not count what is nested deeper. */
+class ShallowReader extends Reader {
+  left = 0;
+  #depth = 0;
+
+  override enter(): number {
+    if (this.#depth++ === 0 && --this.left < 0) throw new TooManyFields();
+    return super.enter();
+  }
+
+  override leave(len: number): void {
+    this.#depth--;
+    super.leave(len);
+  }
+}
+
+/** Undefined as soon as more than `most` of its own fields are messages. Throws for malformed bytes. */
+export function decodeFewMessages<T>(
+  codec: { decode(bytes: Uint8Array): T },
+  bytes: Uint8Array,
+  most: number,
+): T | undefined {
+  if (bytes.length <= 2 * most) return codec.decode(bytes);
+  const reader = new ShallowReader(bytes);
+  reader.left = most;
+  try {
+    return codec.decode(reader as unknown as Uint8Array);
+  } catch (error) {
+    if (error instanceof TooManyFields) return undefined;
+    throw error;
+  }
+}
+
 function decodeAtMost<T>(codec: MessageCodec<T, never>, bytes: Uint8Array, fields: number): T {
   if (bytes.length <= SHORT_BYTES) return codec.decode(bytes);
   const reader = new CountingReader(bytes);

@@ -1,5 +1,6 @@
 /** Reads the requests of the KV service and checks their form, in etcd's order. Nothing here looks at the state. */
 import { toLatin1 } from "@rhea/common";
+import { decodeFewMessages } from "@rhea/proto";
 import {
   SortOrder,
   SortTarget,
@@ -33,6 +34,8 @@ export type OperationOf<Kind> = Extract<Operation, { kind: Kind }>;
 const MAX_OPERATIONS = 128;
 /** Ours for all lists together, which nesting could make hundreds of thousands. */
 const MAX_NESTED_OPERATIONS = 4_096;
+/** Decoded whole, 2 MiB of empty comparisons would take 100 MiB. */
+const BOUNDED_TXN = { decode: (bytes: Uint8Array) => decodeFewMessages(TxnRequest, bytes, MAX_NESTED_OPERATIONS) };
 
 const ORDERS: readonly number[] = Object.values(SortOrder);
 const TARGETS: readonly number[] = Object.values(SortTarget);
@@ -56,7 +59,9 @@ export function deleteOperation(request: DeleteRangeRequest): OperationOf<"delet
 }
 
 export function readTransaction(bytes: Uint8Array, most = MAX_OPERATIONS, all = { count: 0 }): Transaction {
-  const { compare, success, failure } = decode(TxnRequest, bytes);
+  const lists = decode(BOUNDED_TXN, bytes);
+  if (lists === undefined) throw ERRORS.tooManyOps;
+  const { compare, success, failure } = lists;
   const longest = Math.max(compare.length, success.length, failure.length);
   all.count += compare.length + success.length + failure.length;
   if (longest > most || all.count > MAX_NESTED_OPERATIONS) throw ERRORS.tooManyOps;

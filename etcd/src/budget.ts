@@ -1,12 +1,61 @@
-/** Memory that one keyspace's requests take on a store after the port has handed them on. A bound for each call is none: there are thousands of calls. */
-const MAX_BYTES = 256 << 20;
+/** Memory that keyspaces' calls take on a store after the port has handed them on. A bound for each call is none, nor is one for each keyspace: there are hundreds. */
+
+/** For one keyspace. That is a hundred thousand watchers with short keys. */
+const MAX_BYTES = { requests: 256 << 20, answers: 256 << 20, watchers: 64 << 20 } as const;
+/** The part of the heap's limit for all keyspaces together. */
+const HEAP_RATIO = 1 / 3;
+/** A budget may have so much of the room that is left. So the largest stops first. */
+const SIZE_PER_ROOM = 1 / 2;
+/** And so much whatever the others have taken. */
+const SURE_BYTES = 256 << 10;
 
 /** Of a request that is kept as it came. */
 export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;
 
-export interface Budget {
-  /** Invariant: the sum over its loans. */
-  lentBytes: number;
+export type Budgets = Readonly<Record<keyof typeof MAX_BYTES, Budget>>;
+
+/** All budgets of one store. */
+export class Pool {
+  /** Invariant: the sum over its budgets. */
+  lentBytes = 0;
+  readonly #host: { readonly heapLimitBytes: number };
+
+  constructor(host: { readonly heapLimitBytes: number }) {
+    this.#host = host;
+  }
+
+  get roomBytes(): number {
+    return HEAP_RATIO * this.#host.heapLimitBytes - this.lentBytes;
+  }
+
+  /** For one keyspace. */
+  open(): Budgets {
+    const of = (kind: keyof Budgets) => new Budget(this, MAX_BYTES[kind]);
+    return { requests: of("requests"), answers: of("answers"), watchers: of("watchers") };
+  }
+}
+
+/** One kind of one keyspace's memory. */
+export class Budget {
+  lentBytes = 0;
+  readonly #pool: Pool;
+  readonly #maxBytes: number;
+
+  constructor(pool: Pool, maxBytes: number) {
+    this.#pool = pool;
+    this.#maxBytes = maxBytes;
+  }
+
+  fits(moreBytes: number): boolean {
+    const bytes = this.lentBytes + moreBytes;
+    return bytes <= SURE_BYTES || bytes <= Math.min(this.#maxBytes, SIZE_PER_ROOM * this.#pool.roomBytes);
+  }
+
+  /** Below zero, it gives back. */
+  add(bytes: number): void {
+    this.lentBytes += bytes;
+    this.#pool.lentBytes += bytes;
+  }
 }
 
 /** What one call has of a budget. */
@@ -20,15 +69,15 @@ export class Loan {
 
   /** False: there is no room, and nothing was taken. */
   take(bytes: number): boolean {
-    if (this.#budget.lentBytes + bytes > MAX_BYTES) return false;
-    this.#budget.lentBytes += bytes;
+    if (!this.#budget.fits(bytes)) return false;
+    this.#budget.add(bytes);
     this.#bytes += bytes;
     return true;
   }
 
   /** By default, all. */
   giveBack(bytes = this.#bytes): void {
-    this.#budget.lentBytes -= bytes;
+    this.#budget.add(-bytes);
     this.#bytes -= bytes;
   }
 }

@@ -165,7 +165,7 @@ export class Keyspaces implements Door, Front {
       }
       const origin = token === "" ? withoutToken : { keyspace, caller: { user, authority, token } };
       if (!isStream) return new Routed(this, call, origin, method);
-      const loan = new Loan(share.budget);
+      const loan = new Loan(share.budgets.requests);
       if (path === WATCH_PATH) return new Routed(this, call, origin, method, loan);
       const route = (one: Call) => new Routed(this, one, origin, method);
       const renewals: Renewals = new Renewals(call, route, loan, () => this.#renewals.delete(renewals));

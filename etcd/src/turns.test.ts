@@ -10,7 +10,7 @@ describe("turns", () => {
   let turns: Turns;
   beforeEach(() => {
     time = new VirtualTime();
-    turns = new Turns(time);
+    turns = new Turns({ clock: time.clock, scheduler: time.scheduler, heapLimitBytes: Infinity });
   });
 
   /** Works for ever. Gives a way to learn its part of the next two seconds. */

@@ -3,7 +3,7 @@
  * also rests between its slices, so that the neighbour's calls find the loop, and the machine, free.
  */
 import type { Clock, Scheduler } from "@rhea/common";
-import type { Budget } from "./budget.js";
+import { Pool, type Budgets } from "./budget.js";
 import type { Share } from "./call.js";
 import { Queue, type Work } from "./work.js";
 
@@ -24,13 +24,17 @@ const SURVEY_MS = 100;
 interface Means {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  readonly heapLimitBytes: number;
 }
 
 /** The shares of one store. */
 export class Turns {
   readonly means: Means;
+  readonly #pool: Pool;
   readonly #shares = new Map<string, WeakRef<KeyspaceShare>>();
-  readonly #unused = new FinalizationRegistry<string>((name) => {
+  readonly #unused = new FinalizationRegistry<{ name: string; budgets: Budgets }>(({ name, budgets }) => {
+    // Work that still waited when its replica went has given nothing back.
+    budgets.requests.add(-budgets.requests.lentBytes);
     if (this.#shares.get(name)?.deref() === undefined) this.#shares.delete(name);
   });
   readonly #active = new Set<KeyspaceShare>();
@@ -40,15 +44,16 @@ export class Turns {
 
   constructor(means: Means) {
     this.means = means;
+    this.#pool = new Pool(means);
   }
 
   /** The same one for as long as anybody holds it. */
   shareOf(keyspace: string): KeyspaceShare {
     let share = this.#shares.get(keyspace)?.deref();
     if (share === undefined) {
-      share = new KeyspaceShare(this);
+      share = new KeyspaceShare(this, this.#pool.open());
       this.#shares.set(keyspace, new WeakRef(share));
-      this.#unused.register(share, keyspace);
+      this.#unused.register(share, { name: keyspace, budgets: share.budgets });
     }
     return share;
   }
@@ -119,7 +124,7 @@ interface Manner {
 
 /** One keyspace's jobs, which take turns. */
 export class KeyspaceShare implements Share {
-  readonly budget: Budget = { lentBytes: 0 };
+  readonly budgets: Budgets;
   workedAtMs = 0;
   readonly #turns: Turns;
   readonly #lanes = { log: new Lane(), calls: new Lane(), bulk: new Lane() };
@@ -134,7 +139,8 @@ export class KeyspaceShare implements Share {
   #untilMs: number | undefined;
   #isAside = false;
 
-  constructor(turns: Turns) {
+  constructor(turns: Turns, budgets: Budgets) {
+    this.budgets = budgets;
     this.#turns = turns;
   }
 

@@ -1,9 +1,10 @@
 /** What one keyspace's callers have not read yet on this store. Above a bound, lists and watches wait, and callers who read nothing lose their calls. */
 import { deferred, type Deferred } from "@rhea/common";
+import type { Budget } from "../budget.js";
 import { Queue } from "../work.js";
 
-/** Memory of all waiting answers. Above `hard`, large answers are refused: those to writes cannot wait. */
-const WEIGHT = { soft: 32 << 20, hard: 256 << 20, small: 4 << 10 } as const;
+/** Memory of all waiting answers. Beyond their budget, large answers are refused: those to writes cannot wait. */
+const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
 /** Lists that choose their keys at the same time. */
 const LISTS = 4;
 const STALLED_MS = 5_000;
@@ -23,22 +24,29 @@ export class Backlog {
   #weight = 0;
   #lists = 0;
   #lookedMs = 0;
+  /** As of its own last change, so that room never comes back untold. */
+  #hasRoom = true;
+  readonly #budget: Budget;
+
+  constructor(budget: Budget) {
+    this.#budget = budget;
+  }
 
   get hasRoom(): boolean {
-    return this.#weight < WEIGHT.soft;
+    return this.#hasRoom;
   }
 
   /** False: it is not taken. */
   add(call: Waiting, weight: number): boolean {
-    if (this.#weight > WEIGHT.hard && weight > WEIGHT.small) return false;
-    this.#weight += weight;
+    if (!this.#budget.fits(0) && weight > WEIGHT.small) return false;
+    this.#hasRoom = this.#count(weight) && this.#hasRoom;
     this.#waiting.add(call);
     return true;
   }
 
   remove(call: Waiting, weight: number, isEmpty: boolean): void {
-    const hadRoom = this.#weight < WEIGHT.soft;
-    this.#weight -= weight;
+    const hadRoom = this.#hasRoom;
+    this.#hasRoom = this.#count(-weight);
     if (isEmpty) this.#waiting.delete(call);
     if (hadRoom || !this.hasRoom) return;
     this.#letIn();
@@ -66,6 +74,13 @@ export class Backlog {
     this.#lookedMs = nowMs;
     const stalled = [...this.#waiting].filter((call) => !call.hasMoved());
     for (const call of stalled) if (!this.hasRoom) call.giveUp();
+  }
+
+  /** Says whether there is room afterwards: lists and watches leave half of the budget to writes. */
+  #count(weight: number): boolean {
+    this.#weight += weight;
+    this.#budget.add(weight);
+    return this.#weight < WEIGHT.soft && this.#budget.fits(this.#weight);
   }
 
   #letIn(): void {

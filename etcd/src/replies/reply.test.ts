@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createRandom, type SimRandom } from "@rhea/testkit";
 import type { Version } from "../state/key-index.js";
+import { Pool } from "../budget.js";
 import { Backlog } from "./backlog.js";
 import { Reply, ReplyReader } from "./reply.js";
 
@@ -63,7 +64,7 @@ describe("a reply", () => {
 
 describe("a keyspace's backlog", () => {
   it("lets lists wait while it is full, and gives up only on callers who read nothing, until there is room", async () => {
-    const backlog = new Backlog();
+    const backlog = new Backlog(new Pool({ heapLimitBytes: Infinity }).open().answers);
     const [weight, lost] = [12 << 20, [] as string[]];
     const join = (name: string) => {
       const call = {

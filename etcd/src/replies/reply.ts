@@ -9,6 +9,8 @@ type Part = number | Uint8Array | Version | Reply;
 /** Memory that one answer may take while it waits, and its length. */
 const MAX_WEIGHT = 128 << 20;
 const MAX_SIZE = 2 ** 31 - 1;
+const SURE_WEIGHT = 1 << 20;
+const HEAP_RATIO = 1 / 32;
 const WEIGHT = { field: 32, object: 96 } as const;
 /** Of the pieces in which an answer leaves. A longer part is a piece of its own, and is not copied. */
 const PIECE = { bytes: 16 << 10, rows: 16 } as const;
@@ -36,6 +38,11 @@ export class Reply {
 
   constructor(room = MAX_WEIGHT) {
     this.#room = room;
+  }
+
+  /** For an answer that may have very many keys. A list of all keys that such a heap can index fits. */
+  static onHeapOf({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
+    return new Reply(Math.min(MAX_WEIGHT, Math.max(SURE_WEIGHT, HEAP_RATIO * heapLimitBytes)));
   }
 
   /** A message that is to become one of its fields. */

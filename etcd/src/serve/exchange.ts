@@ -30,7 +30,7 @@ export class Exchange implements CallListener {
   constructor(call: Handed, replica: Replica, service: Service) {
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
-    this.#loan = new Loan(replica.share.budget);
+    this.#loan = new Loan(replica.share.budgets.requests);
     this.#service = service;
   }
 

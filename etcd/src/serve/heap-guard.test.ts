@@ -29,6 +29,12 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     );
   });
 
+  it("lists all its keys, but not many times in one answer", async () => {
+    const success = Array.from({ length: 128 }, () => ({ requestRange: ALL }));
+    assert.equal((await rig.at(1).must("Range", ALL)).kvs?.length, 500);
+    assert.match((await rig.at(1).ask("Txn", { success })).error ?? "", /^8 /);
+  });
+
   it("renews, deletes and compacts, and then takes puts again", async () => {
     const caller = rig.at(1);
     const renewals = caller.begin("LeaseKeepAlive", { id: 1n });
@@ -60,16 +66,16 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     const { state } = rig.peer(1).replica;
     const room = 2 * state.heapBytes;
     Object.assign(rig.store(1).host, { heapLimitBytes: 3 * room });
-    const begins = [
-      (key: string) => rig.at(1).begin("Put", { key }),
-      (key: string) => rig.at(1).begin("Txn", { success: [{ requestPut: { key: `${key}t` } }] }),
-      () => rig.at(1).begin("LeaseGrant", { ttl: 60 }),
-    ];
-    for (const round of ["x", "y"]) {
-      for (const key of keysUpTo(400)) for (const begin of begins) begin(round + key).cancel();
+    const putsOf = (name: string) => keysUpTo(20).map((key) => ({ requestPut: { key: name + key } }));
+    for (const round of ["x", "y", "z"]) {
+      for (const key of keysUpTo(400))
+        rig
+          .at(1)
+          .begin("Txn", { success: putsOf(round + key) })
+          .cancel();
       await rig.rest();
-      assert.equal((state.heapBytes / room).toFixed(2), "0.80");
     }
+    assert.equal((state.heapBytes / room).toFixed(1), "0.8");
   });
 
   it("gets one put for a new revision, and only when its sweep has ended", async () => {

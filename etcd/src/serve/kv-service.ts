@@ -68,7 +68,7 @@ export function* asList<T>({ replica: { backlog } }: Exchange, work: Work<T>): W
 function* readAtOneRevision({ replica, outbox }: Exchange, operation: Operation): Work<Reply> {
   const { state } = replica;
   for (;;) {
-    const [run, reply] = [beginRun(state, new Rights(state, outbox.call.caller)), new Reply()];
+    const [run, reply] = [beginRun(state, new Rights(state, outbox.call.caller)), Reply.onHeapOf(replica.host)];
     try {
       yield* execute(run, operation, reply);
       if (run.oldest >= state.record.compactedRevision) return reply.field(1, replica.header(run.revision));

@@ -36,7 +36,7 @@ export class Replica implements Watched {
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
   readonly state: KeyspaceState;
-  readonly backlog = new Backlog();
+  readonly backlog: Backlog;
   readonly calls = new Set<Outbox>();
   readonly streams = new Set<WatchStream>();
   readonly hub: WatchHub;
@@ -66,6 +66,7 @@ export class Replica implements Watched {
     this.name = name;
     this.group = group;
     ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
+    this.backlog = new Backlog(this.share.budgets.answers);
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, group, onError });
@@ -262,7 +263,7 @@ export class Replica implements Watched {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);
       const proposal = proposer instanceof Proposal ? proposer : undefined;
-      const reply = proposal && new Reply();
+      const reply = proposal && Reply.onHeapOf(this.host);
       const { record } = state;
       try {
         yield* applyCommand(action, { state, request, caller, secret, stamp, reply });

@@ -44,8 +44,6 @@ interface Audience {
 const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 /** With more changes waiting for a round, none are kept, and all watchers fall behind. */
 const WAITING_CHANGES = 32_768;
-/** Memory of one keyspace's watchers on one store: a hundred thousand with short keys. */
-const MAX_WEIGHT = 64 << 20;
 const weightOf = ({ start, end }: Span): number => 512 + 2 * (start.length + end.length);
 const nameOf = ({ start, end, isSingle }: Span): string => (isSingle ? start : `${start}\u0100${end}`);
 const since = (changes: readonly Change[], revision: number): Change[] =>
@@ -83,7 +81,6 @@ export class WatchHub {
   /** Streams that have a watcher behind, and may have room. */
   readonly #lagging = new Set<Listener>();
   #feed: Feed | undefined;
-  #weight = 0;
   #isCatchingUp = false;
 
   constructor(means: Means) {
@@ -96,7 +93,7 @@ export class WatchHub {
   }
 
   takes(span: Span): boolean {
-    return this.#weight + weightOf(span) <= MAX_WEIGHT;
+    return this.#means.share.budgets.watchers.fits(weightOf(span));
   }
 
   add(watcher: Watcher): void {
@@ -105,7 +102,7 @@ export class WatchHub {
     const audience = audiences.get(nameOf(span)) ?? { span, watchers: new Set() };
     audiences.set(nameOf(span), audience);
     audience.watchers.add(watcher);
-    this.#weight += weightOf(span);
+    this.#means.share.budgets.watchers.add(weightOf(span));
     this.#feed ??= new Feed(this.#means.state.revision);
     this.#leaveBehind(watcher);
   }
@@ -118,8 +115,8 @@ export class WatchHub {
     if (watchers.size === 0) audiences.delete(nameOf(span));
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
-    this.#weight -= weightOf(span);
-    if (this.#weight === 0) this.#feed = undefined;
+    this.#means.share.budgets.watchers.add(-weightOf(span));
+    if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
   }
 
   tellProgress(listener: Listener): void {

@@ -70,7 +70,7 @@ export class WatchStream implements CallListener, Listener {
 
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
-    this.#loan = new Loan(replica.share.budget);
+    this.#loan = new Loan(replica.share.budgets.requests);
     this.outbox = new Outbox(call, replica, true);
     this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
     replica.streams.add(this);

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { ALL, Rig, keysUpTo } from "./testing/rig.js";
+
+const HEAP_BYTES = 12 << 20;
+const NAMES = ["b", "c", "d", "e"];
+
+describe("the calls of all keyspaces on a store", function () {
+  this.timeout(60_000);
+  const unread = { readMs: Infinity };
+  const greed = {
+    watchers: (rig: Rig, name: string) => {
+      const call = rig.at(1, name).begin("Watch", {});
+      for (let count = 0; count < 1_000; count++) call.send({ createRequest: { key: "k".repeat(400) } });
+      return [call];
+    },
+    answers: (rig: Rig, name: string) => Array.from({ length: 60 }, () => rig.at(1, name).begin("Range", ALL, unread)),
+  };
+
+  for (const kind of ["watchers", "answers"] as const) {
+    it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
+      const rig = await Rig.start();
+      for (const [at, name] of NAMES.entries()) {
+        await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name, id: 2 + at });
+        if (kind === "answers") await rig.at(1, name).fill(keysUpTo(1_000), "v".repeat(200));
+      }
+      Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
+      const lent = () =>
+        NAMES.reduce((sum, name) => sum + rig.store(1).replicaOf(name)!.share.budgets[kind].lentBytes, 0);
+      const calls = NAMES.flatMap<{ cancel(): void }>((name) => greed[kind](rig, name));
+      await rig.time.advance(1_000);
+      assert.ok(lent() > HEAP_BYTES / 12 && lent() < HEAP_BYTES / 3, `${lent()} bytes`);
+      const small = await rig.at(1).watch({ key: "k" });
+      await rig.at(1).must("Put", { key: "k" });
+      await rig.time.until("its event", () => small.responses.length === 2);
+      for (const call of calls) call.cancel();
+      await rig.time.advance(1_000);
+      assert.equal(lent(), 0);
+    });
+  }
+});

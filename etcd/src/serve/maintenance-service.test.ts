@@ -17,4 +17,19 @@ describe("a keyspace without a quorum", () => {
       [2],
     );
   });
+
+  it("waits as long when it was at rest", async () => {
+    const rig = await Rig.start();
+    for (const restMs of [250, 500, 750, 1_000]) {
+      rig.log.elect(1);
+      await rig.at(1).must("Put", { key: "k" });
+      await rig.time.advance(restMs);
+      rig.log.elect(0);
+      await rig.time.advance(2_700);
+      const call = rig.at(2).begin("Snapshot", {});
+      rig.log.elect(1);
+      assert.equal((await call.answer()).error, undefined);
+    }
+    assert.deepEqual(rig.warnings, []);
+  });
 });

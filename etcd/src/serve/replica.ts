@@ -59,7 +59,7 @@ export class Replica implements Watched {
   #isProbing = false;
   #hasProbeFailed = false;
   #ledAtMs: number;
-  /** Ticks before this are passed over, unless it has calls. */
+  /** Ticks before this only look for a leader, unless it has calls. */
   #restsUntilMs = 0;
 
   constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords" | "heap">) {
@@ -199,7 +199,10 @@ export class Replica implements Watched {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#restsUntilMs && this.calls.size === 0) return;
+    if (nowMs < this.#restsUntilMs && this.calls.size === 0) {
+      if (this.leaderStoreId !== 0) this.#ledAtMs = nowMs;
+      return;
+    }
     if (!this.isServing) {
       this.endCalls(ERRORS.replicaGone);
       return;

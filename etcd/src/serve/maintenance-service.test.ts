@@ -32,4 +32,21 @@ describe("a keyspace without a quorum", () => {
     }
     assert.deepEqual(rig.warnings, []);
   });
+
+  it("gives them to root alone", async () => {
+    const rig = await Rig.start();
+    const caller = rig.at(2);
+    for (const name of ["root", "guest"]) await caller.must("UserAdd", { name, password: "p" });
+    await caller.must("UserGrantRole", { user: "root", role: "root" });
+    await caller.must("AuthEnable", {});
+    const root = await caller.must("Authenticate", { name: "root", password: "p" });
+    const guest = await caller.must("Authenticate", { name: "guest", password: "p" });
+    rig.log.elect(0);
+    await rig.time.advance(3_500);
+    for (const name of ["Snapshot", "HashKV"] as const) {
+      assert.match((await caller.ask(name, {})).error ?? "", /user name is empty/);
+      assert.match((await caller.ask(name, {}, { token: guest.token })).error ?? "", /permission denied/);
+      await caller.must(name, {}, { token: root.token });
+    }
+  });
 });

@@ -59,7 +59,7 @@ export class Replica implements Watched {
   #isProbing = false;
   #hasProbeFailed = false;
   #ledAtMs: number;
-  /** Ticks before this only look for a leader, unless it has calls. */
+  /** Ticks before this are passed over, unless it has calls. */
   #restsUntilMs = 0;
 
   constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords" | "heap">) {
@@ -199,10 +199,7 @@ export class Replica implements Watched {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#restsUntilMs && this.calls.size === 0) {
-      if (this.leaderStoreId !== 0) this.#ledAtMs = nowMs;
-      return;
-    }
+    if (nowMs < this.#restsUntilMs && this.calls.size === 0) return;
     if (!this.isServing) {
       this.endCalls(ERRORS.replicaGone);
       return;
@@ -219,7 +216,9 @@ export class Replica implements Watched {
     this.state.forgetFresh();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
-    if (this.#hasCaughtUp && this.state.leases.size === 0) this.#restsUntilMs = nowMs + REST_MS;
+    // A rest counts as time with a leader: the lack of one is noticed late rather than early.
+    if (this.#hasCaughtUp && this.#ledAtMs === nowMs && this.calls.size + this.state.leases.size === 0)
+      this.#ledAtMs = this.#restsUntilMs = nowMs + REST_MS;
   }
 
   endCalls(status: Status): void {

@@ -48,7 +48,9 @@ describe("raft host: what follows a commit", () => {
     await world.time.advance(SOON_MS);
     const [follower] = followers;
     const order: string[] = [];
-    follower.disk.intercept = (call, path) => void (path.endsWith(".wal") && order.push(call));
+    follower.disk.intercept = (call, path) => {
+      if (path.endsWith(".wal")) order.push(call);
+    };
     follower.machine().beforeApply = () => void order.push("apply");
     propose("next");
     await world.time.advance(SOON_MS);

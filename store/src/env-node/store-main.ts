@@ -90,9 +90,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     if (store === undefined) return undefined;
     served.store = store;
     if (servesKeyspaces) optimizeSooner();
-    process.stdout.write(
-      `rhea-store ${config.name} ready: store ${store.storeId}, address ${store.address}, status ${status.address}\n`,
-    );
+    sayReady(config, store, status.address);
     const end = await Promise.race([context.shutdown, refused]);
     if (end instanceof RheaError) {
       delete served.store;
@@ -105,15 +103,18 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
 
   let end = await serve();
   while (end !== undefined) {
-    const { isPinned, refusal } = end;
     const { registered, identity, places } = end.store;
-    const who = { pd: config.pd, places, identity, isPinned, store: registered, refusal };
+    const who = { pd: config.pd, places, identity, isPinned: end.isPinned, store: registered, refusal: end.refusal };
     const hasSetAside = await beginAnew({ env, ...who, isStopped: () => isStopped, onPhase });
     end = hasSetAside ? await serve() : undefined;
   }
   await ballast.close();
   await status.close();
   lag.close();
+}
+
+function sayReady({ name }: StoreConfig, { storeId, address }: RunningStore, status: string): void {
+  process.stdout.write(`rhea-store ${name} ready: store ${storeId}, address ${address}, status ${status}\n`);
 }
 
 function etcdPortOf(config: StoreConfig, logger: Logger): OpenEtcdPort {

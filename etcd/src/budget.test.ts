@@ -17,6 +17,18 @@ describe("the calls of all keyspaces on a store", function () {
     answers: (rig: Rig, name: string) => Array.from({ length: 60 }, () => rig.at(1, name).begin("Range", ALL, unread)),
   };
 
+  it("count a watch request until its watcher is made, and the keys of a lease as any list", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
+    for (const key of ["a", "b", "c"]) await rig.at(1).must("Put", { key: key.repeat(400_000), lease: 1n });
+    Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
+    assert.match((await rig.at(1).ask("LeaseTimeToLive", { id: 1n, keys: true })).error ?? "", /too large/);
+    const call = rig.at(1).begin("Watch", { createRequest: { key: "k", filters: new Array<0>(200_000).fill(0) } });
+    await rig.time.advance(100);
+    assert.equal(call.status?.message, "etcdserver: too many requests");
+    assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
+  });
+
   for (const kind of ["watchers", "answers"] as const) {
     it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
       const rig = await Rig.start();

@@ -40,7 +40,7 @@ export class Reply {
     this.#room = room;
   }
 
-  /** For an answer that may have very many keys. A list of all keys that such a heap can index fits. */
+  /** For an answer that may have very many keys. A list of all keys that such a heap can index fits, unless it is `keysOnly`. */
   static onHeapOf({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
     return new Reply(Math.min(MAX_WEIGHT, Math.max(SURE_WEIGHT, HEAP_RATIO * heapLimitBytes)));
   }

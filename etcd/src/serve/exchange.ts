@@ -75,7 +75,8 @@ export class Exchange implements CallListener {
 
   /** A response with the present header. */
   reply<Init>(codec: MessageCodec<unknown, Init>, response: Init): Reply {
-    return new Reply().field(1, this.replica.header(this.replica.state.revision)).raw(toBytes(codec, response));
+    const { replica } = this;
+    return Reply.onHeapOf(replica.host).field(1, replica.header(replica.state.revision)).raw(toBytes(codec, response));
   }
 
   *#serve(service: Service, request: Uint8Array): Work<void> {

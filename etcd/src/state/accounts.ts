@@ -27,7 +27,7 @@ export class Accounts {
   readonly roles = new Map<string, readonly Permission[]>();
   readonly #rows: Rows;
   readonly #sizes = new Map<string, number>();
-  #reach: { readonly user: KeyspaceUser; readonly reach: Reach }[] = [];
+  #reach: { readonly user: KeyspaceUser; readonly reach: Reach; readonly bytes: number }[] = [];
   #bytes = 0;
 
   constructor(rows: Rows) {
@@ -73,7 +73,10 @@ export class Accounts {
     const granted = user.roles.flatMap((role) => this.roles.get(role) ?? []);
     const but = (type: PermissionType) => join(granted.filter(({ permType }) => permType !== type).map(spanOf));
     const reach = { readable: but(PermissionType.WRITE), writable: but(PermissionType.READ) };
-    this.#reach = [{ user, reach }, ...this.#reach.slice(0, KEPT_REACHES - 1)];
+    const bytes = user.roles.reduce((sum, role) => sum + (this.#sizes.get(nameKey(ROW.role, role)) ?? 0), 0);
+    let room = this.#bytes + KEPT_REACHES.spareBytes - bytes;
+    const others = this.#reach.slice(0, KEPT_REACHES.count - 1).filter((one) => (room -= one.bytes) >= 0);
+    this.#reach = [{ user, reach, bytes }, ...others];
     return reach;
   }
 
@@ -85,7 +88,8 @@ export class Accounts {
   }
 }
 
-const KEPT_REACHES = 32;
+/** Together they are made of no more than all rows, and a little: users may share one role with 100,000 permissions. */
+const KEPT_REACHES = { count: 32, spareBytes: 16 << 10 } as const;
 
 const decodePermission = (bytes: Uint8Array): Permission => Permission.decode(bytes);
 

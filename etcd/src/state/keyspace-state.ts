@@ -34,7 +34,7 @@ const ALARM_RATIO = 0.9;
 /** Rows that were just written are kept up to so many bytes: each may go to thousands of watchers. */
 const FRESH_BYTES = 256 << 10;
 /** Memory of each, a key without its own bytes. */
-export const HEAP_BYTES = { key: 250, version: 120, lease: 400 } as const;
+export const HEAP_BYTES = { key: 250, version: 120, lease: 400, accountsByte: 48 } as const;
 
 const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 
@@ -92,9 +92,10 @@ export class KeyspaceState {
     return this.#versionBytes + this.accounts.bytes + this.rowCount * ROW_OVERHEAD;
   }
 
-  /** What the index and the leases take of the heap, estimated. */
+  /** What the index, the leases and the accounts take of the heap, estimated. */
   get heapBytes(): number {
-    return this.#keyHeapBytes + this.#versions * HEAP_BYTES.version + this.leases.size * HEAP_BYTES.lease;
+    const index = this.#keyHeapBytes + this.#versions * HEAP_BYTES.version;
+    return index + this.leases.size * HEAP_BYTES.lease + this.accounts.bytes * HEAP_BYTES.accountsByte;
   }
 
   get isNearQuota(): boolean {

@@ -22,6 +22,9 @@ import { Queue, type Work } from "../work.js";
 import type { Page } from "./events.js";
 import type { Listener, WatchHub, Watcher } from "./hub.js";
 
+/** Memory of a decoded request: each of its bytes may be a filter. */
+const DECODED_PER_BYTE = 12;
+
 /** The replica, as its watch streams see it. */
 export interface Watched extends Sender {
   readonly share: KeyspaceShare;
@@ -171,18 +174,28 @@ export class WatchStream implements CallListener, Listener {
     for (let bytes; this.hasRoom && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
       this.#loan.giveBack(weightOfRequest(bytes));
-      const { createRequest, cancelRequest, progressRequest } = decode(WatchRequest, bytes);
-      if (createRequest !== null) yield* this.#create(createRequest);
-      else if (cancelRequest !== null) this.#remove(this.#watchers.get(cancelRequest.watchId), {});
-      else if (progressRequest !== null) {
-        yield* this.#refusal(() => undefined);
-        const last = this.#replica.state.revision;
-        this.#asked = { first: this.#asked?.first ?? last, last };
-        this.#replica.hub.tellProgress(this);
+      // It may wait for the leader, also after the call has ended.
+      const loan = new Loan(this.#replica.share.budgets.requests);
+      if (!loan.take(DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
+      try {
+        yield* this.#follow(decode(WatchRequest, bytes));
+      } finally {
+        loan.giveBack();
       }
     }
     this.#isReading = false;
     if (this.#requests.length === 0) this.outbox.call.hold(false);
+  }
+
+  *#follow({ createRequest, cancelRequest, progressRequest }: WatchRequest): Work<void> {
+    if (createRequest !== null) yield* this.#create(createRequest);
+    else if (cancelRequest !== null) this.#remove(this.#watchers.get(cancelRequest.watchId), {});
+    else if (progressRequest !== null) {
+      yield* this.#refusal(() => undefined);
+      const last = this.#replica.state.revision;
+      this.#asked = { first: this.#asked?.first ?? last, last };
+      this.#replica.hub.tellProgress(this);
+    }
   }
 
   /** etcd's reason for not creating a watcher, where it is about the user. Throws what ends the whole call. */

@@ -1,5 +1,5 @@
 /** The log's border: what the host writes and reads. `open-log.ts` implements it. */
-import type { Clock, Disk, Logger, RheaError, Scheduler } from "@rhea/common";
+import type { Clock, Disk, Logger, RheaError } from "@rhea/common";
 import type { ConfState, Entry, HardState } from "../core/types.js";
 
 /** How to open a process's log. */
@@ -155,9 +155,9 @@ export interface RaftLog {
   /**
    * Writes records of any groups as one frame (split where over 1 MiB) and resolves when they are durable (with `sync: false`: written). Visible to
    * reads at once. Calls may overlap; at most two frames are in flight, later calls are gathered; promises resolve in call order.
-   * Rejects with DISK_FAILED once the log has failed. With `later`, the write may wait for the next turn of that scheduler.
+   * Rejects with DISK_FAILED once the log has failed.
    */
-  append(records: readonly LogRecord[], later?: Scheduler): Promise<void>;
+  append(records: readonly LogRecord[]): Promise<void>;
   /**
    * Number of the newest durable frame; grows over all processes that write the log, so that an older image of it is known by a lower one. Absent
    * where nothing outlives the process.

@@ -1,12 +1,4 @@
-import {
-  invariant,
-  InvariantError,
-  RheaError,
-  type Clock,
-  type Disk,
-  type DiskFile,
-  type Scheduler,
-} from "@rhea/common";
+import { invariant, InvariantError, RheaError, type Clock, type Disk, type DiskFile } from "@rhea/common";
 import { ByteWriter } from "./byte-io.js";
 import type { DurableMark } from "./durable-mark.js";
 import { MAX_FRAME_BYTES } from "./frame-codec.js";
@@ -144,7 +136,7 @@ export class FramePipeline {
     const frame = new Frame(this.#nextFrame++, segment, out, clock.monotonicMs());
     segments.frameSequence = frame.sequence;
     this.#open = frame;
-    this.pumpSoon();
+    this.#pumpSoon();
     return frame;
   }
 
@@ -155,16 +147,14 @@ export class FramePipeline {
     this.#open = undefined;
   }
 
-  /** Defers to the end of the running callback, so that its appends share a frame; with `later`, to its next turn. */
-  pumpSoon(later?: Scheduler): void {
+  /** Defers to the end of the running callback, so that its appends share a frame. */
+  #pumpSoon(): void {
     if (this.#isPumpDue) return;
     this.#isPumpDue = true;
-    const pump = (): void => {
+    void Promise.resolve().then(() => {
       this.#isPumpDue = false;
       this.#pump();
-    };
-    if (later === undefined) void Promise.resolve().then(pump);
-    else later.nextTurn(pump);
+    });
   }
 
   #pump(): void {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestDisk, VirtualTime } from "@rhea/testkit";
+import { TestDisk } from "@rhea/testkit";
 import {
   created,
   dumpLog,
@@ -25,20 +25,6 @@ describe("WriteAheadLog", () => {
     await log.append([]);
     assert.deepEqual(log.group(7)?.entries(1, 6, 1e6), expected);
     assert.equal(log.group(7)?.entries(6, 7, 1e6)[0]?.type, "confChangeV2");
-  });
-
-  it("leaves a write to the next turn when it is asked to, and acknowledges nothing before", async () => {
-    const { disk, log } = await newTestLog();
-    const [time, turns] = [new VirtualTime(), [] as (() => void)[]];
-    let durable = 0;
-    const later = { ...time.scheduler, nextTurn: (run: () => void) => void turns.push(run) };
-    const appends = [log.append([created(7)], later), log.append([entries(7, 1, 5)])];
-    for (const append of appends) void append.then(() => durable++);
-    await time.settle();
-    assert.deepEqual([durable, log.stats().syncs], [0, 0]);
-    turns[0]?.();
-    await Promise.all(appends);
-    assert.deepEqual(await recoveredFrom(disk), dumpLog(log));
   });
 
   it("stores entries larger than a frame, and splits what is too much for one", async () => {

@@ -1,4 +1,4 @@
-import { RheaError, type Clock, type Scheduler } from "@rhea/common";
+import { RheaError, type Clock } from "@rhea/common";
 import type { Entry } from "../core/types.js";
 import type { GroupLog, LogRecord, LogStats, RaftLog } from "./api.js";
 import type { DurableMark } from "./durable-mark.js";
@@ -56,13 +56,12 @@ export class WriteAheadLog implements RaftLog {
     return this.#parts.table.get(groupId);
   }
 
-  append(records: readonly LogRecord[], later?: Scheduler): Promise<void> {
+  append(records: readonly LogRecord[]): Promise<void> {
     const { pipeline } = this.#parts;
     if (pipeline.failure !== undefined) return Promise.reject(pipeline.failure);
     if (this.#closing !== undefined)
       return Promise.reject(new RheaError("SHUTTING_DOWN", "the log is closing: nothing can be appended"));
     this.#appends++;
-    if (later !== undefined) pipeline.pumpSoon(later);
     try {
       for (const record of records) {
         checkRecord(this.#parts.table.get(record.groupId), record);

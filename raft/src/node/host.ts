@@ -360,11 +360,7 @@ class Host implements RaftHost, GroupHost<Group> {
   #createTurn(): Turn {
     return new Turn({
       schedule: () => this.#schedule(),
-      write: ({ records, awaited }, isOfLoneLeader) => {
-        // Its followers have the longer way, and what is sent to them reaches the socket only in the next turn.
-        const sendsFirst = isOfLoneLeader && this.#links.needsFlush;
-        this.#turnLog.append(records, awaited, sendsFirst ? this.options.scheduler : undefined);
-      },
+      write: ({ records, awaited }) => this.#turnLog.append(records, awaited),
       flush: () => {
         if (this.#owesDigests) this.#quiet.sendDigests();
         this.#owesDigests = false;

@@ -1,5 +1,4 @@
 /** Appends of turns: several may be in flight; responses leave when the records they depend on are durable. */
-import type { Scheduler } from "@rhea/common";
 import type { LogRecord, RaftLog } from "../log/api.js";
 
 interface Flight<T> {
@@ -26,7 +25,7 @@ export class TurnLog<T> {
   }
 
   /** Writes `records` and delivers `awaited` once these, and all before them, are durable. */
-  append(records: readonly LogRecord[], awaited: T[], later?: Scheduler): void {
+  append(records: readonly LogRecord[], awaited: T[]): void {
     if (records.length === 0) {
       if (awaited.length === 0) return;
       // Nothing to write, but earlier writes must be durable: the newest in flight is the last of them to be.
@@ -36,7 +35,7 @@ export class TurnLog<T> {
     }
     const flight: Flight<T> = { awaited };
     this.#newest = flight;
-    this.#last = this.#log.append(records, later).then(() => {
+    this.#last = this.#log.append(records).then(() => {
       if (this.#newest === flight) this.#newest = undefined;
       this.#deliver(flight.awaited);
     }, this.#onFailed);

@@ -7,7 +7,7 @@ export interface TurnOptions {
   /** Asks for {@link Turn.run} in the next turn of the event loop. */
   schedule(): void;
   /** Writes the records; `awaited` is told once they are durable. */
-  write(output: TurnOutput<Group>, isOfLoneLeader: boolean): void;
+  write(output: TurnOutput<Group>): void;
   /** Sends what was put into the outboxes. */
   flush(): void;
   /** All groups have applied. */
@@ -50,13 +50,12 @@ export class Turn {
     for (const group of groups) group.isDirty = false;
     const output: TurnOutput<Group> = { records: [], awaited: [] };
     for (const group of groups) group.collect(output);
-    const lone = groups.length === 1 ? groups[0] : undefined;
     // Nothing of the embedder has run since the records were collected.
-    this.#options.write(output, lone?.knownIsLeader === true);
+    this.#options.write(output);
     this.#options.flush();
     // The disk begins when this turn ends. A lone follower applies while it works, not before: its leader waits for the disk alone. Never twice in a row.
-    this.#hasPutOff = !this.#hasPutOff && lone?.knownIsLeader === false && output.records.length > 0;
-    for (const group of groups) group.applyCommitted(this.#hasPutOff);
+    this.#hasPutOff = !this.#hasPutOff && groups.length === 1 && output.records.length > 0;
+    for (const group of groups) group.applyCommitted(this.#hasPutOff && !group.knownIsLeader);
     this.#options.onApplied();
   }
 }

@@ -6,7 +6,7 @@ import { FOCUSES, type Focus } from "./world/focus.js";
 import { runFocus } from "./world/run-focus.js";
 import type { WorldReport } from "./world/sim-world.js";
 
-const SEEDS = 40;
+const SEEDS = 50;
 const CLUSTER_SEEDS = 6;
 const LEARNER_SEEDS = 3;
 const PROCESSES = 2;

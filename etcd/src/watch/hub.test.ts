@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { queryObjects } from "node:v8";
 import { KeyspaceAction } from "@rhea/proto";
 import { createRandom, type SimRandom } from "@rhea/testkit";
 import type { Request } from "../testing/api.js";
 import { eventsOf, type TestCall } from "../testing/caller.js";
 import { ALL, Rig, keysUpTo } from "../testing/rig.js";
 import { Rounds } from "../testing/rounds.js";
+import { WatchStream } from "./stream.js";
 
 type Create = NonNullable<Request<"Watch">["createRequest"]>;
 const revisionsOf = (call: TestCall<"Watch">) => eventsOf(call).map(({ kv }) => kv?.modRevision);
@@ -113,6 +115,19 @@ describe("watchers", function () {
     await rig.time.advance(1_000);
     const told = call.responses.filter(({ watchId }) => watchId === -1n);
     assert.deepEqual(told, [{ header: { revision: 3 }, watchId: -1n }]);
+  });
+
+  it("leave nothing in memory when their streams end while they wait for room in the backlog", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(1_000));
+    Object.assign(rig.store(1).host, { heapLimitBytes: 1 << 20 });
+    for (let count = 0; count < 10; count++) rig.at(1).begin("Range", ALL, { readMs: 4_000 });
+    await rig.time.advance(100);
+    const before = queryObjects(WatchStream, { format: "count" });
+    for (let count = 0; count < 100; count++) (await rig.at(1).watch({ key: "k", startRevision: 1 })).cancel();
+    const kept = queryObjects(WatchStream, { format: "count" }) - before;
+    assert.equal(rig.peer(1).replica.backlog.hasRoom, false);
+    assert.ok(kept < 10, `${kept} streams`);
   });
 
   it("find in the index what was too much to keep for them", async () => {

@@ -115,6 +115,7 @@ export class WatchHub {
     if (watchers.size === 0) audiences.delete(nameOf(span));
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
+    if (listener.behind.size === 0) this.#lagging.delete(listener);
     this.#means.share.budgets.watchers.add(-weightOf(span));
     if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
   }

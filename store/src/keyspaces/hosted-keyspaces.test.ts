@@ -73,12 +73,12 @@ describe("a region that holds a keyspace", () => {
     assert.deepEqual([await get(subject), await get(subject, 2)], ["two@3", "one@2"]);
   });
 
-  it("tells its followers of the last commit within 8 ms, and then leaves them alone", async () => {
+  it("tells its followers of the last commit within 4 ms, and then leaves them alone", async () => {
     const subject = await withValue("one");
     const told: number[] = [];
     subject.internal.requireNode().announceCommit = (index) => void told.push(index);
     await put(subject, "two");
-    await subject.env.time.advance(8);
+    await subject.env.time.advance(4);
     assert.equal(told.splice(0).at(-1), subject.internal.appliedIndex);
     await subject.env.time.advance(1_000);
     assert.deepEqual(told, []);

@@ -9,7 +9,7 @@ import type { ReplySink } from "../region/reply-sink.js";
 
 const SLICE_ROWS = 128;
 /** Followers have watchers, so they cannot wait for a heartbeat to hear of a commit. They wait so long for the next entry, which tells them for nothing. */
-const ANNOUNCE_MS = { first: 2, amidWrites: 4 } as const;
+const ANNOUNCE_MS = 2;
 
 /** Stands for a proposer in the region's queue. A keyspace answers its commands itself. */
 export class ProposerSink implements ReplySink {
@@ -142,14 +142,14 @@ export class RegionGroup implements Group, Rows {
   }
 
   /** Call it when an entry has been applied. */
-  announceSoon(delayMs: number = ANNOUNCE_MS.first): void {
+  announceSoon(): void {
     if (this.#isAnnouncing || !this.isLeader) return;
     const index = this.appliedIndex;
     this.#isAnnouncing = true;
-    this.#scheduler.setTimer(delayMs, () => {
+    this.#scheduler.setTimer(ANNOUNCE_MS, () => {
       this.#isAnnouncing = false;
-      if (this.appliedIndex > index) this.announceSoon(ANNOUNCE_MS.amidWrites);
-      else this.#region.node?.announceCommit(index);
+      this.#region.node?.announceCommit(index);
+      if (this.appliedIndex > index) this.announceSoon();
     });
   }
 

@@ -15,6 +15,10 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     await rig.time.advance(1_000);
   });
 
+  /** So far that the deletions of its keys alone fill it. */
+  const shrinkHeap = () =>
+    Object.assign(rig.store(1).host, { heapLimitBytes: 2.6 * rig.peer(1).replica.state.heapBytes });
+
   it("gets nothing into its log that makes it grow, while a small one does", async () => {
     const [caller, { length }, requestPut] = [rig.at(2), rig.log.entries, { key: "k" }];
     assert.equal((await caller.ask("Put", requestPut)).error, NO_SPACE);
@@ -27,6 +31,12 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
       rig.warnings.map((fields) => fields?.["largest"]),
       ["a"],
     );
+  });
+
+  it("leaves a small one its room when it deletes all keys", async () => {
+    await rig.at(1).must("DeleteRange", ALL);
+    await rig.time.advance(1_000);
+    await rig.at(1, "b").must("Put", { key: "k" });
   });
 
   it("lists all its keys, but not many times in one answer", async () => {
@@ -51,6 +61,7 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
   });
 
   it("can free all that it has deleted at once", async () => {
+    shrinkHeap();
     const { header } = await rig.at(1).must("DeleteRange", ALL);
     await rig.at(1).must("Compact", { revision: header?.revision, physical: true });
     await rig.time.advance(1_000);
@@ -79,6 +90,7 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
   });
 
   it("gets one put for a new revision, and only when its sweep has ended", async () => {
+    shrinkHeap();
     const { header } = await rig.at(1).must("DeleteRange", ALL);
     await rig.at(1).must("Compact", { revision: header?.revision });
     assert.equal((await rig.at(1).ask("Put", { key: "k" })).error, NO_SPACE);

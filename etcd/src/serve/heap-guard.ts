@@ -3,7 +3,7 @@ import type { Host } from "../host.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import type { Work } from "../work.js";
 
-/** The indexes' part of the heap's limit. The rest is for calls, for writes under way, and for deletions, which add versions and are never refused. */
+/** The indexes' part of the heap's limit. Calls have another (budget.ts). */
 const HEAP_RATIO = 1 / 3;
 /** An index may grow to so many times the room that is left. So the largest stops first, and leaves room for the others. */
 const SIZE_PER_ROOM = 4;

@@ -87,7 +87,7 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
 const indexedBy = (one: Operation): number =>
-  one.kind === "put" ? HEAP_BYTES.key + HEAP_BYTES.version + one.request.key.length : 0;
+  one.kind === "put" ? HEAP_BYTES.key + 2 * HEAP_BYTES.version + one.request.key.length : 0;
 
 /** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
 function withRoom(

@@ -92,9 +92,9 @@ export class KeyspaceState {
     return this.#versionBytes + this.accounts.bytes + this.rowCount * ROW_OVERHEAD;
   }
 
-  /** What the index, the leases and the accounts take of the heap, estimated. */
+  /** What the index, the leases and the accounts take of the heap, estimated. Each key's deletion counts in advance: it is never refused. */
   get heapBytes(): number {
-    const index = this.#keyHeapBytes + this.#versions * HEAP_BYTES.version;
+    const index = this.#keyHeapBytes + (this.#versions + this.index.liveKeys) * HEAP_BYTES.version;
     return index + this.leases.size * HEAP_BYTES.lease + this.accounts.bytes * HEAP_BYTES.accountsByte;
   }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { runKeyspaceWorld } from "./keyspace-world.js";
 
-const SEEDS = 4;
+const SEEDS = 8;
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
   "gentleWrite",

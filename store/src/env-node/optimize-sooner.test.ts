@@ -2,12 +2,14 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 
 describe("optimizing sooner", () => {
-  it("gets a function optimized within 1,000 calls, which V8 alone does not, and V8 knows the flags (needs Node 20, 22 or 24)", function () {
+  it("gets a function optimized within 1,000 calls only while there are writes, and V8 knows the flags (needs Node 20, 22 or 24)", function () {
     this.timeout(60_000);
     if (![20, 22, 24].includes(Number.parseInt(process.versions.node))) this.skip();
     const run = (call: string) => {
       const program = `
         import { optimizeSooner } from ${JSON.stringify(new URL("optimize-sooner.ts", import.meta.url))};
+        let [writes, look] = [0];
+        optimizeSooner({ setTimer: (_, run) => (look = run) }, () => writes);
         ${call};
         new Array(1_000).fill(7).forEach(function round(n) { return (n * 3 + 1) % 5; });`;
       const flags = [
@@ -21,7 +23,8 @@ describe("optimizing sooner", () => {
       const { stdout, stderr } = spawnSync(process.execPath, flags, { encoding: "utf8" });
       return [/JSFunction round .*TURBOFAN/.test(stdout), stderr];
     };
-    assert.deepEqual(run(""), [false, ""]);
-    assert.deepEqual(run("optimizeSooner()"), [true, ""]);
+    assert.deepEqual(run("look()"), [false, ""]);
+    assert.deepEqual(run("writes++; look(); look()"), [true, ""]);
+    assert.deepEqual(run("writes++; for (let i = 0; i < 9; i++) look()"), [false, ""]);
   });
 });

@@ -1,15 +1,33 @@
 /** A round of raft runs hundreds of functions once each. V8 would leave them slow for the first tens of thousands of rounds. */
 import { setFlagsFromString } from "node:v8";
+import type { Scheduler } from "@rhea/common";
 
+const BY_CALLS = { eager: "--invocation-count-for-turbofan=400", usual: "--invocation-count-for-turbofan=3000" };
 /** By Node's major version: V8 renames its flags, and complains of one that it does not know. */
-const FLAGS: Readonly<Record<number, string>> = {
-  20: "--interrupt-budget=2000 --ticks-before-optimization=1 --bytecode-size-allowance-per-tick=1100",
-  22: "--invocation-count-for-turbofan=400",
-  24: "--invocation-count-for-turbofan=400",
+const FLAGS: Readonly<Record<number, typeof BY_CALLS>> = {
+  20: {
+    eager: "--interrupt-budget=2000 --ticks-before-optimization=1 --bytecode-size-allowance-per-tick=1100",
+    usual: "--interrupt-budget=67584 --ticks-before-optimization=3 --bytecode-size-allowance-per-tick=150",
+  },
+  22: BY_CALLS,
+  24: BY_CALLS,
 };
+const LOOK_MS = 500;
+/** Looks without a write after which V8 is left alone again: an idle store would spend a quarter of its time compiling. */
+const IDLE_LOOKS = 6;
 
-/** Call it after the start, whose code is not worth optimizing. */
-export function optimizeSooner(): void {
+/** Has V8 optimize sooner for as long as the count of writes changes. */
+export function optimizeSooner(scheduler: Scheduler, countWrites: () => number | undefined): void {
   const flags = FLAGS[Number.parseInt(process.versions.node)];
-  if (flags !== undefined) setFlagsFromString(flags);
+  if (flags === undefined) return;
+  let [writes, idleLooks] = [countWrites(), IDLE_LOOKS];
+  const look = (): void => {
+    const [before, wasIdle] = [writes, idleLooks >= IDLE_LOOKS];
+    writes = countWrites();
+    idleLooks = writes === before ? idleLooks + 1 : 0;
+    if (idleLooks === 0 && wasIdle) setFlagsFromString(flags.eager);
+    if (idleLooks === IDLE_LOOKS) setFlagsFromString(flags.usual);
+    scheduler.setTimer(LOOK_MS, look);
+  };
+  look();
 }

@@ -56,6 +56,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   const servesKeyspaces = config["etcd.address"] !== undefined;
   keepHeapSmall({ servesKeyspaces });
+  if (servesKeyspaces) optimizeSooner(nodeScheduler, () => served.store?.engine.counters.entriesApplied);
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);
@@ -89,7 +90,6 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
     if (store === undefined) return undefined;
     served.store = store;
-    if (servesKeyspaces) optimizeSooner();
     sayReady(config, store, status.address);
     const end = await Promise.race([context.shutdown, refused]);
     if (end instanceof RheaError) {

@@ -6,6 +6,9 @@ export interface Status {
   readonly message: string;
 }
 
+/** Before each gRPC message: whether it is compressed, and its length. */
+export const PREFIX_BYTES = 5;
+
 /** Requests may be so long. etcd reads half a MiB more than it takes, so that it can say what is wrong. */
 export const MAX_MESSAGE_BYTES = 2 << 20;
 

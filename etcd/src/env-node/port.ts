@@ -2,16 +2,18 @@
 import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { getHeapStatistics } from "node:v8";
 import { EMPTY_BYTES, RheaError, seldomLogger } from "@rhea/common";
-import type { Environment, Logger, TimerHandle, TlsFiles } from "@rhea/common";
+import type { Logger, TimerHandle, TlsFiles } from "@rhea/common";
 import { ConnectionLimit, listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import type { Door, Entrance, Page, Status } from "../call.js";
 import { pagesOf } from "../front/pages.js";
 import { Connection } from "../http2/connection.js";
 import { http1Answer, readGreeting } from "../http2/greeting.js";
-import { KeyspaceLoad } from "../http2/keyspace-load.js";
-import { LOOK_MS, PER_KEYSPACE } from "../http2/limits.js";
+import { KeyspaceLoad, Load } from "../http2/load.js";
+import { LOOK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
+import type { Time } from "../http2/ping-answers.js";
 import { GRPC } from "../http2/protocol.js";
 import { readClientCertificate } from "./client-certificate.js";
 import { SocketLink } from "./socket-link.js";
@@ -32,8 +34,6 @@ export interface EtcdPort {
   /** Sends clients elsewhere and lets open calls finish. After `graceMs` they end with UNAVAILABLE, and half a second later all sockets are closed. */
   close(graceMs: number): Promise<void>;
 }
-
-type Time = Pick<Environment, "clock" | "scheduler">;
 
 const CONNECTIONS = 32_768;
 /** Connections that have not reached a keyspace yet, and all of HTTP/1.1: how many, and for how long. */
@@ -60,7 +60,8 @@ class Port {
   readonly #strangers = new Map<Socket, TimerHandle>();
   /** With the Unix time at which their certificate expires. */
   readonly #connections = new Map<Connection, number>();
-  readonly #keyspaces = new Map<string, { readonly load: KeyspaceLoad; connections: number }>();
+  readonly #keyspaces = new Map<string, KeyspaceLoad>();
+  readonly #load = new Load("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
   #lookTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
@@ -163,11 +164,11 @@ class Port {
 
   #open(socket: Socket, tcp: Socket, entrance: Entrance, expiresMs: number): Connection {
     const name = entrance.keyspace;
-    const keyspace = this.#keyspaces.get(name) ?? { load: new KeyspaceLoad(), connections: 0 };
+    const keyspace = this.#keyspaces.get(name) ?? new KeyspaceLoad(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
-    const pages = pagesOf(entrance, residentBytes);
-    const connection = new Connection(new SocketLink(socket, tcp), entrance, pages, keyspace.load, this.#logger);
+    const means = { pages: pagesOf(entrance, residentBytes), load: keyspace, logger: this.#logger, time: this.#time };
+    const connection = new Connection(new SocketLink(socket, tcp), entrance, means);
     keyspace.connections++;
     this.#keyspaces.set(name, keyspace);
     this.#connections.set(connection, expiresMs);

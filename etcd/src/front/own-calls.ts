@@ -1,12 +1,10 @@
 /** Calls that a store makes itself: for administrators, for pages, and for each request of a stream of lease renewals. */
 import type { Loan } from "../budget.js";
-import type { Call, CallListener, Status } from "../call.js";
+import { PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
 import { Queue } from "../work.js";
 
-/** gRPC puts so many before each message. */
-export const PREFIX_BYTES = 5;
 /** Renewals of one stream that are under way or not read yet; above it the stream is held. */
 const RENEWALS = 1_024;
 /** Memory of a renewal that is under way. It may have come as 5 bytes. */

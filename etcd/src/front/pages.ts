@@ -1,10 +1,10 @@
 /** What etcd answers to a plain GET, in its words. A page is made of calls to its keyspace, one at a time, which are routed and bounded as all others. */
 import { EMPTY_BYTES } from "@rhea/common";
 import { StatusResponse } from "@rhea/proto/etcd";
-import type { CallListener, Entrance, Page, Pages } from "../call.js";
+import { PREFIX_BYTES, type CallListener, type Entrance, type Page, type Pages } from "../call.js";
 import { VERSION } from "../serve/maintenance-service.js";
 import { PROBE } from "../serve/methods.js";
-import { PREFIX_BYTES, ownCall } from "./own-calls.js";
+import { ownCall } from "./own-calls.js";
 
 /** A page makes two at most, and over HTTP/1.1 its connection lasts 10 s. */
 const PROBE_MS = 4_000;

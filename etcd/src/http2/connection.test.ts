@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { HeaderDecoder } from "./hpack.js";
-import { KeyspaceLoad } from "./keyspace-load.js";
+import { KeyspaceLoad, Load } from "./load.js";
 import { Peer, frame, headers, message, uint32 } from "./testing/peer.js";
 
 const ids = (count: number) => Array.from({ length: count }, (_, i) => 2 * i + 1);
@@ -143,6 +143,35 @@ describe("an HTTP/2 connection", () => {
     assert.deepEqual([ofType(peer, 8).length, peer.socket.isEnded], [1, false]);
     peer.send(request);
     assert.equal(ofType(peer, 7)[0]?.payload.readUInt32BE(4), 3);
+  });
+
+  it("answers all pings in order: at once, unless it has just answered one", async () => {
+    const peer = new Peer();
+    const answersAfter = (...pings: number[]) => {
+      peer.send(...pings.map((byte) => frame(6, 0, 0, Buffer.alloc(8, byte))));
+      return ofType(peer, 6)
+        .map(({ payload }) => payload[0])
+        .join("");
+    };
+    assert.deepEqual([answersAfter(1), answersAfter(2), answersAfter(3)], ["1", "1", "12"]);
+    await peer.time.advance(10);
+    assert.equal(answersAfter(), "123");
+    await peer.time.advance(10);
+    assert.equal(answersAfter(4), "1234");
+  });
+
+  it("ends if the port is full, its keyspace holds the most, and it the most of that", () => {
+    const port = new Load("the port", 1 << 20);
+    const [greedy, modest] = [new KeyspaceLoad(port), new KeyspaceLoad(port)];
+    const unfinished = (id: number) => [headers(id), frame(0, 0, id, message(Buffer.alloc(14_000)).subarray(0, 6))];
+    const peers = [greedy, greedy, modest].map((load) => new Peer(load));
+    for (const [at, count] of [20, 22, 30].entries()) peers[at]!.send(...ids(count).flatMap(unfinished));
+    assert.deepEqual(
+      peers.map(({ socket }) => socket.isEnded),
+      [false, true, false],
+    );
+    peers[0]!.send(...ids(20).map((id) => frame(3, 0, id, uint32(8))));
+    assert.equal(peers[0]!.connection.heldBytes, 0);
   });
 
   it("stops reading pings whose answers are not read", () => {

@@ -4,9 +4,10 @@ import type { Entrance, Pages, Status } from "../call.js";
 import { Allowance } from "./allowance.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
-import type { KeyspaceLoad } from "./keyspace-load.js";
-import { LOOK_MS, PER_CONNECTION, PER_KEYSPACE } from "./limits.js";
+import type { KeyspaceLoad } from "./load.js";
+import { LOOK_MS, PER_CALL, PER_CONNECTION, PER_KEYSPACE } from "./limits.js";
 import { Sender } from "./outbox.js";
+import { PingAnswers, type Time } from "./ping-answers.js";
 import { FAULT, FRAME, GRPC, MAX_31_BITS, Violation } from "./protocol.js";
 import { Receiver } from "./receiver.js";
 import { readHead, type Refusal } from "./request-head.js";
@@ -46,9 +47,22 @@ const PING = { alive: Buffer.from("alive?  "), warned: Buffer.from("goodbye?") }
 const TOO_MANY: Refusal = { httpStatus: 200, code: GRPC.resourceExhausted, message: "etcdserver: too many requests" };
 const STALLED_SECONDS = (PER_CONNECTION.stalledLooks * LOOK_MS) / 1_000;
 
+const weightOf = ({ path, token }: Stream): number => PER_CALL.ownBytes + path.length + token.length;
+
+interface Means {
+  readonly pages: Pages;
+  /** Of the entrance's keyspace. */
+  readonly load: KeyspaceLoad;
+  /** Gets a line for each connection that is ended for a reason. */
+  readonly logger: Logger;
+  readonly time: Time;
+}
+
 export class Connection implements StreamHost {
   readonly sender: Sender;
   readonly allowance: Allowance;
+  readonly pings: PingAnswers;
+  heldBytes = 0;
   readonly streams = new Map<number, Stream>();
   readonly #link: Link;
   readonly #entrance: Entrance;
@@ -75,8 +89,7 @@ export class Connection implements StreamHost {
   #cancels = 0;
   readonly #looks = { stalled: 0, silent: 0, lingering: 0 };
 
-  /** `load` is that of the entrance's keyspace. `logger` gets a line for each connection that is ended for a reason. */
-  constructor(link: Link, entrance: Entrance, pages: Pages, load: KeyspaceLoad, logger: Logger) {
+  constructor(link: Link, entrance: Entrance, { pages, load, logger, time }: Means) {
     this.#link = link;
     this.#entrance = entrance;
     this.#pages = pages;
@@ -84,6 +97,7 @@ export class Connection implements StreamHost {
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
     this.allowance = new Allowance(PER_CONNECTION.requestBytes, load.requests);
+    this.pings = new PingAnswers(this.#frames, time);
     this.#receiver = new Receiver(this);
   }
 
@@ -118,7 +132,7 @@ export class Connection implements StreamHost {
     this.#state = "destroyed";
     this.#dropCalls();
     this.#frames.take(Infinity);
-    this.#load.noteUnsent(this, 0);
+    this.#load.note(this, 0);
     this.#link.destroy();
   }
 
@@ -165,6 +179,7 @@ export class Connection implements StreamHost {
       const stream = new Stream(streamId, head, this);
       this.streams.set(streamId, stream);
       this.#load.calls++;
+      this.heldBytes += weightOf(stream);
       stream.hasAllRequests = isLast;
       if (head.isPage) stream.servePage(this.#pages);
       else stream.serveAt(this.#entrance);
@@ -200,6 +215,7 @@ export class Connection implements StreamHost {
     this.streams.delete(stream.id);
     if (this.#drained.size > 0) this.#drained.delete(stream);
     this.#load.calls--;
+    this.heldBytes -= weightOf(stream);
     this.wake();
   }
 
@@ -213,8 +229,7 @@ export class Connection implements StreamHost {
 
   readonly #onWoken = (): void => {
     this.#isWoken = false;
-    if (this.#state !== "destroyed")
-      this.#load.noteUnsent(this, this.sender.queuedBytes + this.#frames.length + this.#writingBytes);
+    this.#noteLoad();
     this.#isFlushDue = true;
     this.#run();
   };
@@ -224,6 +239,11 @@ export class Connection implements StreamHost {
     this.#hasWritten = true;
     this.#onWoken();
   };
+
+  #noteLoad(): void {
+    if (this.#state !== "destroyed")
+      this.#load.note(this, this.heldBytes + this.sender.queuedBytes + this.#frames.length + this.#writingBytes);
+  }
 
   #run(): void {
     if (this.#isRunning) return;
@@ -239,6 +259,7 @@ export class Connection implements StreamHost {
       return true;
     }
     this.#isRunning = false;
+    this.#noteLoad();
     this.#pauseWhileInputWaits();
     return false;
   };

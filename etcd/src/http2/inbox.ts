@@ -3,21 +3,28 @@
  * room for all of its length at once, when the allowance has it: whoever has room can finish, however many others wait.
  */
 import { EMPTY_BYTES } from "@rhea/common";
-import { MAX_MESSAGE_BYTES, type Status } from "../call.js";
+import { MAX_MESSAGE_BYTES, PREFIX_BYTES, type Status } from "../call.js";
 import type { Allowance } from "./allowance.js";
 import type { FrameReader } from "./frame-reader.js";
 import type { FrameWriter } from "./frame-writer.js";
 import { PER_CALL } from "./limits.js";
-import { GRPC, PREFIX_BYTES } from "./protocol.js";
+import { GRPC } from "./protocol.js";
 
 const WINDOW_BYTES = PER_CALL.windowBytes;
+
+/** A call's connection. */
+export interface InboxHost {
+  readonly allowance: Allowance;
+  /** Memory of its calls and their unfinished requests. */
+  heldBytes: number;
+}
 
 export class Inbox {
   /** What the caller may still send. Negative if it has sent more before it knew our settings. */
   window: number = WINDOW_BYTES;
   readonly #streamId: number;
   readonly #frames: FrameWriter;
-  readonly #allowance: Allowance;
+  readonly #host: InboxHost;
   /** Of the next request: how much of its prefix has come, its length as far as that says, and its first bytes. */
   #prefixBytes = 0;
   #length = 0;
@@ -31,10 +38,10 @@ export class Inbox {
   #giveBackLast: (() => void) | undefined;
   #isHeld = false;
 
-  constructor(streamId: number, frames: FrameWriter, allowance: Allowance) {
+  constructor(streamId: number, frames: FrameWriter, host: InboxHost) {
     this.#streamId = streamId;
     this.#frames = frames;
-    this.#allowance = allowance;
+    this.#host = host;
   }
 
   get isInRequest(): boolean {
@@ -73,7 +80,7 @@ export class Inbox {
       this.#widen();
     } else if (this.#giveBack === undefined) {
       this.onAnswer();
-      this.#giveBack = this.#allowance.claim(this.#length, () => {
+      this.#giveBack = this.#host.allowance.claim(this.#length, () => {
         this.#hasRoom = true;
         this.#widen();
       });
@@ -109,6 +116,7 @@ export class Inbox {
       : Math.min(this.#length, bytes <= WINDOW_BYTES ? WINDOW_BYTES : 2 * bytes);
     const grown = Buffer.allocUnsafe(size);
     if (this.#gatheredBytes > 0) this.#gathered.copy(grown, 0, 0, this.#gatheredBytes);
+    this.#host.heldBytes += size - this.#gathered.length;
     this.#gathered = grown;
   }
 
@@ -121,6 +129,7 @@ export class Inbox {
 
   #forgetRequest(): void {
     this.#prefixBytes = this.#length = this.#gatheredBytes = this.#stalledLooks = 0;
+    this.#host.heldBytes -= this.#gathered.length;
     this.#gathered = EMPTY_BYTES;
     this.#hasRoom = false;
     this.#dropClaim();

@@ -4,6 +4,8 @@
 export const LOOK_MS = 5_000;
 
 export const PER_CALL = {
+  /** About what an open call takes, beside its messages and headers. */
+  ownBytes: 2 << 10,
   /** What a caller may send unasked. A longer request waits for room in `requestBytes`, which costs a round trip. */
   windowBytes: 16 << 10,
   /** As HTTP/2 counts a list of headers, and also as they are sent. */
@@ -39,5 +41,9 @@ export const PER_KEYSPACE = {
   connections: 2_048,
   calls: 16_384,
   requestBytes: 32 << 20,
-  unsentBytes: 256 << 20,
+  /** Open calls, unfinished requests and unsent answers. */
+  heldBytes: 256 << 20,
 } as const;
+
+/** What all keyspaces may hold together, in parts of the heap's limit. Most of it is not on the heap, but that limit follows the container's memory. */
+export const PORT_HEAP_RATIO = 1 / 4;

@@ -1,4 +1,5 @@
 /** The answers of a connection's calls on their way into frames. Calls that have something to send take turns, one frame each. */
+import { PREFIX_BYTES } from "../call.js";
 import type { FrameWriter } from "./frame-writer.js";
 import {
   FAULT,
@@ -7,7 +8,6 @@ import {
   FRAME_HEADER_BYTES,
   MAX_31_BITS,
   MAX_PAYLOAD_BYTES,
-  PREFIX_BYTES,
   Violation,
 } from "./protocol.js";
 

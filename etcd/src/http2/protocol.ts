@@ -33,8 +33,6 @@ export const MAX_PAYLOAD_BYTES = 16_384;
 export const FIRST_WINDOW_BYTES = 65_535;
 /** The largest window, and the highest stream id. */
 export const MAX_31_BITS = 2 ** 31 - 1;
-/** Before each gRPC message: whether it is compressed, and its length. */
-export const PREFIX_BYTES = 5;
 
 /** The peer has broken the protocol or a bound. It ends the connection, and never leaves this folder. */
 export class Violation extends Error {

@@ -3,6 +3,7 @@ import { EMPTY_BYTES } from "@rhea/common";
 import { FrameReader } from "./frame-reader.js";
 import { HeaderDecoder, type Field } from "./hpack.js";
 import { PER_CALL, PER_CONNECTION } from "./limits.js";
+import type { PingAnswers } from "./ping-answers.js";
 import { widened, type Sender } from "./outbox.js";
 import {
   FAULT,
@@ -22,6 +23,7 @@ interface ReceiverHost {
   wake(): void;
   /** `isLast`: no requests follow the headers. */
   onRequest(streamId: number, fields: readonly Field[], isLast: boolean): void;
+  readonly pings: PingAnswers;
   onPingAnswer(payload: Buffer): void;
 }
 
@@ -193,7 +195,7 @@ export class Receiver {
     frame.requireLength(8);
     const payload = frame.bytes.subarray(frame.at, frame.end);
     if (frame.has(FLAG.ack)) this.#host.onPingAnswer(payload);
-    else this.#host.sender.frames.frame(FRAME.ping, FLAG.ack, 0, payload);
+    else this.#host.pings.onPing(payload);
   }
 
   #onSettings(frame: FrameReader): void {

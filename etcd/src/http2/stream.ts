@@ -1,9 +1,8 @@
 /** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
 import type { Call, CallListener, Entrance, Pages, Status } from "../call.js";
 import { DEAF } from "../handed.js";
-import type { Allowance } from "./allowance.js";
 import type { FrameReader } from "./frame-reader.js";
-import { Inbox } from "./inbox.js";
+import { Inbox, type InboxHost } from "./inbox.js";
 import { PER_CALL } from "./limits.js";
 import { Outbox, type Sender } from "./outbox.js";
 import { FAULT, FLAG, FRAME, GRPC } from "./protocol.js";
@@ -16,9 +15,8 @@ const CUT_ANSWER: Status = { code: GRPC.internal, message: "the answer ends in t
 const REPEATABLE = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases)$/;
 
 /** A stream's connection. None of these calls a listener before it returns. */
-export interface StreamHost {
+export interface StreamHost extends InboxHost {
   readonly sender: Sender;
-  readonly allowance: Allowance;
   isBackedUp(): boolean;
   /** There is something to send. */
   wake(): void;
@@ -60,7 +58,7 @@ export class Stream implements Call {
     this.timeoutMs = head.timeoutMs;
     this.#isPage = head.isPage;
     this.#host = host;
-    this.inbox = new Inbox(id, host.sender.frames, host.allowance);
+    this.inbox = new Inbox(id, host.sender.frames, host);
     this.outbox = new Outbox(id, host.sender, this);
   }
 

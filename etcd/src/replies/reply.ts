@@ -1,5 +1,6 @@
 /** A protobuf message in parts. Versions stand in it by reference, so a list of a GiB takes a few bytes for each key until it is sent. */
 import { EMPTY_BYTES } from "@rhea/common";
+import { PREFIX_BYTES } from "../call.js";
 import type { Version } from "../state/key-index.js";
 import type { Work } from "../work.js";
 
@@ -14,7 +15,6 @@ const HEAP_RATIO = 1 / 32;
 const WEIGHT = { field: 32, object: 96 } as const;
 /** Of the pieces in which an answer leaves. A longer part is a piece of its own, and is not copied. */
 const PIECE = { bytes: 16 << 10, rows: 16 } as const;
-const PREFIX_BYTES = 5;
 /** Where each piece is put together. Its length is known only afterwards, and a buffer for each would be garbage that neighbours wait for. */
 const WORKBENCH = Buffer.allocUnsafeSlow(PIECE.bytes);
 
@@ -40,7 +40,7 @@ export class Reply {
     this.#room = room;
   }
 
-  /** For an answer that may have very many keys. A list of all keys that such a heap can index fits, unless it is `keysOnly`. */
+  /** For an answer that may have very many keys. A list of all keys that such a heap can index fits; a `keysOnly` list does if they are short. */
   static onHeapOf({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
     return new Reply(Math.min(MAX_WEIGHT, Math.max(SURE_WEIGHT, HEAP_RATIO * heapLimitBytes)));
   }

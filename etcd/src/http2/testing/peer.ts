@@ -1,8 +1,9 @@
 import { silentLogger } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
 import type { Call, Page, Pages } from "../../call.js";
 import { Connection, type Link } from "../connection.js";
 import { FrameReader } from "../frame-reader.js";
-import { KeyspaceLoad } from "../keyspace-load.js";
+import { KeyspaceLoad } from "../load.js";
 
 export const uint32 = (value: number): Buffer => Buffer.from(value.toString(16).padStart(8, "0"), "hex");
 export const message = (body: Buffer): Buffer => Buffer.concat([Buffer.of(0), uint32(body.length), body]);
@@ -17,6 +18,7 @@ export function headers(id: number, path = "/a/b"): Buffer {
 /** Has exchanged settings. */
 export class Peer {
   readonly connection: Connection;
+  readonly time = new VirtualTime();
   readonly calls: { readonly call: Call; readonly heard: string[] }[] = [];
   /** Answer the pages that were asked for, and not cancelled. */
   readonly pages = new Set<(page: Page) => void>();
@@ -60,7 +62,12 @@ export class Peer {
       return () => this.pages.delete(onPage);
     };
     const entrance = { keyspace: "a", storeId: 1, share: { run }, serve };
-    this.connection = new Connection(link, entrance, pages, load, { ...silentLogger, log });
+    this.connection = new Connection(link, entrance, {
+      pages,
+      load,
+      logger: { ...silentLogger, log },
+      time: this.time,
+    });
     this.send(frame(4, 0, 0), frame(4, 1, 0));
     this.frames.length = socket.writes = 0;
   }

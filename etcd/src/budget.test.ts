@@ -29,6 +29,17 @@ describe("the calls of all keyspaces on a store", function () {
     assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
   });
 
+  it("have room for the names of all keys that such a heap can index", async () => {
+    const [rig, keys] = [await Rig.start(), keysUpTo(10_000)];
+    await rig.at(1).fill(keys);
+    Object.assign(rig.store(1).host, { heapLimitBytes: 3 * rig.peer(1).replica.state.heapBytes });
+    const { kvs = [] } = await rig.at(1).must("Range", { ...ALL, keysOnly: true });
+    assert.deepEqual(
+      kvs.map(({ key }) => key),
+      keys,
+    );
+  });
+
   for (const kind of ["watchers", "answers"] as const) {
     it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
       const rig = await Rig.start();

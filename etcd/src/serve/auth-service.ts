@@ -15,10 +15,13 @@ import {
 import type { Reply } from "../replies/reply.js";
 import { ROOT } from "../state/accounts.js";
 import { roleNamed, userNamed } from "../state/auth-commands.js";
+import type { Action } from "../state/commands.js";
+import { HEAP_BYTES } from "../state/keyspace-state.js";
 import { requireEntry, tokenFor } from "../state/rights.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
+import { withRoom } from "./kv-service.js";
 
 const FOREIGN_HASH = new EtcdError(CODE.invalidArgument, "rhea: a hashed password cannot be taken: send the password");
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
@@ -26,6 +29,12 @@ const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0
 
 export const enable: Service = (exchange) =>
   exchange.write("enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));
+
+/** A command that makes users or roles larger. */
+export const add =
+  (action: Action, secret?: Uint8Array): Service =>
+  (exchange, request) =>
+    withRoom(exchange, HEAP_BYTES.accountsByte * request.length, () => exchange.write(action, request, secret), false);
 
 /** Nobody but root can make the store hash, unless it is to log in. */
 function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
@@ -38,7 +47,7 @@ function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: 
 export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { name, options, ...given } = decode(AuthUserAddRequest, request);
   const hash = yield* hashOf(exchange, given);
-  return yield* exchange.write("addUser", toBytes(AuthUserAddRequest, { name, options }), hash);
+  return yield* add("addUser", hash)(exchange, toBytes(AuthUserAddRequest, { name, options }));
 }
 
 export function* changePassword(exchange: Exchange, request: Uint8Array): Work<Reply> {

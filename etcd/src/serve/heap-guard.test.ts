@@ -24,6 +24,8 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal((await caller.ask("Put", requestPut)).error, NO_SPACE);
     assert.equal((await caller.ask("Txn", { success: [{ requestPut }] })).error, NO_SPACE);
     assert.equal((await caller.ask("LeaseGrant", { ttl: 60 })).error, NO_SPACE);
+    for (const name of ["UserAdd", "RoleAdd", "UserGrantRole", "RoleGrantPermission"] as const)
+      assert.equal((await caller.ask(name, {})).error, NO_SPACE, name);
     await assert.rejects(rig.manage({ action: KeyspaceAction.KEYSPACE_LOAD }), /too little memory/);
     assert.equal(rig.log.entries.length, length);
     await rig.at(2, "b").must("Put", requestPut);

@@ -90,7 +90,7 @@ const indexedBy = (one: Operation): number =>
   one.kind === "put" ? HEAP_BYTES.key + 2 * HEAP_BYTES.version + one.request.key.length : 0;
 
 /** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
-function withRoom(
+export function withRoom(
   { replica: { group, heap, state } }: Exchange,
   bytes: number,
   write: () => Work<Reply>,

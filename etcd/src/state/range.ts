@@ -1,7 +1,7 @@
 /** Reads of keys at one revision. They choose versions from the index; the values are read when the answer is sent. */
 import { fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
-import { KeyValue, SortOrder, SortTarget, type RangeRequest } from "@rhea/proto/etcd";
+import { RangeResponse, SortOrder, SortTarget, type KeyValueInit, type RangeRequest } from "@rhea/proto/etcd";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, keyCounter, sortInSteps, type Work } from "../work.js";
@@ -74,10 +74,16 @@ export function* range(
   if (count > enough && !span.isSingle) count = yield* state.index.count(span, revision);
   if (found.length > 1) found = yield* inOrder(state, request, found);
   const endsStep = keyCounter();
-  for (let at = 0; at < found.length && at < limit && !reply.isTooLarge; at++) {
-    const { key, version } = found[at] as Found;
-    reply.field(FIELD.kvs, request.keysOnly ? withoutValue(key, version) : version);
-    if (endsStep(key)) yield;
+  const listed = Math.min(found.length, limit);
+  for (let from = 0, to = 1; to <= listed && !reply.isTooLarge; to++) {
+    const isStepOver = endsStep((found[to - 1] as Found).key);
+    if (!isStepOver && to < listed) continue;
+    const some = found.slice(from, to);
+    from = to;
+    // A buffer for each key would take several times its bytes.
+    if (request.keysOnly) reply.raw(toBytes(RangeResponse, { kvs: some.map(withoutValue) }));
+    else for (const { version } of some) reply.field(FIELD.kvs, version);
+    if (isStepOver) yield;
   }
   reply.number(FIELD.more, Number(found.length > limit));
   reply.number(FIELD.count, count);
@@ -111,6 +117,6 @@ function* inOrder(state: KeyspaceState, { sortOrder, sortTarget }: RangeRequest,
   }
 }
 
-function withoutValue(key: string, { createRevision, revision, count, lease }: Version): Uint8Array {
-  return toBytes(KeyValue, { key: fromLatin1(key), createRevision, modRevision: revision, version: count, lease });
+function withoutValue({ key, version: { createRevision, revision, count, lease } }: Found): KeyValueInit {
+  return { key: fromLatin1(key), createRevision, modRevision: revision, version: count, lease };
 }

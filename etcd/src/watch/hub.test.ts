@@ -117,6 +117,21 @@ describe("watchers", function () {
     assert.deepEqual(told, [{ header: { revision: 3 }, watchId: -1n }]);
   });
 
+  it("are told of progress when the last that was behind is cancelled", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(1_000));
+    Object.assign(rig.store(1).host, { heapLimitBytes: 1 << 20 });
+    for (let count = 0; count < 10; count++) rig.at(1).begin("Range", ALL, { readMs: 4_000 });
+    await rig.time.advance(100);
+    const call = await rig.at(1).watch({ key: "k" });
+    call.send({ createRequest: { key: "k", watchId: 7n, startRevision: 1 } }).send({ progressRequest: {} });
+    await rig.time.advance(100);
+    assert.equal(call.responses.at(-1)?.watchId, 7n);
+    call.send({ cancelRequest: { watchId: 7n } });
+    await rig.time.advance(100);
+    assert.equal(call.responses.at(-1)?.watchId, -1n);
+  });
+
   it("leave nothing in memory when their streams end while they wait for room in the backlog", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(1_000));

@@ -44,7 +44,7 @@ interface Audience {
 const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 /** With more changes waiting for a round, none are kept, and all watchers fall behind. */
 const WAITING_CHANGES = 32_768;
-const weightOf = ({ start, end }: Span): number => 512 + 2 * (start.length + end.length);
+const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 const nameOf = ({ start, end, isSingle }: Span): string => (isSingle ? start : `${start}\u0100${end}`);
 const since = (changes: readonly Change[], revision: number): Change[] =>
   changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));

@@ -189,8 +189,11 @@ export class WatchStream implements CallListener, Listener {
 
   *#follow({ createRequest, cancelRequest, progressRequest }: WatchRequest): Work<void> {
     if (createRequest !== null) yield* this.#create(createRequest);
-    else if (cancelRequest !== null) this.#remove(this.#watchers.get(cancelRequest.watchId), {});
-    else if (progressRequest !== null) {
+    else if (cancelRequest !== null) {
+      this.#remove(this.#watchers.get(cancelRequest.watchId), {});
+      // It may have been the last that was behind.
+      if (this.#asked !== undefined) this.#replica.hub.tellProgress(this);
+    } else if (progressRequest !== null) {
       yield* this.#refusal(() => undefined);
       const last = this.#replica.state.revision;
       this.#asked = { first: this.#asked?.first ?? last, last };

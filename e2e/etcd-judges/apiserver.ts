@@ -95,8 +95,8 @@ async function judgeRound(cluster: KeyspaceCluster, name: string, objects: numbe
 }
 
 /** Under change the judge runs again, on a new keyspace, until every change was begun under its load. */
-export function judgeApiserver(objects: number, isUnderChange: boolean): Promise<void> {
-  return withCluster({ stores: FIRST.length, spare: ADDED.length }, async (cluster) => {
+export function judgeApiserver(objects: number, isUnderChange: boolean, firstProgram?: string): Promise<void> {
+  return withCluster({ stores: FIRST.length, spare: ADDED.length, firstProgram }, async (cluster) => {
     const changes = isUnderChange ? [...CHANGES] : [];
     let round = 0;
     do await judgeRound(cluster, `round-${++round}`, objects, changes);

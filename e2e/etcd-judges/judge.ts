@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { KeyspaceCluster } from "../harness/keyspace-cluster.js";
+import { PROGRAMS } from "../harness/process.js";
 import { listen } from "../harness/proxy.js";
 import { sharedPath } from "../harness/shared.js";
 
@@ -34,13 +35,15 @@ export function reportOf(judge: Judge): string {
 
 /** Starts a cluster and uses it. What is thrown counts as a failure, and so does a process that ends by itself. After a failure its folder stays. */
 export async function withCluster(
-  { stores, spare = 0, canCut = false }: { stores: number; spare?: number; canCut?: boolean },
+  { stores, spare = 0, canCut = false, firstProgram = PROGRAMS.store }: Shape,
   use: (cluster: KeyspaceCluster) => Promise<void>,
 ): Promise<void> {
   const cluster = new KeyspaceCluster({ canCut });
   const failedBefore = total.failed;
   try {
+    cluster.useStoreProgram(firstProgram);
     await cluster.open(stores, spare);
+    cluster.useStoreProgram(PROGRAMS.store);
     await use(cluster);
   } catch (error) {
     fail(String(error));
@@ -49,6 +52,14 @@ export async function withCluster(
   const hasFailed = total.failed > failedBefore;
   await cluster.close(hasFailed);
   if (hasFailed) say(`data, logs and reports stay in ${cluster.folder}`);
+}
+
+interface Shape {
+  readonly stores: number;
+  readonly spare?: number;
+  readonly canCut?: boolean;
+  /** What the first stores run until they restart. */
+  readonly firstProgram?: string | undefined;
 }
 
 interface Hearing {

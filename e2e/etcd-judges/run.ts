@@ -11,7 +11,7 @@ import { judgeStorage } from "./storage.js";
 const USAGE = `usage: npm run judges
        npm run judges -- storage [--times N] [--tests REGEX]
        npm run judges -- robustness [--runs N]
-       npm run judges -- apiserver [--under-change] [--objects N]`;
+       npm run judges -- apiserver [--under-change] [--from STORE_PROGRAM] [--objects N]`;
 const SHORT_RUNS: readonly Run[] = [
   { stores: 4, traffic: "kubernetes", fault: "killed" },
   { stores: 4, traffic: "etcd", fault: "cut off" },
@@ -37,8 +37,11 @@ function choose([form, ...args]: string[]): () => Promise<unknown> {
       return judgeRobustness.bind(null, planRuns(count(values.runs)));
     }
     case "apiserver": {
-      const { values } = parseArgs({ args, options: { objects: text("1500"), "under-change": { type: "boolean" } } });
-      return judgeApiserver.bind(null, count(values.objects), values["under-change"] === true);
+      const { values } = parseArgs({
+        args,
+        options: { objects: text("1500"), "under-change": { type: "boolean" }, from: { type: "string" } },
+      });
+      return judgeApiserver.bind(null, count(values.objects), values["under-change"] === true, values.from);
     }
     default:
       throw new Error(`there is no judge ${form}`);

@@ -24,6 +24,8 @@ export class HandCluster {
   /** More flags for single members, and for Node itself. */
   readonly flags: Record<string, readonly string[]> = {};
   nodeFlags: readonly string[] = [];
+  /** What stores run from their next start on. */
+  storeProgram = PROGRAMS.store;
   readonly #folder: string;
   readonly #name: string;
   readonly #pds: readonly string[];
@@ -153,7 +155,7 @@ export class HandCluster {
       ...(this.flags[member] ?? []),
     ];
     const command = member.startsWith("store")
-      ? [PROGRAMS.store, ...common, "--pd", pds.join(","), ...this.storeFlags]
+      ? [this.storeProgram, ...common, "--pd", pds.join(","), ...this.storeFlags]
       : [PROGRAMS.pd, ...common, ...(member === "pd-0" ? [] : ["--join", pds.join(",")])];
     const [first = "", ...rest] = [...this.nodeFlags, ...command];
     return launch(first, rest);

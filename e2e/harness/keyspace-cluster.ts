@@ -72,6 +72,11 @@ export class KeyspaceCluster {
     return (await this.#hand.client()).admin;
   }
 
+  /** For the stores that start from now on. */
+  useStoreProgram(program: string): void {
+    this.#hand.storeProgram = program;
+  }
+
   /** Starts PD and `count` stores. `spare` more can be started later. */
   async open(count: number, spare = 0): Promise<void> {
     const stores = Array.from({ length: count + spare }, (_, i) => `store-${i}`);

@@ -56,7 +56,7 @@ describe("turns", () => {
       time.plan(afterMs, () => light.run(() => (waits.push(time.nowMs - dueMs), time.stall(STEP_MS), false)));
     }
     await part();
-    assert.ok(Math.abs((await part()) - 0.2) < 0.03);
+    assert.ok(Math.abs((await part()) - 0.1) < 0.02);
     assert.ok(Math.max(...waits.slice(5)) < 1);
     await part();
     assert.ok((await part()) > 0.99);

@@ -13,9 +13,9 @@ const TURN_MS = 2;
 /** A keyspace counts as a neighbour for so long after it has worked, and its use fades in about that time. */
 const MEMORY_MS = 1_000;
 /** Nobody rests who has used less of the time. */
-const FREE_USE = 0.1;
-/** So a keyspace gets a fifth of the time while it is held back. */
-const REST_PER_WORK = 4;
+const FREE_USE = 0.08;
+/** So a keyspace gets a tenth of the time while it is held back. */
+const REST_PER_WORK = 9;
 const MAX_REST_MS = 200;
 /** A keyspace's jobs take turns by time: by steps, one with many short ones would wait behind every long one. */
 const JOB_MS = 0.15;

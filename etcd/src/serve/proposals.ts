@@ -9,7 +9,7 @@ import { Queue } from "../work.js";
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
-const COST_MS = { command: 0.01, byte: 10 / 2 ** 20 } as const;
+const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
 
 export class Proposal implements Proposer {
   readonly command: Uint8Array;

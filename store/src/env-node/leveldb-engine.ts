@@ -39,9 +39,11 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
     valueEncoding: "buffer",
     cacheSize: cacheBytes / 2,
     writeBufferSize: options.writeBufferBytes ?? 64 * MIB,
-    maxFileSize: 16 * MIB,
+    // A table is synced in one go, and the log's fsync waits for the disk meanwhile: 30 ms with 16 MiB.
+    maxFileSize: 2 * MIB,
     compression: options.compression ?? true,
-    maxOpenFiles: 1000,
+    // The first thousand are mapped. The others get a fifth of the process's file descriptors at most.
+    maxOpenFiles: 8_000,
   });
   try {
     await db.open();

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { readdirSync, rmSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { readdirSync, rmSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
@@ -24,6 +25,20 @@ describe("leveldb engine", () => {
     const before = readdirSync(directory);
     await assert.rejects(openLevelKv({ directory }), { code: "CORRUPTION" });
     assert.deepEqual(readdirSync(directory), before);
+  });
+
+  it("compacts into small tables, which the log's fsync does not wait long for", async () => {
+    const directory = inFolder();
+    const engine = await openLevelKv({ directory });
+    for (let round = 0; round < 2; round++) {
+      const batch = engine.batch();
+      for (let i = 0; i < 100; i++) batch.put(`k${i}`, randomBytes(64 << 10));
+      await engine.write(batch);
+      await engine.reclaim("", "");
+    }
+    await engine.close();
+    const largest = Math.max(...readdirSync(directory).map((name) => statSync(join(directory, name)).size));
+    assert.equal(Math.round(largest / 2 ** 20), 2);
   });
 
   it("leaves threads for the disk while many iterators walk over deleted keys", async () => {

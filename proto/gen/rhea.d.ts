@@ -2337,11 +2337,13 @@ export interface ProcessCondition {
   leaving: boolean;
   lowSpace: boolean;
   noSpace: boolean;
+  loading: number[];
 }
 export interface ProcessConditionInit {
   readonly leaving?: boolean | undefined;
   readonly lowSpace?: boolean | undefined;
   readonly noSpace?: boolean | undefined;
+  readonly loading?: readonly number[] | undefined;
 }
 export declare const ProcessCondition: MessageCodec<ProcessCondition, ProcessConditionInit>;
 export interface RaftBatch {

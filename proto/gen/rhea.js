@@ -4388,21 +4388,25 @@ function readProcessCondition(r) {
   let $leaving = false;
   let $lowSpace = false;
   let $noSpace = false;
+  let $loading = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $leaving = r.bool(); break;
       case 16: $lowSpace = r.bool(); break;
       case 24: $noSpace = r.bool(); break;
+      case 32: $loading.push(r.uint64()); break;
+      case 34: { const end = r.enter(); while (r.pos < r.len) $loading.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { leaving: $leaving, lowSpace: $lowSpace, noSpace: $noSpace };
+  return { leaving: $leaving, lowSpace: $lowSpace, noSpace: $noSpace, loading: $loading };
 }
-function writeProcessCondition({ leaving: $leaving, lowSpace: $lowSpace, noSpace: $noSpace }, w = new Writer()) {
+function writeProcessCondition({ leaving: $leaving, lowSpace: $lowSpace, noSpace: $noSpace, loading: $loading }, w = new Writer()) {
   if ($leaving != null && $leaving !== false) w.uint32(8).bool($leaving);
   if ($lowSpace != null && $lowSpace !== false) w.uint32(16).bool($lowSpace);
   if ($noSpace != null && $noSpace !== false) w.uint32(24).bool($noSpace);
+  if ($loading != null && $loading.length > 0) { w.uint32(34).fork(); for (const v of $loading) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const ProcessCondition = { encode: writeProcessCondition, decode: (bytes) => readProcessCondition(readerOf(bytes)) };

@@ -1,12 +1,14 @@
 /**
  * What each process says it can take on. A process that stops takes no leadership. One that is short of disk space leads only where nobody has
- * more room: a leader takes writes, and its groups can go on without it. What was said holds for that life of the process.
+ * more room: a leader takes writes, and its groups can go on without it. Nor is a group handed to a peer that is still loading its state.
+ * What was said holds for that life of the process.
  */
 import type { ProcessCondition } from "@rhea/proto";
 import type { Message, PeerId } from "../core/types.js";
-import type { DiskSpace, PeerInfo } from "./api.js";
+import type { DiskSpace } from "./api.js";
 import { CommitPace } from "./commit-pace.js";
 import type { Group } from "./group.js";
+import type { Membership } from "./group-host.js";
 import { giveUpLeadership } from "./elections/leader-hand-over.js";
 import type { Links } from "./messages/links.js";
 
@@ -15,10 +17,12 @@ interface Condition {
   /** It is about to stop. */
   readonly isLeaving: boolean;
   readonly space: DiskSpace;
+  /** The ids of groups whose state machines cannot serve there yet. */
+  readonly loading: ReadonlySet<number>;
 }
 
 /** Of a process that has said nothing. */
-const WELL: Condition = { isLeaving: false, space: "enough" };
+const WELL: Condition = { isLeaving: false, space: "enough", loading: new Set() };
 
 /** What this needs of its host. */
 export interface ConditionsOptions {
@@ -54,17 +58,41 @@ export class Conditions {
   /** Takes note of a change in this process and tells the others. */
   change(condition: Partial<Condition>): void {
     this.#own = { ...this.#own, ...condition };
-    const { isLeaving: leaving, space } = this.#own;
-    this.#options.links.tell({ leaving, lowSpace: space !== "enough", noSpace: space === "none" });
+    const { isLeaving: leaving, space, loading } = this.#own;
+    this.#options.links.tell({
+      leaving,
+      loading: [...loading],
+      lowSpace: space !== "enough",
+      noSpace: space === "none",
+    });
     this.#options.schedule();
     this.onBeat();
   }
 
+  setLoading(groupId: number, isLoading: boolean): void {
+    if (this.#own.loading.has(groupId) === isLoading) return;
+    const loading = new Set(this.#own.loading);
+    if (isLoading) loading.add(groupId);
+    else loading.delete(groupId);
+    this.change({ loading });
+  }
+
+  isLoading(storeId: number, groupId: number): boolean {
+    return this.#of(storeId).loading.has(groupId);
+  }
+
+  /** Whether one of its members is loading. */
+  hasLoading({ groupId, members }: Membership): boolean {
+    return members.all.some(({ storeId }) => this.isLoading(storeId, groupId));
+  }
+
   /** Takes in what a store said of itself. A leadership that was on its way to one that takes none stays here. */
-  hear(storeId: number, incarnation: number, { leaving, lowSpace, noSpace }: ProcessCondition): void {
+  hear(storeId: number, incarnation: number, said: ProcessCondition): void {
+    const { leaving, lowSpace, noSpace } = said;
+    const loading = said.loading.length === 0 ? WELL.loading : new Set(said.loading);
     const couldLead = this.mayGive(storeId);
     const space = noSpace ? "none" : lowSpace ? "low" : "enough";
-    this.#others.set(storeId, { incarnation, condition: { isLeaving: leaving, space } });
+    this.#others.set(storeId, { incarnation, condition: { isLeaving: leaving, space, loading } });
     if (couldLead && !this.mayGive(storeId)) for (const group of this.#options.groups()) group.keepFrom(storeId);
   }
 
@@ -74,11 +102,11 @@ export class Conditions {
     if (known !== undefined && known.incarnation < incarnation) this.#others.delete(storeId);
   }
 
-  /** Once per heartbeat interval: gives away what a process with more room could lead. */
+  /** Once per heartbeat interval: gives away what another process had better lead. */
   onBeat(): void {
-    if (this.#own.space === "enough") return;
+    if (this.#own.space === "enough" && this.#own.loading.size === 0) return;
     for (const group of this.#options.groups()) {
-      if (group.knownIsLeader && this.yields(group.members.all)) {
+      if (group.knownIsLeader && this.yields(group)) {
         giveUpLeadership(group, this.#options.activeWithinMs, ({ hasSpace }) => hasSpace);
       }
     }
@@ -91,10 +119,12 @@ export class Conditions {
     }
   }
 
-  /** Whether this process is short of disk space and one of these members' is not: that one had better lead. */
-  yields(members: readonly PeerInfo[]): boolean {
-    if (this.#own.space === "enough") return false;
-    return members.some(({ role, storeId }) => role === "voter" && this.hasSpace(storeId) && this.mayGive(storeId));
+  /** Whether this process is short of disk space or loading, and another voter's is neither: that one had better lead. */
+  yields({ groupId, members }: Membership): boolean {
+    if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;
+    const isFit = (storeId: number) =>
+      this.hasSpace(storeId) && this.mayGive(storeId) && !this.isLoading(storeId, groupId);
+    return members.all.some(({ role, storeId }) => role === "voter" && isFit(storeId));
   }
 
   /** Whether leaderships may be handed to a store: not while it stops or cannot be reached, nor from one with room to one without. */

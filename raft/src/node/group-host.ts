@@ -2,9 +2,10 @@
 import type { RheaError } from "@rhea/common";
 import type { HardState, Message, PeerId } from "../core/types.js";
 import type { LogRecord } from "../log/api.js";
-import type { HostLimits, PeerInfo, RaftHostOptions } from "./api.js";
+import type { HostLimits, RaftHostOptions } from "./api.js";
 import type { InstalledSnapshot } from "./apply.js";
 import type { ProposalBudget } from "./clients/proposal-budget.js";
+import type { MemberList } from "./members/membership.js";
 import type { SaveSlots } from "./saved-snapshots/save-slots.js";
 import type { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
 import type { StoreLoads } from "./messages/store-loads.js";
@@ -23,6 +24,12 @@ export interface AwaitedAppend<Group> {
 export interface TurnOutput<Group> {
   readonly records: LogRecord[];
   readonly awaited: AwaitedAppend<Group>[];
+}
+
+/** Who is in which group. */
+export interface Membership {
+  readonly groupId: number;
+  readonly members: MemberList;
 }
 
 export interface GroupHost<Group> {
@@ -47,7 +54,10 @@ export interface GroupHost<Group> {
     readonly takesLeadership: boolean;
     mayGive(storeId: number): boolean;
     hasSpace(storeId: number): boolean;
-    yields(members: readonly PeerInfo[]): boolean;
+    yields(group: Membership): boolean;
+    setLoading(groupId: number, isLoading: boolean): void;
+    isLoading(storeId: number, groupId: number): boolean;
+    hasLoading(group: Membership): boolean;
   };
   send(group: Group, message: Message): void;
   sendSnapshot(group: Group, message: Message): void;

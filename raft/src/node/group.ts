@@ -86,7 +86,7 @@ export class Group extends NodeCalls implements RaftNode {
     this.#priority = options.priority ?? -1;
     this.#logger = host.options.logger;
     this.members = new MemberList(peers, confState);
-    this.#candidacy = new Candidacy(this.members, host, this.#priority);
+    this.#candidacy = new Candidacy(this, host, this.#priority);
     this.#contacts = new Contacts(this.members, this.quiet, host);
     this.#staged = new StagedSlot((snapshot) => host.discardStaged(snapshot));
     this.#orders = new StoreOrders(log, this.#staged);
@@ -120,7 +120,8 @@ export class Group extends NodeCalls implements RaftNode {
   }
 
   get isAllQuiet(): boolean {
-    return this.quiet.rest?.kind === "leads" && this.quiet.rest.away.length === 0;
+    const { rest } = this.quiet;
+    return rest?.kind === "leads" && rest.away.length === 0 && !this.host.conditions.hasLoading(this);
   }
 
   get leaderId(): PeerId {

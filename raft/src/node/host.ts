@@ -349,6 +349,7 @@ class Host implements RaftHost, GroupHost<Group> {
     if (this.#groups.get(group.groupId) !== group) return;
     this.#groups.delete(group.groupId);
     this.#admission.drop(group.groupId);
+    this.conditions.setLoading(group.groupId, false);
   }
 
   countReadRound(): void {

@@ -61,8 +61,10 @@ export interface PeerStatus extends PeerInfo {
   readonly lastActiveMs: number;
   /** Whether it replicates and is at most a few entries behind the commit index. */
   readonly isCaughtUp: boolean;
-  /** Whether leadership may be handed to it: not while its process stops, cannot be reached, or is shorter of disk space than this one. */
+  /** Whether leadership may be handed to it: not while it is loading, or its process stops, cannot be reached, or is shorter of disk space than this one. */
   readonly takesLeadership: boolean;
+  /** See {@link RaftNode.setLoading}. */
+  readonly isLoading: boolean;
   /** Whether its process has enough disk space, as far as it said. */
   readonly hasSpace: boolean;
 }
@@ -222,6 +224,11 @@ export interface RaftNode {
   readIndex(): Promise<void>;
   /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. Followers that have heard of them get no message. Does nothing on a follower. */
   announceCommit(index: number): void;
+  /**
+   * Says that the state machine cannot serve for a while, as when it builds an index. Meanwhile this peer votes and stores entries, but is handed no
+   * leadership, and gives away one that it wins as soon as another voter can serve.
+   */
+  setLoading(isLoading: boolean): void;
   /**
    * Adds a peer, or promotes a learner (role voter). A new voter is first a learner and is promoted when it has caught up; if it does not
    * (see {@link ChangeOptions}), it is taken out again. A peer id of 0 lets the leader give one; the peer is then known by its store.

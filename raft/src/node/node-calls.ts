@@ -2,6 +2,7 @@ import type { RawNode } from "../core/index.js";
 import type { PeerId } from "../core/types.js";
 import type { GroupLog } from "../log/api.js";
 import type { ChangeOptions, NodeMetrics, NodeStatus, PeerInfo, UserLog } from "./api.js";
+import type { GroupHost } from "./group-host.js";
 import * as goals from "./members/conf-goals.js";
 import type { GroupAdmin } from "./members/group-admin.js";
 import type { MemberList } from "./members/membership.js";
@@ -10,6 +11,8 @@ import { readUserLog } from "./clients/user-log.js";
 
 /** The calls of a node's users that only pass on or put together: administration, figures, the log. */
 export abstract class NodeCalls {
+  abstract readonly groupId: number;
+  abstract readonly host: Pick<GroupHost<unknown>, "conditions">;
   abstract readonly admin: GroupAdmin;
   abstract readonly members: MemberList;
   abstract readonly log: GroupLog;
@@ -22,6 +25,11 @@ export abstract class NodeCalls {
     if (this.core === undefined) return;
     this.wake();
     this.core.announceCommit(index);
+  }
+
+  setLoading(isLoading: boolean): void {
+    const { state } = this.status();
+    if (state !== "shutting" && state !== "shutdown") this.host.conditions.setLoading(this.groupId, isLoading);
   }
 
   readCommittedUserLog(index: number): UserLog {

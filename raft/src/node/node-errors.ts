@@ -80,7 +80,7 @@ export function noSuccessor(groupId: number): RheaError {
 
 /** The process of the peer that is to lead is in no condition to. */
 export function takesNoLeadership(groupId: number, peerId: PeerId, storeId: number): RheaError {
-  const why = `the process of peer ${peerId} on store ${storeId} is shutting down, cannot be reached, or is short of disk space: choose another`;
+  const why = `the process of peer ${peerId} on store ${storeId} is shutting down, cannot be reached, is still loading, or is short of disk space: choose another`;
   return new RheaError("TRANSFER_FAILED", `group ${groupId}: leadership cannot move: ${why}`, {
     details: { regionId: groupId },
   });

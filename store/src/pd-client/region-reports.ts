@@ -165,12 +165,12 @@ function peersOf(
   const pending: number[] = [];
   const down: number[] = [];
   const caughtUp: number[] = [];
-  for (const { peerId, isCaughtUp, lastActiveMs, state } of progress) {
+  for (const { peerId, isCaughtUp, isLoading, lastActiveMs, state } of progress) {
     if (peerId === self) continue;
     if (Math.min(lastActiveMs, sinceMs) >= DOWN_AFTER_MS) down.push(peerId);
     if (isCaughtUp) caughtUp.push(peerId);
-    // A voter that is a few entries behind is no news; one that needs a snapshot is.
-    if (state === "snapshot" || (!isCaughtUp && state === "probe")) pending.push(peerId);
+    // A voter that is a few entries behind is no news; one that needs a snapshot, or cannot serve yet, is.
+    if (state === "snapshot" || isLoading || (!isCaughtUp && state === "probe")) pending.push(peerId);
   }
   return { pending, down, caughtUp };
 }

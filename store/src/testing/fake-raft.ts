@@ -277,6 +277,7 @@ export class FakeRaft implements RaftConstructors {
         this.#run(group);
       },
       announceCommit: () => undefined,
+      setLoading: () => undefined,
       readIndex: () => new Promise((resolve) => this.#scheduler.nextTurn(resolve)),
     });
   }

@@ -10,8 +10,7 @@
  */
 import type { RawNode } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";
-import type { GroupHost } from "../group-host.js";
-import type { MemberList } from "../members/membership.js";
+import type { GroupHost, Membership } from "../group-host.js";
 
 /** How often a campaign is repeated before the next election timeout, each time after twice as long. */
 const MAX_REPEATS = 3;
@@ -28,7 +27,7 @@ interface Campaign {
 
 /** When one group's peer campaigns. */
 export class Candidacy {
-  readonly #members: MemberList;
+  readonly #group: Membership;
   readonly #host: CandidacyHost;
   readonly #priority: number;
   /** What the core was told. */
@@ -43,8 +42,8 @@ export class Candidacy {
   #refusedTerm = 0;
 
   /** `priority`: of this peer; -1: not judged. */
-  constructor(members: MemberList, host: CandidacyHost, priority: number) {
-    this.#members = members;
+  constructor(group: Membership, host: CandidacyHost, priority: number) {
+    this.#group = group;
     this.#host = host;
     this.#priority = priority;
   }
@@ -84,7 +83,7 @@ export class Candidacy {
   }
 
   get #hasPriorities(): boolean {
-    return this.#priority >= 0 || this.#members.priorities.size > 0;
+    return this.#priority >= 0 || this.#group.members.priorities.size > 0;
   }
 
   /** Whether another candidate may be about to win. */
@@ -94,13 +93,13 @@ export class Candidacy {
 
   /** Whether another member had better be elected; the core's own timeout comes all the same, in case it is not. */
   get #yields(): boolean {
-    return this.#host.conditions.yields(this.#members.all);
+    return this.#host.conditions.yields(this.#group);
   }
 
   /** Lets the core know the members' priorities before it judges by them. */
   #tellPriorities(raw: RawNode): void {
-    if (this.#priorities === this.#members.priorities) return;
-    this.#priorities = this.#members.priorities;
+    if (this.#priorities === this.#group.members.priorities) return;
+    this.#priorities = this.#group.members.priorities;
     raw.setPriorities(this.#priorities);
   }
 

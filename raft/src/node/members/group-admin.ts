@@ -16,7 +16,7 @@ export interface AdminGroup extends ChangeTarget, ResetTarget {
     readonly options: RaftHostOptions;
     readonly limits: HostLimits;
     readonly tick: number;
-    readonly conditions: { mayGive(storeId: number): boolean };
+    readonly conditions: { mayGive(storeId: number): boolean; isLoading(storeId: number, groupId: number): boolean };
   };
   status(): NodeStatus;
 }
@@ -65,7 +65,8 @@ export class GroupAdmin {
     const { groupId, members, host } = this.#group;
     if (target === undefined) throw noSuccessor(groupId);
     const { storeId = 0, role } = members.get(target) ?? {};
-    if (!host.conditions.mayGive(storeId)) throw takesNoLeadership(groupId, target, storeId);
+    if (!host.conditions.mayGive(storeId) || host.conditions.isLoading(storeId, groupId))
+      throw takesNoLeadership(groupId, target, storeId);
     if (role !== "voter") throw new RheaError("OPERATION_REFUSED", `group ${groupId}: peer ${target} is not a voter`);
     raw.transferLeader(target);
     const { electionTicks, heartbeatTicks } = host.limits;

@@ -3,6 +3,7 @@ import type { RheaError } from "@rhea/common";
 import type { ConfState, PeerId, RaftStatus } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { NodeStatus, PeerStatus } from "../api.js";
+import type { GroupHost } from "../group-host.js";
 import type { Contacts } from "../messages/contacts.js";
 import type { MemberList } from "../members/membership.js";
 import type { Deliveries } from "../snapshots/deliveries.js";
@@ -25,7 +26,7 @@ export interface StatusParts {
   readonly deliveries: Deliveries;
   readonly nowMs: number;
   /** What the members' processes can take on. */
-  readonly conditions: { mayGive(storeId: number): boolean; hasSpace(storeId: number): boolean };
+  readonly conditions: GroupHost<unknown>["conditions"];
 }
 
 /** Builds a group's status. */
@@ -59,10 +60,11 @@ function progressOf(parts: StatusParts, raft: RaftStatus): PeerStatus[] {
     const lastActiveMs = Math.min(Math.max(0, silentMs), Number.MAX_SAFE_INTEGER);
     const isCaughtUp = peerId === self || (state === "replicate" && match + CAUGHT_UP_LAG >= raft.commit);
     const storeId = contacts.storeOf(peerId);
-    const [takesLeadership, hasSpace] = [conditions.mayGive(storeId), conditions.hasSpace(storeId)];
+    const isLoading = conditions.isLoading(storeId, parts.groupId);
+    const [takesLeadership, hasSpace] = [conditions.mayGive(storeId) && !isLoading, conditions.hasSpace(storeId)];
     const snapshotBytes = parts.deliveries.of(peerId, raft.term)?.writtenBytes ?? 0;
     // The spread comes last: fields after one cost microseconds each.
-    list.push({ match, state, snapshotBytes, lastActiveMs, isCaughtUp, takesLeadership, hasSpace, ...peer });
+    list.push({ match, state, snapshotBytes, lastActiveMs, isCaughtUp, isLoading, takesLeadership, hasSpace, ...peer });
   }
   return list;
 }

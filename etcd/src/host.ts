@@ -62,6 +62,8 @@ export interface Group {
   readIndex(): Promise<void>;
   /** Resolves when the peer on that store leads. */
   transferTo(storeId: number): Promise<void>;
+  /** While this replica reads its index, another had better lead. */
+  setLoading(isLoading: boolean): void;
   /** For the schedulers of PD. */
   noteRead(bytes: number): void;
   /** This peer cannot be trusted any more. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { VirtualTime } from "@rhea/testkit";
-import { Turns } from "./turns.js";
+import { Turns, type LaneName } from "./turns.js";
 import type { Work } from "./work.js";
 
 const STEP_MS = 0.1;
@@ -14,9 +14,9 @@ describe("turns", () => {
   });
 
   /** Works for ever. Gives a way to learn its part of the next two seconds. */
-  function heavy(name: string): () => Promise<number> {
+  function heavy(name: string, lane?: LaneName): () => Promise<number> {
     let steps = 0;
-    turns.shareOf(name).run(() => (time.stall(STEP_MS), ++steps > 0));
+    turns.shareOf(name).run(() => (time.stall(STEP_MS), ++steps > 0), lane);
     return async () => {
       const [before, beganMs] = [steps, time.nowMs];
       await time.advance(2_000);
@@ -60,6 +60,14 @@ describe("turns", () => {
     assert.ok(Math.max(...waits.slice(5)) < 1);
     await part();
     assert.ok((await part()) > 0.99);
+  });
+
+  it("let a keyspace replay during its rests, and do nothing else in them", async () => {
+    const [replay, calls, light] = [heavy("a", "replay"), heavy("a"), turns.shareOf("b")];
+    for (let afterMs = 0; afterMs < 6_000; afterMs += 7) time.plan(afterMs, () => light.run(() => false));
+    assert.ok((await replay()) > 0.85);
+    const part = await calls();
+    assert.ok(part > 0.03 && part < 0.12, String(part));
   });
 
   it("run only the `finally` of work that is no longer wanted, and tell of a rejection where it was awaited", async () => {

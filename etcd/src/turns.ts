@@ -68,11 +68,9 @@ export class Turns {
     return this.#active.size > 1 ? SLICE_MS.beside : SLICE_MS.alone;
   }
 
-  /** A share has worked for `spentMs`: has it resumed when it may go on. */
-  stepAside(share: KeyspaceShare, spentMs: number, nowMs: number): void {
-    const use = share.useAt(nowMs);
-    if (this.#active.size === 1 || use < FREE_USE || use < 2 * this.#leastUse) this.#enqueue(share);
-    else this.means.scheduler.setTimer(Math.min(MAX_REST_MS, REST_PER_WORK * spentMs), () => this.#enqueue(share));
+  /** Whether a share has to rest after its slice. */
+  holdsBack(share: KeyspaceShare, nowMs: number): boolean {
+    return this.#active.size > 1 && share.useAt(nowMs) >= Math.max(FREE_USE, 2 * this.#leastUse);
   }
 
   #survey(working: KeyspaceShare, nowMs: number): void {
@@ -84,7 +82,8 @@ export class Turns {
     }
   }
 
-  #enqueue(share: KeyspaceShare): void {
+  /** Has a share resumed in a later turn. */
+  enqueue(share: KeyspaceShare): void {
     this.#line.push(share);
     if (this.#line.length === 1) this.means.scheduler.nextTurn(this.#turn);
   }
@@ -98,7 +97,7 @@ export class Turns {
     const again: (() => void)[] = [];
     for (const [at, share] of due.entries()) {
       if (at === 0 || clock.monotonicMs() < endMs) share.resume(again);
-      else this.#enqueue(share);
+      else this.enqueue(share);
     }
     for (const stepAside of again) stepAside();
   };
@@ -106,9 +105,10 @@ export class Turns {
 
 /**
  * The kinds of a keyspace's work: proposing and applying; taking and serving calls; events and long answers. Those that have jobs get equal time, however many
- * each has.
+ * each has. `replay` applies what another leader has taken, and loads the index. It alone goes on during a rest: holding it back would slow no
+ * caller, and leave the replica ever further behind.
  */
-export type LaneName = "log" | "calls" | "bulk";
+export type LaneName = "log" | "calls" | "bulk" | "replay";
 
 class Lane {
   readonly jobs = new Queue<() => boolean>();
@@ -127,7 +127,7 @@ export class KeyspaceShare implements Share {
   readonly budgets: Budgets;
   workedAtMs = 0;
   readonly #turns: Turns;
-  readonly #lanes = { log: new Lane(), calls: new Lane(), bulk: new Lane() };
+  readonly #lanes = { log: new Lane(), calls: new Lane(), bulk: new Lane(), replay: new Lane() };
   readonly #allLanes = Object.values(this.#lanes);
   /** Of the job that works, or has worked last. */
   #lane = this.#lanes.calls;
@@ -138,6 +138,7 @@ export class KeyspaceShare implements Share {
   /** The end of the slice, while it works. */
   #untilMs: number | undefined;
   #isAside = false;
+  #isResting = false;
 
   constructor(turns: Turns, budgets: Budgets) {
     this.budgets = budgets;
@@ -146,11 +147,12 @@ export class KeyspaceShare implements Share {
 
   run(step: () => boolean, name: LaneName = "calls"): void {
     const [untilMs, lane] = [this.#untilMs, this.#lanes[name]];
+    const mayWork = !this.#isResting || name === "replay";
     // Bulk must not take the time of the job that has caused it.
-    if (untilMs !== undefined && (name !== "bulk" || lane === this.#lane))
+    if (mayWork && untilMs !== undefined && (name !== "bulk" || lane === this.#lane))
       while (this.#turns.means.clock.monotonicMs() < untilMs) if (!step()) return;
     lane.jobs.push(step);
-    if (untilMs === undefined && !this.#isAside) this.#work()?.();
+    if (mayWork && untilMs === undefined && !this.#isAside) this.#work()?.();
   }
 
   /** Does work to its end. */
@@ -195,6 +197,7 @@ export class KeyspaceShare implements Share {
   }
 
   #dueLane(): Lane | undefined {
+    if (this.#isResting) return this.#lanes.replay.jobs.length > 0 ? this.#lanes.replay : undefined;
     let due: Lane | undefined;
     for (const lane of this.#allLanes) if (lane.jobs.length > 0 && lane.usedMs < (due?.usedMs ?? Infinity)) due = lane;
     return due;
@@ -231,6 +234,18 @@ export class KeyspaceShare implements Share {
     this.charge(nowMs - beganMs);
     if (this.#spentMs < sliceMs && this.#dueLane() === undefined) return undefined;
     this.#isAside = true;
-    return () => this.#turns.stepAside(this, this.#spentMs, nowMs);
+    return () => this.#stepAside(nowMs);
+  }
+
+  #stepAside(nowMs: number): void {
+    this.#turns.enqueue(this);
+    if (this.#isResting || !this.#turns.holdsBack(this, nowMs)) return;
+    this.#isResting = true;
+    this.#turns.means.scheduler.setTimer(Math.min(MAX_REST_MS, REST_PER_WORK * this.#spentMs), () => {
+      this.#isResting = false;
+      if (this.#isAside) return;
+      this.#isAside = true;
+      this.#turns.enqueue(this);
+    });
   }
 }

@@ -70,7 +70,8 @@ export class Exchange implements CallListener {
   write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, surcharge = 0): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
-    return waitFor(this.replica.proposals.submit({ action: numberOf(action), request, caller, secret }, surcharge));
+    const line = action === "renewLease" ? this.replica.urgent : this.replica.proposals;
+    return waitFor(line.submit({ action: numberOf(action), request, caller, secret }, surcharge));
   }
 
   /** A response with the present header. */

@@ -31,6 +31,7 @@ import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
+import { COMMAND_BYTES } from "./proposals.js";
 
 /** A request that lists up to so many keys waits for no other. */
 const SHORT_LIST = 100;
@@ -86,6 +87,7 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
+const weightOf = (one: Operation): number => (one.kind === "txn" ? 0 : COMMAND_BYTES + copiedBy(one));
 const indexedBy = (one: Operation): number =>
   one.kind === "put" ? HEAP_BYTES.key + 2 * HEAP_BYTES.version + one.request.key.length : 0;
 
@@ -125,7 +127,7 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
-  const surcharge = sumOver(transaction, copiedBy) + (yield* effortOf(exchange.replica.state, transaction));
+  const surcharge = sumOver(transaction, weightOf) + (yield* effortOf(exchange.replica.state, transaction));
   const write = () => exchange.write("txn", request, EMPTY_BYTES, surcharge);
   return yield* puts ? withRoom(exchange, sumOver(transaction, indexedBy), write) : write();
 }

@@ -7,6 +7,8 @@ import type { KeyspaceShare } from "../turns.js";
 import { Queue } from "../work.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
+/** As a surcharge, it makes an operation of a transaction count as a command. */
+export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
@@ -46,6 +48,13 @@ export class Proposals {
   constructor(group: Group, share: KeyspaceShare) {
     this.#group = group;
     this.#share = share;
+  }
+
+  /** From 0 to 1: how much is under way of what may be. */
+  get fullness(): number {
+    if (this.#waiting.length > 0) return 1;
+    const [commands, bytes] = [this.#underWay, this.#underWayBytes];
+    return Math.min(1, Math.max(commands / UNDER_WAY.commands, bytes / UNDER_WAY.bytes));
   }
 
   /** Resolves to the command's response. Rejects with an EtcdError. `surcharge`: bytes that stand for work which its length does not show. */

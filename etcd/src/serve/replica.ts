@@ -12,7 +12,7 @@ import type { Version } from "../state/key-index.js";
 import { KeyspaceState } from "../state/keyspace-state.js";
 import { Rights, requireEntry } from "../state/rights.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
+import type { KeyspaceShare, LaneName } from "../turns.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
 import type { Work } from "../work.js";
@@ -28,6 +28,9 @@ const REST_MS = 1_000;
 /** What reading a slice of rows costs outside of the keyspace's steps. */
 const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
+/** A shorter load is not worth telling the other replicas. */
+const LONG_LOAD_SLICES = 16;
+
 export class Replica implements Watched {
   readonly name: string;
   readonly group: Group;
@@ -41,6 +44,8 @@ export class Replica implements Watched {
   readonly streams = new Set<WatchStream>();
   readonly hub: WatchHub;
   readonly proposals: Proposals;
+  /** Renewals, expiries and sweeps, which must not wait behind a tenant's flood of writes. */
+  readonly urgent: Proposals;
   /** Snapshots that are being sent. */
   snapshots = 0;
   /** An entry is half done: the state is ahead of the published rows. */
@@ -72,6 +77,7 @@ export class Replica implements Watched {
     this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, group, onError });
     this.backlog.onRoom = () => this.hub.wake();
     this.proposals = new Proposals(group, this.share);
+    this.urgent = new Proposals(group, this.share);
     this.#upkeep = new Upkeep(this);
     this.#ledAtMs = this.host.clock.monotonicMs();
     this.#loading = this.#load();
@@ -121,7 +127,8 @@ export class Replica implements Watched {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    this.share.perform(this.#applyEntry(commands, stamp, publish, finish), fail, { lane: "log" });
+    const lane = commands[0]?.proposer === undefined ? "replay" : "log";
+    this.share.perform(this.#applyEntry(commands, stamp, publish, finish), fail, { lane });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
@@ -172,16 +179,16 @@ export class Replica implements Watched {
   }
 
   /** Resolves when the keyspace has time for work that is not done in steps. */
-  nextSlice(): Promise<void> {
+  nextSlice(lane?: LaneName): Promise<void> {
     this.share.charge(WALK_MS.slice);
-    return new Promise((resolve) => this.share.run(() => (resolve(), false)));
+    return new Promise((resolve) => this.share.run(() => (resolve(), false), lane));
   }
 
   /** The next rows of a walk, when the keyspace has the time for them. */
-  async nextRows(walk: RowWalk): Promise<readonly Row[]> {
+  async nextRows(walk: RowWalk, lane?: LaneName): Promise<readonly Row[]> {
     const rows = await walk.next();
     this.share.charge(rows.reduce((sum, { value }) => sum + WALK_MS.row + value.length * WALK_MS.byte, 0));
-    await this.nextSlice();
+    await this.nextSlice(lane);
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
     return rows;
   }
@@ -234,9 +241,13 @@ export class Replica implements Watched {
   async #load(): Promise<void> {
     const walk = this.group.rows.walk("");
     try {
-      for (let rows = await this.nextRows(walk); rows.length > 0; rows = await this.nextRows(walk))
+      for (let slices = 1, rows; (rows = await this.nextRows(walk, "replay")).length > 0; slices++) {
         for (const row of rows) this.state.restore(row);
+        // Again and again: its peer may have begun only meanwhile.
+        if (slices % LONG_LOAD_SLICES === 0) this.group.setLoading(true);
+      }
     } finally {
+      this.group.setLoading(false);
       await walk.close();
     }
     this.#loading = undefined;

@@ -128,3 +128,25 @@ describe("a lease", () => {
     assert.deepEqual((await rig.at(2).must("LeaseLeases", {})).leases, [{ id }]);
   });
 });
+
+describe("a keyspace whose line of writes is full", () => {
+  it("renews and sweeps ahead of those that wait", async () => {
+    const rig = await Rig.start();
+    const { state } = rig.peer(1).replica;
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
+    for (let round = 0; round < 20; round++) await rig.at(1).fill(keysUpTo(100));
+    rig.log.isHeld = true;
+    rig.at(1).begin("Compact", { revision: state.revision });
+    const success = keysUpTo(100).map((key) => ({ requestPut: { key } }));
+    const writes = Array.from({ length: 100 }, () => rig.at(1).begin("Txn", { success }));
+    await rig.time.advance(10);
+    const renewals = rig.at(1).begin("LeaseKeepAlive", { id: 1n });
+    for (let round = 0; round < 2; round++) {
+      await rig.time.advance(10);
+      rig.log.commit();
+    }
+    await rig.time.advance(10);
+    assert.ok(writes.filter(({ status }) => status !== undefined).length < 30);
+    assert.deepEqual([renewals.responses[0]?.ttl, state.record.sweepFrom], [60, null]);
+  });
+});

@@ -12,6 +12,8 @@ import type { Proposals } from "./proposals.js";
 
 /** A new leader ends no lease for so long: while there was none, nobody could renew. */
 const GRACE_MS = 3_000;
+/** Beside a full line of writes: they then delete twice as many rows as those can add. */
+const SWEEPS_AT_ONCE = 4;
 const EXPIRIES_AT_ONCE = 256;
 /** History is cut so often in the time for which it is kept. */
 const CUTS_PER_HISTORY = 10;
@@ -21,6 +23,7 @@ interface Kept {
   readonly group: Group;
   readonly share: KeyspaceShare;
   readonly proposals: Proposals;
+  readonly urgent: Proposals;
 }
 
 export class Upkeep {
@@ -51,14 +54,15 @@ export class Upkeep {
     share.perform(this.#expire(), () => undefined);
   }
 
-  /** Proposes the next step, if one is due and none is under way. */
+  /** Proposes the next steps, if one is due and none is under way. */
   sweep(): void {
     const { state, group } = this.#kept;
     if (this.#isSweeping || !needsSweep(state) || !group.isLeader) return;
     this.#isSweeping = true;
-    void this.#propose("sweep", EMPTY_BYTES).then((isDone) => {
+    const length = Math.max(1, Math.ceil(SWEEPS_AT_ONCE * this.#kept.proposals.fullness));
+    void Promise.all(Array.from({ length }, () => this.#propose("sweep", EMPTY_BYTES))).then((outcomes) => {
       this.#isSweeping = false;
-      if (isDone) this.sweep();
+      if (!outcomes.includes(false)) this.sweep();
     });
   }
 
@@ -97,7 +101,7 @@ export class Upkeep {
 
   /** False: it failed, and is due again at the next tick. */
   #propose(action: Action, request: Uint8Array): Promise<boolean> {
-    return this.#kept.proposals.submit({ action: numberOf(action), request }).then(
+    return this.#kept.urgent.submit({ action: numberOf(action), request }).then(
       () => true,
       () => false,
     );

@@ -49,6 +49,7 @@ export class MemoryPeer implements Group, Rows {
   isShortOfSpace = false;
   isLearner = false;
   readBytes = 0;
+  readonly saidLoading: boolean[] = [];
   /** While set, it applies nothing. Call {@link MemoryPeer.goOn} afterwards. */
   isStalled = false;
   readonly #log: MemoryLog;
@@ -106,6 +107,10 @@ export class MemoryPeer implements Group, Rows {
 
   async transferTo(storeId: number): Promise<void> {
     this.#log.elect(storeId);
+  }
+
+  setLoading(isLoading: boolean): void {
+    this.saidLoading.push(isLoading);
   }
 
   noteRead(bytes: number): void {

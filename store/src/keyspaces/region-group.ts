@@ -104,6 +104,10 @@ export class RegionGroup implements Group, Rows {
     await this.#region.requireNode().transferLeadershipTo(peerId);
   }
 
+  setLoading(isLoading: boolean): void {
+    this.#region.node?.setLoading(isLoading);
+  }
+
   noteRead(bytes: number): void {
     this.#region.load.read(1, bytes);
   }

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { Rig, keysUpTo } from "../testing/rig.js";
+
+describe("a follower of a large keyspace", function () {
+  this.timeout(60_000);
+
+  it("tells its group of a long load, and of its end", async () => {
+    const rig = await Rig.start();
+    assert.deepEqual(rig.peer(2).saidLoading, [false]);
+    await rig.at(1).fill(keysUpTo(3_000));
+    await rig.rest();
+    const { saidLoading } = rig.rebuild(2);
+    await rig.rest();
+    assert.deepEqual(saidLoading, [true, false]);
+  });
+
+  it("catches up about as fast beside a quiet neighbour as alone", async () => {
+    const rig = await Rig.start();
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+    rig.peer(2).isStalled = rig.peer(3).isStalled = true;
+    await rig.at(1).fill(keysUpTo(10_000));
+    await rig.time.advance(3_000);
+    for (let afterMs = 0; afterMs < 30_000; afterMs += 300)
+      rig.time.plan(afterMs, () => rig.at(3, "b").begin("Range", { key: "k" }));
+    rig.tickMs = 0.1;
+    const catchUp = async (storeId: number): Promise<number> => {
+      const [peer, beganMs] = [rig.peer(storeId), rig.time.nowMs];
+      peer.isStalled = false;
+      peer.goOn();
+      await rig.time.until("all entries", () => peer.appliedIndex === rig.log.entries.length, 60_000);
+      return rig.time.nowMs - beganMs;
+    };
+    const [aloneMs, besideMs] = [await catchUp(2), await catchUp(3)];
+    assert.ok(besideMs < 2.5 * aloneMs, `${besideMs} ms beside it, ${aloneMs} alone`);
+  });
+});

@@ -104,11 +104,11 @@ export class Turns {
 }
 
 /**
- * The kinds of a keyspace's work: proposing and applying; taking and serving calls; events and long answers. Those that have jobs get equal time, however many
+ * The kinds of a keyspace's work: proposing and applying; taking and serving calls; serving long requests; events and long answers. Those that have jobs get equal time, however many
  * each has. `replay` applies what another leader has taken, and loads the index. It alone goes on during a rest: holding it back would slow no
  * caller, and leave the replica ever further behind.
  */
-export type LaneName = "log" | "calls" | "bulk" | "replay";
+export type LaneName = "log" | "calls" | "long" | "bulk" | "replay";
 
 class Lane {
   readonly jobs = new Queue<() => boolean>();
@@ -127,7 +127,7 @@ export class KeyspaceShare implements Share {
   readonly budgets: Budgets;
   workedAtMs = 0;
   readonly #turns: Turns;
-  readonly #lanes = { log: new Lane(), calls: new Lane(), bulk: new Lane(), replay: new Lane() };
+  readonly #lanes = { log: new Lane(), calls: new Lane(), long: new Lane(), bulk: new Lane(), replay: new Lane() };
   readonly #allLanes = Object.values(this.#lanes);
   /** Of the job that works, or has worked last. */
   #lane = this.#lanes.calls;

@@ -18,6 +18,9 @@ const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
 /** Memory of a call that is being served, beside its request. */
 const CALL_BYTES = 4 << 10;
 
+/** Longer requests have a lane of their own, so that hundreds of them hold no renewal up. */
+const SHORT_BYTES = 1 << 10;
+
 /** Returns the last response. */
 export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
 
@@ -39,7 +42,11 @@ export class Exchange implements CallListener {
     if (this.#service === undefined) return;
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
-    replica.share.perform(work, (error) => outbox.fail(replica.statusOf(error)), { isWanted: () => !outbox.isOver });
+    const lane = request.length > SHORT_BYTES ? "long" : "calls";
+    replica.share.perform(work, (error) => outbox.fail(replica.statusOf(error)), {
+      lane,
+      isWanted: () => !outbox.isOver,
+    });
   }
 
   onEnd(): void {

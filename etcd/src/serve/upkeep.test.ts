@@ -129,7 +129,18 @@ describe("a lease", () => {
   });
 });
 
-describe("a keyspace whose line of writes is full", () => {
+describe("a keyspace under a flood of its own calls", () => {
+  it("renews while hundreds of long requests are yet to be looked at", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
+    rig.tickMs = 0.2;
+    const success = keysUpTo(100).map((key) => ({ requestRange: { key } }));
+    for (let count = 0; count < 500; count++) rig.at(1).begin("Txn", { success });
+    const [beganMs, renewals] = [rig.time.nowMs, rig.at(1).begin("LeaseKeepAlive", { id: 1n })];
+    await rig.time.until("its answer", () => renewals.responses.length > 0);
+    assert.ok(rig.time.nowMs - beganMs < 100, `${rig.time.nowMs - beganMs} ms`);
+  });
+
   it("renews and sweeps ahead of those that wait", async () => {
     const rig = await Rig.start();
     const { state } = rig.peer(1).replica;

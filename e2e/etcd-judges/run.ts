@@ -41,6 +41,7 @@ function choose([form, ...args]: string[]): () => Promise<unknown> {
         args,
         options: { objects: text("1500"), "under-change": { type: "boolean" }, from: { type: "string" } },
       });
+      if (values.from !== undefined && values["under-change"] !== true) throw new Error("--from needs --under-change");
       return judgeApiserver.bind(null, count(values.objects), values["under-change"] === true, values.from);
     }
     default:

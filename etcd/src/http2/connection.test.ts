@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { HeaderDecoder } from "./hpack.js";
 import { KeyspaceLoad, Load } from "./load.js";
-import { Peer, frame, headers, message, uint32 } from "./testing/peer.js";
+import { Peer, frame, headers, loneLoad, message, uint32 } from "./testing/peer.js";
 
 const ids = (count: number) => Array.from({ length: count }, (_, i) => 2 * i + 1);
 const ofType = (peer: Peer, type: number) => peer.frames.filter((each) => each.type === type);
@@ -80,7 +80,7 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("gives long requests 8 MiB on a connection and 32 MiB in a keyspace", () => {
-    const load = new KeyspaceLoad();
+    const load = loneLoad();
     const peers = ids(5).map(() => new Peer(load));
     for (const peer of peers) peer.send(...ids(6).flatMap(longRequest));
     assert.deepEqual(
@@ -93,7 +93,7 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("bounds the calls of a connection and of a keyspace", () => {
-    const load = new KeyspaceLoad();
+    const load = loneLoad();
     const peers = ids(5).map(() => new Peer(load));
     for (const peer of peers) peer.send(...ids(4_097).map((id) => headers(id)));
     assert.deepEqual(
@@ -103,7 +103,7 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("ends the connection with the most unsent bytes when its keyspace has too many", () => {
-    const load = new KeyspaceLoad();
+    const load = loneLoad();
     const answer = message(Buffer.alloc(1 << 20));
     const peers = [200, 100].map((count) => {
       const peer = new Peer(load);
@@ -231,7 +231,7 @@ describe("a GET over HTTP/2", () => {
   const headOf = (peer: Peer) => String(peer.frames.find(({ type }) => type === 1)?.payload);
 
   it("counts as a call, and is cancelled with 503 when the port stops", () => {
-    const load = new KeyspaceLoad();
+    const load = loneLoad();
     const peer = new Peer(load);
     peer.send(get);
     assert.deepEqual([load.calls, peer.pages.size], [1, 1]);
@@ -242,7 +242,7 @@ describe("a GET over HTTP/2", () => {
   });
 
   it("gets 503 where the keyspace has too many calls", () => {
-    const peer = new Peer(Object.assign(new KeyspaceLoad(), { calls: Infinity }));
+    const peer = new Peer(Object.assign(loneLoad(), { calls: Infinity }));
     peer.send(get);
     assert.match(headOf(peer), /503/);
   });

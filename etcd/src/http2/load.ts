@@ -2,13 +2,11 @@
 import { Allowance } from "./allowance.js";
 import { PER_KEYSPACE } from "./limits.js";
 
-interface Holder {
-  /** Ends a connection, which must then note 0 bytes. */
-  destroy(why: string): void;
-}
+/** Several connections, or one, which must note 0 bytes when it is destroyed. */
+type Holder = Load | { destroy(why: string): void };
 
 /** Memory under one bound. Above it, whoever has the most gives some up. */
-export class Load implements Holder {
+export class Load {
   readonly #whose: string;
   readonly #maxBytes: number;
   readonly #above: Load | undefined;
@@ -30,15 +28,16 @@ export class Load implements Holder {
     if (bytes === 0) this.#holders.delete(holder);
     else this.#holders.set(holder, bytes);
     while (added > 0 && this.#bytes > this.#maxBytes)
-      this.destroy(
-        `${this.#whose} holds ${Math.ceil(this.#bytes / 2 ** 20)} MiB for open calls, unfinished requests and unread answers: make fewer calls at a time`,
+      this.#endLargest(
+        `${this.#whose} holds ${Math.ceil(this.#bytes / 2 ** 20)} MiB for open calls, unfinished requests and unread answers`,
       );
     this.#above?.note(this, this.#bytes);
   }
 
-  destroy(why: string): void {
-    const [largest] = [...this.#holders].reduce((a, b) => (b[1] > a[1] ? b : a));
-    largest.destroy(why);
+  #endLargest(why: string): void {
+    const [largest, bytes] = [...this.#holders].reduce((a, b) => (b[1] > a[1] ? b : a));
+    if (largest instanceof Load) largest.#endLargest(why);
+    else largest.destroy(`${why}, ${bytes} bytes of that here: make fewer calls at a time`);
   }
 }
 
@@ -48,7 +47,7 @@ export class KeyspaceLoad extends Load {
   calls = 0;
   readonly requests = new Allowance(PER_KEYSPACE.requestBytes);
 
-  constructor(port?: Load) {
+  constructor(port: Load) {
     super("its keyspace", PER_KEYSPACE.heldBytes, port);
   }
 }

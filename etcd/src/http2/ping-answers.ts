@@ -15,7 +15,7 @@ export class PingAnswers {
   readonly #time: Time;
   #answeredMs = -Infinity;
   #waiting: Buffer | undefined;
-  #isDue = false;
+  #hasTimer = false;
 
   constructor(frames: FrameWriter, time: Time) {
     this.#frames = frames;
@@ -23,16 +23,17 @@ export class PingAnswers {
   }
 
   onPing(payload: Buffer): void {
+    // Only one waits.
     this.#answer();
     this.#waiting = Buffer.from(payload);
-    if (this.#isDue) return;
-    this.#isDue = this.#time.clock.monotonicMs() - this.#answeredMs < PAUSE_MS;
-    if (this.#isDue) this.#time.scheduler.setTimer(PAUSE_MS, this.#onDue);
+    if (this.#hasTimer) return;
+    this.#hasTimer = this.#time.clock.monotonicMs() - this.#answeredMs < PAUSE_MS;
+    if (this.#hasTimer) this.#time.scheduler.setTimer(PAUSE_MS, this.#onTimer);
     else this.#answer();
   }
 
-  readonly #onDue = (): void => {
-    this.#isDue = false;
+  readonly #onTimer = (): void => {
+    this.#hasTimer = false;
     this.#answer();
   };
 

@@ -3,7 +3,7 @@ import { VirtualTime } from "@rhea/testkit";
 import type { Call, Page, Pages } from "../../call.js";
 import { Connection, type Link } from "../connection.js";
 import { FrameReader } from "../frame-reader.js";
-import { KeyspaceLoad } from "../load.js";
+import { KeyspaceLoad, Load } from "../load.js";
 
 export const uint32 = (value: number): Buffer => Buffer.from(value.toString(16).padStart(8, "0"), "hex");
 export const message = (body: Buffer): Buffer => Buffer.concat([Buffer.of(0), uint32(body.length), body]);
@@ -14,6 +14,8 @@ export function headers(id: number, path = "/a/b"): Buffer {
   const block = `\x83\x86\x04${String.fromCharCode(path.length)}${path}\x0f\x10\x10application/grpc`;
   return frame(1, 4, id, Buffer.from(block, "latin1"));
 }
+
+export const loneLoad = (): KeyspaceLoad => new KeyspaceLoad(new Load("the port", Infinity));
 
 /** Has exchanged settings. */
 export class Peer {
@@ -27,7 +29,7 @@ export class Peer {
   readonly #due: (() => void)[] = [];
   readonly #reader = new FrameReader();
 
-  constructor(load = new KeyspaceLoad()) {
+  constructor(load = loneLoad()) {
     const { socket } = this;
     const link: Link = {
       remote: "",

@@ -29,10 +29,10 @@ describe("the calls of all keyspaces on a store", function () {
     assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
   });
 
-  it("have room for the names of all keys that such a heap can index", async () => {
+  it("count a list of names by little more than its bytes", async () => {
     const [rig, keys] = [await Rig.start(), keysUpTo(10_000)];
     await rig.at(1).fill(keys);
-    Object.assign(rig.store(1).host, { heapLimitBytes: 3 * rig.peer(1).replica.state.heapBytes });
+    Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
     const { kvs = [] } = await rig.at(1).must("Range", { ...ALL, keysOnly: true });
     assert.deepEqual(
       kvs.map(({ key }) => key),

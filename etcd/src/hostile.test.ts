@@ -39,6 +39,51 @@ describe("a hostile tenant", function () {
     assert.equal(Math.max(...rig.log.entries.map(({ commands }) => commands.length)), 8);
   });
 
+  it("cannot make walks that wait keep a copy of a long key each", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(10));
+    await rig.at(1).must("Put", { key: `l${MEBIBYTE}` });
+    const { index, revision } = rig.peer(1).replica.state;
+    const before = process.memoryUsage().heapUsed;
+    const walks = times(500, () => index.count({ start: "k00005", end: "lz", isSingle: false }, revision));
+    assert.ok(walks.every((walk) => walk.next().done === false));
+    assert.ok(process.memoryUsage().heapUsed - before < 100 << 20);
+    assert.ok(walks.every((walk) => walk.next().value === 6));
+  });
+
+  it("makes watchers no slower with keys that V8 hashes by their length", async () => {
+    const rig = await Rig.start();
+    const costOf = async (length: number): Promise<number> => {
+      const keys = keysUpTo(1_000).map((key) => key.padStart(length, "k"));
+      const [before, call] = [process.cpuUsage(), rig.at(1).begin("Watch", {})];
+      for (const key of keys) call.send({ createRequest: { key } });
+      await rig.time.advance(1_000);
+      await rig.at(1).must("Put", { key: keys[7] });
+      await rig.rest();
+      assert.deepEqual(
+        call.responses.slice(1_000).map(({ watchId }) => watchId),
+        [7n],
+      );
+      call.cancel();
+      return process.cpuUsage(before).user;
+    };
+    const [hashed, colliding] = [await costOf(16_000), await costOf(16_400)];
+    assert.ok(colliding < 4 * hashed, `${colliding} us against ${hashed}`);
+  });
+
+  it("gets no more permissions than can be joined in one step, even if it asks for all at once", async () => {
+    const rig = await Rig.start();
+    const names = keysUpTo(50);
+    for (const name of names) await rig.at(1).must("RoleAdd", { name });
+    const calls = names.flatMap((name) =>
+      names.map((key) => rig.at(1).begin("RoleGrantPermission", { name, perm: { key } })),
+    );
+    await rig.time.advance(1_000);
+    assert.equal(calls.filter(({ status }) => status?.code === 0).length, 2_048);
+    await rig.at(1).must("RoleDelete", { name: names[0] });
+    await rig.at(1).must("RoleGrantPermission", { name: names[1], perm: { key: "x" } });
+  });
+
   it("cannot copy over 16 MiB of values with one transaction", async () => {
     const caller = (await Rig.start()).at(1);
     for (const key of keysUpTo(17)) await caller.must("Put", { key, value: MEBIBYTE });

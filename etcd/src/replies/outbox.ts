@@ -66,7 +66,8 @@ export class Outbox implements Waiting {
   queue(reply: Reply): void {
     if (this.#state !== "open") return;
     if (reply.isTooLarge || !this.#sender.backlog.add(this, reply.weight)) {
-      this.fail(ERRORS.answerTooLarge);
+      // Go's client resumes a watch after UNAVAILABLE, and gives it up after RESOURCE_EXHAUSTED.
+      this.fail(this.#isOfWatch ? ERRORS.unread : ERRORS.answerTooLarge);
       return;
     }
     this.#replies.push(reply);

@@ -12,7 +12,7 @@ const MAX_WEIGHT = 128 << 20;
 const MAX_SIZE = 2 ** 31 - 1;
 const SURE_WEIGHT = 1 << 20;
 const HEAP_RATIO = 1 / 32;
-const WEIGHT = { field: 32, object: 96 } as const;
+const WEIGHT = { field: 32, part: 10, object: 96 } as const;
 /** Of the pieces in which an answer leaves. A longer part is a piece of its own, and is not copied. */
 const PIECE = { bytes: 16 << 10, rows: 16 } as const;
 /** Where each piece is put together. Its length is known only afterwards, and a buffer for each would be garbage that neighbours wait for. */
@@ -61,6 +61,13 @@ export class Reply {
     const size = sizeOf(value);
     if (this.#takes(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
       this.parts.push(field * 8 + 2, size, value);
+    return this;
+  }
+
+  /** A field of a message that has a few numbers and versions. Its parts are taken over, which halves its memory. */
+  inline(field: number, { size, parts }: Reply): this {
+    if (this.#takes(varintSize(field * 8) + varintSize(size) + size, WEIGHT.part * parts.length))
+      this.parts.push(field * 8 + 2, size, ...parts);
     return this;
   }
 
@@ -158,6 +165,7 @@ export class ReplyReader {
 
 /** The same message with its values read, for one that is sent many times. Throws what `read` throws. */
 export function* readOnce(reply: Reply, read: (version: Version) => Uint8Array): Work<Reply> {
+  if (reply.isTooLarge) return reply;
   const pieces: Uint8Array[] = [];
   for (const reader = new ReplyReader(reply, read); !reader.isDone; yield) pieces.push(reader.next());
   return new Reply().raw(Buffer.concat(pieces).subarray(PREFIX_BYTES));

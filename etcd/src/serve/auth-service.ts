@@ -25,16 +25,36 @@ import { withRoom } from "./kv-service.js";
 
 const FOREIGN_HASH = new EtcdError(CODE.invalidArgument, "rhea: a hashed password cannot be taken: send the password");
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
+/** A user's permissions are joined, and a role's are stored, in one step, which takes about 2 us for each. */
+const MAX_PERMISSIONS = 2_048;
+const TOO_MANY = new EtcdError(
+  CODE.resourceExhausted,
+  `rhea: the roles of a keyspace may have ${MAX_PERMISSIONS} permissions in all: grant prefixes, or revoke some`,
+);
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
 export const enable: Service = (exchange) =>
   exchange.write("enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));
 
 /** A command that makes users or roles larger. */
-export const add =
+export const growing =
   (action: Action, secret?: Uint8Array): Service =>
   (exchange, request) =>
     withRoom(exchange, HEAP_BYTES.accountsByte * request.length, () => exchange.write(action, request, secret), false);
+
+export function* grantPermission(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const { replica } = exchange;
+  (yield* exchange.begin()).requireRoot();
+  let count = replica.grants;
+  for (const { length } of replica.state.accounts.roles.values()) count += length;
+  if (count >= MAX_PERMISSIONS) throw TOO_MANY;
+  replica.grants++;
+  try {
+    return yield* growing("grantPermission")(exchange, request);
+  } finally {
+    replica.grants--;
+  }
+}
 
 /** Nobody but root can make the store hash, unless it is to log in. */
 function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
@@ -47,7 +67,7 @@ function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: 
 export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { name, options, ...given } = decode(AuthUserAddRequest, request);
   const hash = yield* hashOf(exchange, given);
-  return yield* add("addUser", hash)(exchange, toBytes(AuthUserAddRequest, { name, options }));
+  return yield* growing("addUser", hash)(exchange, toBytes(AuthUserAddRequest, { name, options }));
 }
 
 export function* changePassword(exchange: Exchange, request: Uint8Array): Work<Reply> {

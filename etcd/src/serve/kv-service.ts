@@ -29,7 +29,7 @@ import { Rights } from "../state/rights.js";
 import { single } from "../state/span.js";
 import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
-import { STEP_KEYS, type Work } from "../work.js";
+import { STEP_KEYS, keyCounter, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
 import { COMMAND_BYTES } from "./proposals.js";
 
@@ -40,12 +40,11 @@ const PART_BYTES = 1 << 10;
 /** A put that keeps its value counts as so many bytes under way. How many it copies is known only when it is applied. */
 const COPY_BYTES = 256 << 10;
 
-/** How many keys it may list. Without their values keys are copied, and one can be as long as a request: each counts as a whole list. */
+/** How many keys it may list. Without their values keys are copied, and one can be as long as a request: that is never a short list. */
 function listedBy(operation: Operation): number {
   if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return 0;
   const { limit, keysOnly } = operation.request;
-  if (limit <= 0 || isThorough(operation.request)) return Infinity;
-  return keysOnly ? limit * SHORT_LIST : limit;
+  return limit <= 0 || keysOnly || isThorough(operation.request) ? Infinity : limit;
 }
 
 /** Only where the caller has said so: comparisons alone, or a nested transaction, are linearizable. */
@@ -169,10 +168,11 @@ export function* timeToLive(exchange: Exchange, request: Uint8Array): Work<Reply
 
 function* withKeys({ replica: { state } }: Exchange, rights: Rights, id: bigint, reply: Reply): Work<Reply> {
   const held = [...(state.leases.get(id)?.keys ?? [])];
-  for (const [at, { key }] of held.entries()) {
+  const endsStep = keyCounter();
+  for (const { key } of held) {
     rights.requireRead(single(key));
-    reply.field(5, fromLatin1(key));
-    if (at % STEP_KEYS === 0) yield;
+    if (reply.field(5, fromLatin1(key)).isTooLarge) break;
+    if (endsStep(key)) yield;
   }
   return reply;
 }

@@ -71,13 +71,13 @@ const OF_ETCD: Readonly<Record<string, Method>> = {
   "Auth/UserList": reads(auth.list("users")),
   "Auth/UserDelete": logs("deleteUser"),
   "Auth/UserChangePassword": writes(auth.changePassword),
-  "Auth/UserGrantRole": writes(auth.add("grantRole")),
+  "Auth/UserGrantRole": writes(auth.growing("grantRole")),
   "Auth/UserRevokeRole": logs("revokeRole"),
-  "Auth/RoleAdd": writes(auth.add("addRole")),
+  "Auth/RoleAdd": writes(auth.growing("addRole")),
   "Auth/RoleGet": reads(auth.getRole),
   "Auth/RoleList": reads(auth.list("roles")),
   "Auth/RoleDelete": logs("deleteRole"),
-  "Auth/RoleGrantPermission": writes(auth.add("grantPermission")),
+  "Auth/RoleGrantPermission": writes(auth.grantPermission),
   "Auth/RoleRevokePermission": logs("revokePermission"),
 };
 

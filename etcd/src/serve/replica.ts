@@ -48,6 +48,8 @@ export class Replica implements Watched {
   readonly urgent: Proposals;
   /** Snapshots that are being sent. */
   snapshots = 0;
+  /** Grants of permissions that are on their way through the log. */
+  grants = 0;
   /** An entry is half done: the state is ahead of the published rows. */
   isApplying = false;
   readonly #upkeep: Upkeep;
@@ -74,7 +76,7 @@ export class Replica implements Watched {
     this.backlog = new Backlog(this.share.budgets.answers);
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
-    this.hub = new WatchHub({ state: this.state, share: this.share, backlog: this.backlog, group, onError });
+    this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
     this.backlog.onRoom = () => this.hub.wake();
     this.proposals = new Proposals(group, this.share);
     this.urgent = new Proposals(group, this.share);

@@ -88,7 +88,7 @@ export class Accounts {
   }
 }
 
-/** Together they are made of no more than all rows, and a little: users may share one role with 100,000 permissions. */
+/** Together they are made of no more than all rows, and a little: users may share one large role. */
 const KEPT_REACHES = { count: 32, spareBytes: 16 << 10 } as const;
 
 const decodePermission = (bytes: Uint8Array): Permission => Permission.decode(bytes);

@@ -1,7 +1,7 @@
 /** All keys in order, each with all but the values of its versions. It follows from the rows alone, and is built from them at each start. */
 import { firstWhere } from "@rhea/common";
 import type { Work } from "../work.js";
-import { after, type Span } from "./span.js";
+import type { Span } from "./span.js";
 
 /** A put or a deletion of a key. */
 export interface Version {
@@ -105,16 +105,15 @@ export class KeyIndex {
     return removed;
   }
 
-  /** The next few keys from `from` on, before `end`; none at the end. Go on {@link after} the last: the index may have changed by then. */
-  slice(from: string, end: string): History[] {
-    const histories = this.#leaves[this.#leafAt(from)]?.histories ?? [];
-    return histories.slice(placeIn(histories, from), placeIn(histories, end));
-  }
-
   /** All keys from `start` on, before `end`, a few at a time. The index may change in between. */
   *slices(start: string, end: string): Iterable<History[]> {
-    for (let some = this.slice(start, end); some.length > 0; some = this.slice(after(some.at(-1)?.key ?? ""), end))
+    for (let from = start, isPast = false; ; isPast = true) {
+      const histories = this.#leaves[this.#leafAt(from, isPast)]?.histories ?? [];
+      const some = histories.slice(placeIn(histories, from, isPast), placeIn(histories, end));
+      if (some.length === 0) return;
+      from = some.at(-1)?.key ?? "";
       yield some;
+    }
   }
 
   /** Counts the keys of a span that were there at a revision. */
@@ -137,15 +136,17 @@ export class KeyIndex {
     passes: (leaf: Leaf) => boolean,
     visit: (history: History) => unknown,
   ): Work<void> {
-    for (let from = start; from < end; yield) {
-      let at = this.#leafAt(from);
+    for (let from = start, isPast = false; from < end; yield) {
+      let at = this.#leafAt(from, isPast);
       for (const last = at + STEP_LEAVES; at < last; at++) {
         const leaf = this.#leaves[at];
         if (leaf === undefined) return;
-        const [firstKey, lastKey] = [leaf.histories[0]?.key ?? "", leaf.histories.at(-1)?.key ?? ""];
-        const isPassed = from <= firstKey && lastKey < end && passes(leaf);
-        if (!isPassed) for (const history of this.slice(from, end)) if (visit(history) === false) return;
-        from = after(lastKey);
+        const { histories } = leaf;
+        const [firstKey, lastKey] = [histories[0]?.key ?? "", histories.at(-1)?.key ?? ""];
+        const isPassed = isFrom(firstKey, from, isPast) && lastKey < end && passes(leaf);
+        const visited = isPassed ? [] : histories.slice(placeIn(histories, from, isPast), placeIn(histories, end));
+        for (const history of visited) if (visit(history) === false) return;
+        [from, isPast] = [lastKey, true];
         if (from >= end) return;
         if (!isPassed) break;
       }
@@ -157,10 +158,14 @@ export class KeyIndex {
     this.#liveKeys += more;
   }
 
-  /** The first leaf with a key at or above this one. */
-  #leafAt(key: string): number {
-    return firstWhere(this.#leaves, ({ histories }) => (histories.at(-1)?.key ?? "") >= key);
+  /** The first leaf with a key from this one on. */
+  #leafAt(key: string, isPast = false): number {
+    return firstWhere(this.#leaves, ({ histories }) => isFrom(histories.at(-1)?.key ?? "", key, isPast));
   }
 }
 
-const placeIn = (histories: readonly History[], key: string): number => firstWhere(histories, (one) => one.key >= key);
+/** A walk goes on past its last key, not from the least key above that: this would be a copy, of up to 1.5 MiB for each walk that waits. */
+const isFrom = (key: string, from: string, isPast: boolean): boolean => (isPast ? key > from : key >= from);
+
+const placeIn = (histories: readonly History[], key: string, isPast = false): number =>
+  firstWhere(histories, (one) => isFrom(one.key, key, isPast));

@@ -12,10 +12,7 @@ export interface Span {
   readonly isSingle: boolean;
 }
 
-export const single = (key: string): Span => ({ start: key, end: after(key), isSingle: true });
-
-/** The least key above this one. */
-export const after = (key: string): string => `${key}\0`;
+export const single = (key: string): Span => ({ start: key, end: `${key}\0`, isSingle: true });
 
 /** Reads etcd's way to name keys. */
 export function spanOf({ key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }): Span {

@@ -14,12 +14,7 @@ function memoryOf({ replica: { state } }: MemoryPeer): unknown {
     ]),
   );
   const histories = [];
-  for (
-    let slice = state.index.slice("", "\uffff");
-    slice.length > 0;
-    slice = state.index.slice(`${slice.at(-1)!.key}\0`, "\uffff")
-  )
-    histories.push(...slice);
+  for (const slice of state.index.slices("", "\uffff")) histories.push(...slice);
   return [state.revision, state.bytes, state.rowCount, state.index.liveKeys, state.record, leases, histories];
 }
 

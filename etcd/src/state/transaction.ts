@@ -3,7 +3,7 @@ import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
 import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
-import { STEP_KEYS, type Work } from "../work.js";
+import { STEP_KEYS, keyCounter, type Work } from "../work.js";
 import { isTooMuchEffort } from "./effort.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
@@ -80,10 +80,10 @@ function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<tr
 export function* requireLease(state: KeyspaceState, rights: Rights, id: bigint): Work<void> {
   rights.requireUser();
   if (rights.isRoot) return;
-  let seen = 0;
+  const endsStep = keyCounter();
   for (const { key } of state.leases.get(id)?.keys ?? []) {
     rights.requireWrite(single(key));
-    if (++seen % STEP_KEYS === 0) yield;
+    if (endsStep(key)) yield;
   }
 }
 

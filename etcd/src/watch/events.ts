@@ -1,5 +1,6 @@
 /** Which changes a watcher gets, and in which responses. */
 import { firstWhere } from "@rhea/common";
+import type { Host } from "../host.js";
 import { Reply } from "../replies/reply.js";
 import type { History } from "../state/key-index.js";
 import { changeOf, type Change, type KeyspaceState } from "../state/keyspace-state.js";
@@ -16,6 +17,7 @@ export interface Taste {
 
 /** The events of one response. */
 export interface Page {
+  /** If it is too large, it lacks some. */
   readonly events: Reply;
   /** Of its last event. */
   readonly revision: number;
@@ -25,7 +27,7 @@ export interface Page {
 }
 
 /** A response ends with the revision that takes it over this; for one who takes fragments, before the event that does. */
-const PAGE_BYTES = 1 << 20;
+const PAGE = { bytes: 1 << 20, weight: 512 << 10 } as const;
 /** A watcher that is behind goes on by so many revisions at a time, or fewer where they have more changes than that. */
 const STRIDE = 32_768;
 
@@ -33,9 +35,14 @@ export const tasteKey = ({ wantsPuts, wantsDeletions, wantsPrevious, takesFragme
   Number(wantsPuts) + 2 * Number(wantsDeletions) + 4 * Number(wantsPrevious) + 8 * Number(takesFragments);
 
 /** `compacted`: what a key was before that revision is not shown. */
-export function* pagesOf(changes: readonly Change[], taste: Taste, compacted: number): Work<Page[]> {
+export function* pagesOf(
+  changes: readonly Change[],
+  taste: Taste,
+  compacted: number,
+  host: Pick<Host, "heapLimitBytes">,
+): Work<Page[]> {
   const pages: Page[] = [];
-  let [events, revision] = [new Reply(), 0];
+  let [events, revision] = [Reply.onHeapOf(host), 0];
   for (const [at, { version, previous }] of changes.entries()) {
     if (at % STEP_KEYS === STEP_KEYS - 1) yield;
     const isDeletion = version.count === 0;
@@ -43,11 +50,12 @@ export function* pagesOf(changes: readonly Change[], taste: Taste, compacted: nu
     const event = new Reply().number(1, Number(isDeletion)).field(2, version);
     if (taste.wantsPrevious && previous !== undefined && version.revision > compacted) event.field(3, previous);
     const isFragment = version.revision === revision;
-    if (events.size > 0 && events.size + event.size > PAGE_BYTES && (!isFragment || taste.takesFragments)) {
+    const isFull = events.size + event.size > PAGE.bytes || events.weight > PAGE.weight;
+    if (events.size > 0 && isFull && (!isFragment || taste.takesFragments)) {
       pages.push({ events, revision, isFragment });
-      events = new Reply();
+      events = Reply.onHeapOf(host);
     }
-    events.field(11, event);
+    events.inline(11, event);
     revision = version.revision;
   }
   if (events.size > 0) pages.push({ events, revision, isFragment: false });

@@ -132,6 +132,22 @@ describe("watchers", function () {
     assert.equal(call.responses.at(-1)?.watchId, -1n);
   });
 
+  it("get a revision that is too large for one response in fragments, or are told that they miss it", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(keysUpTo(15_000));
+    Object.assign(rig.store(1).host, { heapLimitBytes: 32 << 20 });
+    const [whole, inFragments] = [[] as TestCall<"Watch">[], await rig.at(1).watch({ ...ALL, fragment: true })];
+    for (let count = 0; count < 4; count++) whole.push(await rig.at(1).watch(ALL));
+    const startRevision = (await rig.at(1).must("DeleteRange", ALL)).header!.revision!;
+    whole.push(await rig.at(1).watch({ ...ALL, startRevision }));
+    await rig.time.advance(1_000);
+    assert.equal(eventsOf(inFragments).length, 15_000);
+    for (const call of whole) {
+      const seen = [eventsOf(call).length, call.responses.at(-1)?.compactRevision, call.status];
+      assert.deepEqual(seen, [0, startRevision + 1, undefined]);
+    }
+  });
+
   it("leave nothing in memory when their streams end while they wait for room in the backlog", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(1_000));

@@ -2,8 +2,9 @@
  * All watchers of one replica. The log does not wait for them: changes are handed out in rounds, each with all that was applied during the one before.
  * Progress names the revision of the last round that has ended, so it cannot overtake an event.
  */
+import { createHash } from "node:crypto";
 import { firstWhere } from "@rhea/common";
-import type { Group } from "../host.js";
+import type { Group, Host } from "../host.js";
 import type { Backlog } from "../replies/backlog.js";
 import { readOnce } from "../replies/reply.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
@@ -45,11 +46,15 @@ const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 /** With more changes waiting for a round, none are kept, and all watchers fall behind. */
 const WAITING_CHANGES = 32_768;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
-const nameOf = ({ start, end, isSingle }: Span): string => (isSingle ? start : `${start}\u0100${end}`);
+/** V8 hashes a string of over 16,383 characters by its length alone, so in a Map each lookup would compare it with all others. */
+const hashable = (name: string): string =>
+  name.length < 4_096 ? name : `\u0101${createHash("sha256").update(name).digest("base64")}`;
+const nameOf = ({ start, end, isSingle }: Span): string => hashable(isSingle ? start : `${start}\u0100${end}`);
 const since = (changes: readonly Change[], revision: number): Change[] =>
   changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
 
 interface Means {
+  readonly host: Pick<Host, "heapLimitBytes">;
   readonly state: KeyspaceState;
   readonly share: KeyspaceShare;
   readonly backlog: Backlog;
@@ -180,7 +185,7 @@ export class WatchHub {
     const endsStep = keyCounter();
     for (const change of changes) {
       if (endsStep(change.key)) yield;
-      const audience = this.#ofKeys.get(change.key);
+      const audience = this.#ofKeys.get(hashable(change.key));
       if (audience === undefined) continue;
       if (byAudience.get(audience)?.push(change) === undefined) byAudience.set(audience, [change]);
     }
@@ -210,9 +215,11 @@ export class WatchHub {
         this.#leaveBehind(watcher, first);
         continue;
       }
+      // The pages of a huge round are not kept for all tastes at once.
+      if (changes.length > WAITING_CHANGES && byTaste[tasteKey(watcher)] === undefined) byTaste.length = 0;
       const pages =
         watcher.next > first
-          ? yield* pagesOf(since(changes, watcher.next), watcher, 0)
+          ? yield* pagesOf(since(changes, watcher.next), watcher, 0, this.#means.host)
           : (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
       if (pages[0]?.isRead === true) this.#means.group.noteRead(pages[0].events.size);
       // Until the round ends, progress would name a revision below these events.
@@ -222,7 +229,7 @@ export class WatchHub {
   }
 
   *#pagesFor(watchers: number, changes: readonly Change[], taste: Taste): Work<readonly Page[]> {
-    const pages = yield* pagesOf(changes, taste, 0);
+    const pages = yield* pagesOf(changes, taste, 0, this.#means.host);
     const [page] = pages;
     if (watchers < CROWD.watchers || page === undefined || pages.length > 1) return pages;
     if (page.events.size > Math.max(CROWD.bytes, page.events.weight)) return pages;
@@ -271,7 +278,7 @@ export class WatchHub {
       return;
     }
     const { changes, to } = yield* changesSince(state, watcher.span, next);
-    const pages = yield* pagesOf(changes, watcher, compactedRevision);
+    const pages = yield* pagesOf(changes, watcher, compactedRevision, this.#means.host);
     const isOvertaken = state.record.compactedRevision !== compactedRevision && state.record.compactedRevision >= next;
     if (watcher.isRemoved || isOvertaken) return;
     watcher.next = to + 1;

@@ -112,7 +112,13 @@ export class WatchStream implements CallListener, Listener {
   deliver(watcher: OwnWatcher, pages: readonly Page[]): void {
     for (const { events, revision, isFragment } of pages) {
       const response = new Reply().field(1, this.#replica.header(revision)).raw(watcher.label);
-      this.outbox.queue(response.number(7, Number(isFragment)).raw(events));
+      if (response.number(7, Number(isFragment)).raw(events).isTooLarge) {
+        // Clients know what to do after a compaction: they list anew.
+        const cancelReason = `rhea: revision ${revision} has too many events for one response: watch with fragments`;
+        this.#remove(watcher, { compactRevision: revision + 1, cancelReason });
+        break;
+      }
+      this.outbox.queue(response);
       watcher.hadEvents = true;
     }
     this.outbox.pump();

@@ -43,6 +43,8 @@ export interface CallListener {
   onDrain(): void;
   /** The caller is gone. */
   onCancel(): void;
+  /** A call that would go on for ever is to end with this status, and to go on elsewhere. */
+  onLeave?(status: Status): void;
 }
 
 /** The answer to a plain GET. */

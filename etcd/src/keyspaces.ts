@@ -115,10 +115,14 @@ export class Keyspaces implements Door, Front {
   /** Ends the streams, whose clients go on elsewhere, and has other stores send no more calls. A promise stands for those that they still have. */
   leave(): Promise<void> | undefined {
     this.#left ??= deferred();
-    for (const call of this.#calls) if (call.call.path === WATCH_PATH) call.end(ERRORS.stopped);
+    this.links.leave();
+    // Those that their replicas have not ended by then.
+    this.host.scheduler.setTimer(TICK_MS, () => {
+      for (const call of this.#calls) if (call.call.path === WATCH_PATH) call.end(ERRORS.stopped);
+    });
     for (const renewals of this.#renewals) renewals.end(ERRORS.stopped);
     for (const relay of this.#relays) relay.leave();
-    for (const { streams } of this.#replicas.values()) for (const { outbox } of streams) outbox.fail(ERRORS.stopped);
+    for (const { streams } of this.#replicas.values()) for (const stream of streams) stream.onLeave(ERRORS.stopped);
     return this.#relays.size === 0 ? undefined : this.#left.promise;
   }
 

@@ -61,6 +61,11 @@ class Link {
     };
   }
 
+  leave(): void {
+    this.#sender.flush();
+    this.#stream.send({ isLeaving: true });
+  }
+
   close(): void {
     if (this.state === "closed") return;
     if (this.state !== "leaving") this.#onUseless();
@@ -134,6 +139,11 @@ export class Links {
     });
     this.#links.set(storeId, link);
     return link;
+  }
+
+  /** Asks the other stores to end the watches that they serve through this one. */
+  leave(): void {
+    for (const link of this.#links.values()) link.leave();
   }
 
   close(): void {

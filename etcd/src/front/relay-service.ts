@@ -4,6 +4,7 @@ import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/
 import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
 import type { Host } from "../host.js";
+import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
 import { Transit } from "./transit.js";
 
@@ -32,7 +33,8 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#sender = new FrameSender(stream, means.host.scheduler);
   }
 
-  onMessage({ clusterId, frames, isMark }: RelayFrames): void {
+  onMessage({ clusterId, frames, isMark, isLeaving }: RelayFrames): void {
+    if (isLeaving) for (const { listener } of this.#calls.values()) listener?.onLeave?.(ERRORS.stopped);
     if (isMark) this.#transit.onMark();
     if (this.#isGreeted) for (const frame of frames) this.#take(frame);
     else if (clusterId === this.#means.host.clusterId) {

@@ -82,6 +82,11 @@ export class Outbox implements Waiting {
     if (this.#weight === 0) this.fail(SUCCESS);
   }
 
+  /** Sends a short answer without versions ahead of its turn. False: others wait, and it is dropped; or the caller has enough to read. */
+  sendAtOnce(reply: Reply): boolean {
+    return this.#weight === 0 && !this.isOver && this.call.write(new ReplyReader(reply, this.#sender.read).next());
+  }
+
   /** Ends the call at once. */
   fail(status: Status): void {
     if (this.isOver) return;
@@ -94,6 +99,9 @@ export class Outbox implements Waiting {
     if (this.isOver) return;
     this.#state = "over";
     this.#sender.calls.delete(this);
+    // They count no more, and work that waits may hold this call for long.
+    this.#replies.clear();
+    this.#sending = undefined;
     if (this.#weight > 0) this.#sender.backlog.remove(this, this.#weight, true);
     this.onNews?.();
   }

@@ -231,6 +231,7 @@ export class Replica implements Watched {
   }
 
   endCalls(status: Status): void {
+    for (const stream of this.streams) stream.onLeave(status);
     for (const call of this.calls) call.fail(status);
   }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { queryObjects } from "node:v8";
 import { KeyspaceAction } from "@rhea/proto";
 import { createRandom, type SimRandom } from "@rhea/testkit";
+import { Reply } from "../replies/reply.js";
 import type { Request } from "../testing/api.js";
 import { eventsOf, type TestCall } from "../testing/caller.js";
 import { ALL, Rig, keysUpTo } from "../testing/rig.js";
@@ -146,6 +147,37 @@ describe("watchers", function () {
       const seen = [eventsOf(call).length, call.responses.at(-1)?.compactRevision, call.status];
       assert.deepEqual(seen, [0, startRevision + 1, undefined]);
     }
+  });
+
+  for (const [when, storeId, end] of [
+    ["their store stops", 2, (rig: Rig) => void rig.store(2).leave()],
+    ["their store, which has no replica, stops", 4, (rig: Rig) => void rig.store(4).leave()],
+    ["their replica goes", 2, (rig: Rig) => rig.store(2).drop("a")],
+  ] as const) {
+    it(`hear how far they have come, if they take progress, when ${when}`, async () => {
+      const rig = await Rig.start();
+      const call = await rig.at(storeId).watch({ key: "quiet" });
+      call.send({ createRequest: { key: "quiet", watchId: 7n, progressNotify: true } });
+      call.send({ createRequest: { key: "quiet", watchId: 8n, progressNotify: true, startRevision: 99 } });
+      for (const key of keysUpTo(3)) await rig.at(1).must("Put", { key });
+      await rig.rest();
+      end(rig);
+      await rig.time.advance(50);
+      assert.deepEqual([call.responses.slice(3), call.status?.code], [[{ header: { revision: 4 }, watchId: 7n }], 14]);
+    });
+  }
+
+  it("hear no last word ahead of unsent events, which their ended stream does not keep", async () => {
+    const rig = await Rig.start();
+    const call = rig.at(1).begin("Watch", { createRequest: { key: "k", progressNotify: true } }, { readMs: Infinity });
+    await rig.at(1).must("Put", { key: "k", value: LARGE });
+    for (let count = 0; count < 100; count++) await rig.at(1).must("Put", { key: "k" });
+    const [[stream], before] = [rig.peer(1).replica.streams, queryObjects(Reply, { format: "count" })];
+    void rig.store(1).leave();
+    assert.ok(queryObjects(Reply, { format: "count" }) < before - 100 && stream?.outbox.isOver);
+    call.readOn();
+    await rig.time.advance(50);
+    assert.ok(call.responses.slice(1).every(({ events }) => events !== undefined));
   });
 
   it("leave nothing in memory when their streams end while they wait for room in the backlog", async () => {

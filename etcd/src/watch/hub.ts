@@ -125,8 +125,18 @@ export class WatchHub {
     if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
   }
 
+  /** Its stream has ended. */
+  forget(listener: Listener): void {
+    this.#feed?.awaitingProgress.delete(listener);
+  }
+
+  /** Those in step have had all events up to this revision. */
+  get progress(): number {
+    return this.#feed?.ended ?? 0;
+  }
+
   tellProgress(listener: Listener): void {
-    if (listener.onProgress(this.#feed?.ended ?? 0)) this.#feed?.awaitingProgress.add(listener);
+    if (listener.onProgress(this.progress)) this.#feed?.awaitingProgress.add(listener);
   }
 
   /** Takes the changes of an entry. */

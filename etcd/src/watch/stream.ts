@@ -8,7 +8,7 @@ import {
   type WatchResponseInit,
 } from "@rhea/proto/etcd";
 import { Loan, weightOfRequest } from "../budget.js";
-import type { CallListener } from "../call.js";
+import type { CallListener, Status } from "../call.js";
 import type { Handed } from "../handed.js";
 import { IdMap } from "../id-map.js";
 import { Outbox, type Sender } from "../replies/outbox.js";
@@ -109,6 +109,16 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.cancel();
   }
 
+  /** A last word of progress: a quiet watcher would resume from its last event, find that compacted, and have to list anew. */
+  onLeave(status: Status): void {
+    const { progress } = this.#replica.hub;
+    for (const watcher of this.#watchers.values()) {
+      if (!watcher.wantsProgress || !this.#mayHear(watcher, progress)) continue;
+      if (!this.outbox.sendAtOnce(this.#response({ watchId: watcher.id }, progress))) break;
+    }
+    this.outbox.fail(status);
+  }
+
   deliver(watcher: OwnWatcher, pages: readonly Page[]): void {
     for (const { events, revision, isFragment } of pages) {
       const response = new Reply().field(1, this.#replica.header(revision)).raw(watcher.label);
@@ -129,9 +139,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onProgress(revision: number): boolean {
-    // A client that is told of a revision below its start, or below an event that it has, would resume from there.
-    const isTold = (watcher: OwnWatcher) =>
-      watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.behind.has(watcher);
+    const isTold = (watcher: OwnWatcher) => this.#mayHear(watcher, revision);
     if (this.#watchers.size === 0) this.#asked = undefined;
     if (this.#asked !== undefined && this.#asked.first <= revision && this.behind.size === 0) {
       const { last } = this.#asked;
@@ -166,6 +174,11 @@ export class WatchStream implements CallListener, Listener {
     } catch {
       if (this.#watchers.size > 0) this.outbox.fail(ERRORS.accessChanged);
     }
+  }
+
+  /** A client that is told of a revision below its start, or below an event that it has, would resume from there. */
+  #mayHear(watcher: OwnWatcher, revision: number): boolean {
+    return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.behind.has(watcher);
   }
 
   #goOn(): void {
@@ -277,6 +290,7 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.streams.delete(this);
     for (const watcher of this.#watchers.values()) this.#replica.hub.remove(watcher);
     this.#watchers.clear();
+    this.#replica.hub.forget(this);
     // The hub may hold this stream for a while yet.
     this.#requests.clear();
     this.#loan.giveBack();

@@ -124,9 +124,12 @@ describe("a region that holds a keyspace", () => {
     const request = toBytes(WatchRequest, { createRequest: { key: bytes("k") } });
     const watch = await call(behind, "/etcdserverpb.Watch/Watch", request);
     const land = await settled(ahead.env, sendSnapshot(ahead.internal, behind));
+    const saidLoading: boolean[] = [];
+    behind.internal.node!.setLoading = (isLoading) => void saidLoading.push(isLoading);
     await settled(behind.env, land(behind.internal));
     assert.match(watch.status?.message ?? "", /has gone/);
     assert.equal(await get(behind), "two@3");
+    assert.deepEqual([saidLoading[0], saidLoading.at(-1)], [true, false]);
   });
 
   it("keeps a new keyspace's history for its whole time, however soon it follows a deleted one", async () => {

@@ -105,7 +105,8 @@ export class RegionGroup implements Group, Rows {
   }
 
   setLoading(isLoading: boolean): void {
-    this.#region.node?.setLoading(isLoading);
+    // A replica that a snapshot replaces may end its own load meanwhile.
+    this.#region.node?.setLoading(isLoading || this.#region.unfinished === "snapshot");
   }
 
   noteRead(bytes: number): void {

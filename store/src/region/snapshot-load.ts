@@ -1,5 +1,6 @@
 /** Replaces a region's state by a received snapshot. May be called again after a crash in between: every step can be repeated. */
 import { RheaError, crc32, readWholeFile, type DiskFile } from "@rhea/common";
+import { keyspaceAt } from "@rhea/proto";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
 import { LandingChanges } from "../changelog/snapshot-changes.js";
 import { createPacer } from "../engine/pacer.js";
@@ -40,6 +41,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   refuseOverlap(region, manifest.descriptor);
   const file = await disk.open(`${files.directory}/${SNAPSHOT_FILES.data}`, { create: false });
   try {
+    sayLoading(region, manifest);
     await checkData(region, manifest, file);
     if (region.state === "destroyed") {
       throw new RheaError("REGION_NOT_FOUND", `region ${regionId} left store ${context.storeId} before its snapshot`);
@@ -116,6 +118,11 @@ function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   );
 }
 
+/** A keyspace can have GiB, and must not count as a voter that could lead meanwhile. Its new replica says when it serves. */
+function sayLoading({ node }: Region, { descriptor: { start, end } }: SnapshotManifest): void {
+  node?.setLoading(keyspaceAt(start, end) !== undefined);
+}
+
 async function checkData(region: Region, manifest: SnapshotManifest, file: DiskFile): Promise<void> {
   let hash = 0;
   const size = await file.size();
@@ -145,6 +152,7 @@ async function ingest(
   refuseOverlap(region, manifest.descriptor);
   region.unfinished = "snapshot";
   context.keyspaces.forget(region);
+  sayLoading(region, manifest);
   for (const namespace of USER_NAMESPACES) {
     const { start, end } = manifest.descriptor;
     await overlay.clearRange(regionId, namespaceRange(namespace, start, end));

@@ -105,7 +105,7 @@ export class Turns {
 
 /**
  * The kinds of a keyspace's work: proposing and applying; taking and serving calls; serving long requests; events and long answers. Those that have jobs get equal time, however many
- * each has. `replay` applies what another leader has taken, and loads the index. It alone goes on during a rest: holding it back would slow no
+ * each has. `replay` applies what another leader has taken, and loads the index. It goes on during a rest: holding it back would slow no
  * caller, and leave the replica ever further behind.
  */
 export type LaneName = "log" | "calls" | "long" | "bulk" | "replay";
@@ -113,6 +113,12 @@ export type LaneName = "log" | "calls" | "long" | "bulk" | "replay";
 class Lane {
   readonly jobs = new Queue<() => boolean>();
   usedMs = 0;
+  /** It goes on while its keyspace rests. */
+  isRestless: boolean;
+
+  constructor(isRestless = false) {
+    this.isRestless = isRestless;
+  }
 }
 
 interface Manner {
@@ -127,7 +133,7 @@ export class KeyspaceShare implements Share {
   readonly budgets: Budgets;
   workedAtMs = 0;
   readonly #turns: Turns;
-  readonly #lanes = { log: new Lane(), calls: new Lane(), long: new Lane(), bulk: new Lane(), replay: new Lane() };
+  readonly #lanes = { log: new Lane(), calls: new Lane(), long: new Lane(), bulk: new Lane(), replay: new Lane(true) };
   readonly #allLanes = Object.values(this.#lanes);
   /** Of the job that works, or has worked last. */
   #lane = this.#lanes.calls;
@@ -147,7 +153,7 @@ export class KeyspaceShare implements Share {
 
   run(step: () => boolean, name: LaneName = "calls"): void {
     const [untilMs, lane] = [this.#untilMs, this.#lanes[name]];
-    const mayWork = !this.#isResting || name === "replay";
+    const mayWork = !this.#isResting || lane.isRestless;
     // Bulk must not take the time of the job that has caused it.
     if (mayWork && untilMs !== undefined && (name !== "bulk" || lane === this.#lane))
       while (this.#turns.means.clock.monotonicMs() < untilMs) if (!step()) return;
@@ -178,6 +184,11 @@ export class KeyspaceShare implements Share {
     this.run(step, lane);
   }
 
+  /** Lets the lane `log` go on during rests, or no longer. */
+  hurry(isHurried: boolean): void {
+    this.#lanes.log.isRestless = isHurried;
+  }
+
   /** Counts time that the keyspace has cost outside of its steps: in the log, the engine, the network. */
   charge(ms: number): void {
     this.#spentMs += ms;
@@ -197,9 +208,11 @@ export class KeyspaceShare implements Share {
   }
 
   #dueLane(): Lane | undefined {
-    if (this.#isResting) return this.#lanes.replay.jobs.length > 0 ? this.#lanes.replay : undefined;
     let due: Lane | undefined;
-    for (const lane of this.#allLanes) if (lane.jobs.length > 0 && lane.usedMs < (due?.usedMs ?? Infinity)) due = lane;
+    for (const lane of this.#allLanes) {
+      const mayWork = lane.jobs.length > 0 && (!this.#isResting || lane.isRestless);
+      if (mayWork && lane.usedMs < (due?.usedMs ?? Infinity)) due = lane;
+    }
     return due;
   }
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
-import { Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/rig.js";
 
-describe("a follower of a large keyspace", function () {
+describe("a replica of a large keyspace", function () {
   this.timeout(60_000);
 
   it("tells its group of a long load, and of its end", async () => {
@@ -13,6 +13,23 @@ describe("a follower of a large keyspace", function () {
     const { saidLoading } = rig.rebuild(2);
     await rig.rest();
     assert.deepEqual(saidLoading, [true, false]);
+  });
+
+  it("finishes a large deletion in time beside a quiet neighbour, but not one after another", async () => {
+    const rig = await Rig.start();
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+    rig.peer(2).isStalled = rig.peer(3).isStalled = true;
+    await rig.at(1).fill(keysUpTo(40_000));
+    for (let afterMs = 0; afterMs < 30_000; afterMs += 300)
+      rig.time.plan(afterMs, () => rig.at(1, "b").begin("Range", { key: "k" }));
+    rig.tickMs = 1;
+    const timeOf = async (rangeEnd: string): Promise<number> => {
+      const beganMs = rig.time.nowMs;
+      await rig.at(1).ask("DeleteRange", { ...ALL, rangeEnd });
+      return rig.time.nowMs - beganMs;
+    };
+    const [firstMs, secondMs] = [await timeOf("k20000"), await timeOf("l")];
+    assert.ok(firstMs < 4_000 && secondMs > 6_000, `${firstMs} and ${secondMs} ms`);
   });
 
   it("catches up about as fast beside a quiet neighbour as alone", async () => {

@@ -28,6 +28,8 @@ const REST_MS = 1_000;
 /** What reading a slice of rows costs outside of the keyspace's steps. */
 const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
+/** An entry that takes so long, such as a large deletion, is finished without rests: all calls of its keyspace wait for it. That is granted only so often. */
+const HURRY = { afterMs: 1_000, everyMs: 30_000 } as const;
 /** A shorter load is not worth telling the other replicas. */
 const LONG_LOAD_SLICES = 16;
 
@@ -66,6 +68,9 @@ export class Replica implements Watched {
   #isProbing = false;
   #hasProbeFailed = false;
   #ledAtMs: number;
+  /** The first tick during the entry under way. */
+  #applyingSinceMs: number | undefined;
+  #hurriedAtMs = -Infinity;
   /** Ticks before this are passed over, unless it has calls. */
   #restsUntilMs = 0;
 
@@ -213,6 +218,7 @@ export class Replica implements Watched {
       this.endCalls(ERRORS.replicaGone);
       return;
     }
+    if (this.isApplying && this.group.isLeader) this.#hurryIfLong(nowMs);
     // A learner never campaigns, so it names its last leader for ever: it has to ask.
     const hasToAsk = this.streams.size > 0 && this.isLearner;
     if (!this.#hasCaughtUp || hasToAsk) void this.#probe();
@@ -239,6 +245,12 @@ export class Replica implements Watched {
     this.#isClosed = true;
     this.endCalls(ERRORS.replicaGone);
     this.#nextEntry?.resolve();
+  }
+
+  #hurryIfLong(nowMs: number): void {
+    if (nowMs - (this.#applyingSinceMs ??= nowMs) < HURRY.afterMs || nowMs - this.#hurriedAtMs < HURRY.everyMs) return;
+    this.#hurriedAtMs = nowMs;
+    this.share.hurry(true);
   }
 
   async #load(): Promise<void> {
@@ -293,6 +305,8 @@ export class Replica implements Watched {
     }
     publish();
     this.isApplying = false;
+    this.#applyingSinceMs = undefined;
+    this.share.hurry(false);
     this.hub.handOut(state.takeChanges());
     if (state.record !== before) this.#upkeep.sweep();
     this.#nextEntry?.resolve();

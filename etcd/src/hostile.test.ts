@@ -84,6 +84,41 @@ describe("a hostile tenant", function () {
     await rig.at(1).must("RoleGrantPermission", { name: names[1], perm: { key: "x" } });
   });
 
+  it("cannot pile up the responses of writes behind a lane that it has clogged", async () => {
+    const rig = await Rig.start();
+    const { share } = rig.peer(1).replica;
+    await rig.at(1).fill(keysUpTo(1_000));
+    rig.log.isHeld = true;
+    const success = [
+      { requestPut: { key: "a", value: "v".repeat(2_000) } },
+      ...times(20, () => ({ requestRange: ALL })),
+    ];
+    times(10, () => rig.at(1).begin("Txn", { success }));
+    await rig.time.advance(10);
+    let isClogged = true;
+    rig.tickMs = 0.1;
+    times(50_000, () => share.run(() => isClogged, "long"));
+    rig.log.commit();
+    await rig.rest();
+    assert.ok(share.budgets.requests.lentBytes > 5 << 20);
+    [isClogged, rig.tickMs] = [false, 0];
+    await rig.time.advance(1_000);
+    assert.equal(share.budgets.requests.lentBytes, 0);
+  });
+
+  it("cannot make a round of events keep many long keys: its watchers find them in the index", async () => {
+    const rig = await Rig.start();
+    for (const key of keysUpTo(9)) await rig.at(1).must("Put", { key: key + MEBIBYTE });
+    const call = await rig.at(1).watch(ALL);
+    const { index } = rig.peer(1).replica.state;
+    let walks = 0;
+    const visitChanged = index.visitChanged.bind(index);
+    index.visitChanged = (...args) => (walks++, visitChanged(...args));
+    await rig.at(1).must("DeleteRange", ALL);
+    await rig.time.advance(1_000);
+    assert.deepEqual([walks, call.responses[1]?.events?.length], [1, 9]);
+  });
+
   it("cannot copy over 16 MiB of values with one transaction", async () => {
     const caller = (await Rig.start()).at(1);
     for (const key of keysUpTo(17)) await caller.must("Put", { key, value: MEBIBYTE });

@@ -70,6 +70,14 @@ describe("turns", () => {
     assert.ok(part > 0.03 && part < 0.12, String(part));
   });
 
+  it("keep the other lanes equal while a keyspace replays", async () => {
+    const [, bulk, light] = [heavy("a", "replay"), heavy("a", "bulk"), turns.shareOf("b")];
+    turns.shareOf("a").run(() => (time.stall(5 * STEP_MS), true));
+    for (let afterMs = 0; afterMs < 4_000; afterMs += 7) time.plan(afterMs, () => light.run(() => false));
+    await bulk();
+    assert.ok((await bulk()) > 0.02);
+  });
+
   it("run only the `finally` of work that is no longer wanted, and tell of a rejection where it was awaited", async () => {
     const said: unknown[] = [];
     function* work(awaited: Promise<void>): Work<void> {

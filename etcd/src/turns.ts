@@ -220,8 +220,6 @@ export class KeyspaceShare implements Share {
   #doJob(lane: Lane, beganMs: number, endMs: number): number {
     const step = lane.jobs.shift();
     if (step === undefined) return beganMs;
-    // A lane without jobs saves no time up.
-    for (const other of this.#allLanes) other.usedMs = Math.max(other.usedMs, lane.usedMs);
     this.#lane = lane;
     let goesOn: boolean, nowMs: number;
     do {
@@ -229,6 +227,9 @@ export class KeyspaceShare implements Share {
       nowMs = this.#turns.means.clock.monotonicMs();
     } while (goesOn && nowMs < endMs);
     if (goesOn) lane.jobs.push(step);
+    if (this.#isResting) return nowMs;
+    // A lane without jobs saves no time up.
+    for (const other of this.#allLanes) other.usedMs = Math.max(other.usedMs, lane.usedMs);
     lane.usedMs += nowMs - beganMs;
     return nowMs;
   }

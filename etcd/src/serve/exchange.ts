@@ -78,13 +78,21 @@ export class Exchange implements CallListener {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
     const line = action === "renewLease" ? this.replica.urgent : this.replica.proposals;
-    return waitFor(line.submit({ action: numberOf(action), request, caller, secret }, surcharge));
+    const applied = line.submit({ action: numberOf(action), request, caller, secret }, surcharge);
+    return waitFor(applied.then((reply) => this.#counted(reply)));
   }
 
   /** A response with the present header. */
   reply<Init>(codec: MessageCodec<unknown, Init>, response: Init): Reply {
     const { replica } = this;
     return Reply.onHeapOf(replica.host).field(1, replica.header(replica.state.revision)).raw(toBytes(codec, response));
+  }
+
+  /** The log goes on making responses while this one waits for its lane. */
+  #counted(reply: Reply): Reply {
+    if (reply.weight > CALL_BYTES && this.outbox.call.caller !== null && !this.#loan.take(reply.weight))
+      throw ERRORS.answerTooLarge;
+    return reply;
   }
 
   *#serve(service: Service, request: Uint8Array): Work<void> {

@@ -5,14 +5,19 @@ import { ALL, Rig, keysUpTo } from "../testing/rig.js";
 describe("a replica of a large keyspace", function () {
   this.timeout(60_000);
 
-  it("tells its group of a long load, and of its end", async () => {
+  it("tells its group of a long load, and of its end once it has caught up", async () => {
     const rig = await Rig.start();
     assert.deepEqual(rig.peer(2).saidLoading, [false]);
     await rig.at(1).fill(keysUpTo(3_000));
     await rig.rest();
-    const { saidLoading } = rig.rebuild(2);
-    await rig.rest();
-    assert.deepEqual(saidLoading, [true, false]);
+    rig.peer(2).isStalled = true;
+    for (const key of keysUpTo(2)) await rig.at(1).must("Put", { key });
+    const peer = Object.assign(rig.rebuild(2), { isStalled: true });
+    await rig.time.advance(3_000);
+    assert.deepEqual(peer.saidLoading, [true]);
+    Object.assign(peer, { isStalled: false }).goOn();
+    await rig.time.advance(500);
+    assert.deepEqual(peer.saidLoading, [true, false]);
   });
 
   it("finishes a large deletion in time beside a quiet neighbour, but not one after another", async () => {

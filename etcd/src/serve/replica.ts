@@ -144,7 +144,7 @@ export class Replica implements Watched {
   *catchUp(): Work<void> {
     try {
       yield this.group.readIndex();
-      this.#hasCaughtUp = true;
+      this.#onCaughtUp();
     } catch {
       throw ERRORS.misdirected;
     }
@@ -242,9 +242,16 @@ export class Replica implements Watched {
   }
 
   close(): void {
+    if (!this.#isClosed && !this.#hasCaughtUp) this.group.setLoading(false);
     this.#isClosed = true;
     this.endCalls(ERRORS.replicaGone);
     this.#nextEntry?.resolve();
+  }
+
+  /** Its load is over only with the entries that came meanwhile. */
+  #onCaughtUp(): void {
+    if (!this.#isClosed && !this.#hasCaughtUp) this.group.setLoading(false);
+    this.#hasCaughtUp = true;
   }
 
   #hurryIfLong(nowMs: number): void {
@@ -262,7 +269,6 @@ export class Replica implements Watched {
         if (slices % LONG_LOAD_SLICES === 0) this.group.setLoading(true);
       }
     } finally {
-      this.group.setLoading(false);
       await walk.close();
     }
     this.#loading = undefined;
@@ -277,7 +283,7 @@ export class Replica implements Watched {
       () => true,
       () => false,
     );
-    this.#hasCaughtUp ||= isAnswered;
+    if (isAnswered) this.#onCaughtUp();
     this.#hasProbeFailed = !isAnswered;
     this.#isProbing = false;
   }

@@ -45,6 +45,8 @@ interface Audience {
 const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 /** With more changes waiting for a round, none are kept, and all watchers fall behind. */
 const WAITING_CHANGES = 32_768;
+/** The same for their keys, which nothing else counts once they are compacted. */
+const WAITING_KEY_BYTES = 8 << 20;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 /** V8 hashes a string of over 16,383 characters by its length alone, so in a Map each lookup would compare it with all others. */
 const hashable = (name: string): string =>
@@ -67,6 +69,7 @@ class Feed {
   /** Of the revisions above `begun`, by entry; none if they are too many. */
   entries: (readonly Change[])[] = [];
   changeCount = 0;
+  keyBytes = 0;
   /** The revisions up to which changes have come, rounds have begun, and rounds have ended. */
   applied: number;
   begun: number;
@@ -144,7 +147,8 @@ export class WatchHub {
     const { state, share, onError } = this.#means;
     const feed = this.#feed;
     if (feed === undefined || changes.length === 0) return;
-    if (feed.changeCount > WAITING_CHANGES) feed.entries = [];
+    for (const { key } of changes) feed.keyBytes += key.length;
+    if (feed.changeCount > WAITING_CHANGES || feed.keyBytes > WAITING_KEY_BYTES) feed.entries = [];
     else feed.entries.push(changes);
     feed.changeCount += changes.length;
     feed.applied = state.revision;
@@ -165,7 +169,7 @@ export class WatchHub {
   *#rounds(feed: Feed): Work<void> {
     while (feed.changeCount > 0) {
       const changes = feed.entries.length === 1 ? (feed.entries[0] ?? []) : feed.entries.flat();
-      [feed.entries, feed.changeCount, feed.begun] = [[], 0, feed.applied];
+      [feed.entries, feed.changeCount, feed.keyBytes, feed.begun] = [[], 0, 0, feed.applied];
       if (changes.length === 0) yield* this.#leaveAllBehind(feed.ended + 1);
       if (this.#ofKeys.size > 0) yield* this.#toKeys(changes);
       if (this.#ofRanges.size > 0) yield* this.#toRanges(changes);

@@ -40,6 +40,17 @@ describe("the calls of all keyspaces on a store", function () {
     );
   });
 
+  it("answer every plain transaction that they have let in, however full their budget is", async () => {
+    const rig = await Rig.start();
+    const success = keysUpTo(20).map((key) => ({ requestPut: { key } }));
+    rig.log.isHeld = true;
+    const call = rig.at(1).begin("Txn", { success });
+    await rig.time.advance(10);
+    rig.peer(1).replica.share.budgets.requests.add(1 << 30);
+    rig.log.commit();
+    assert.equal((await call.answer()).error, undefined);
+  });
+
   for (const kind of ["watchers", "answers"] as const) {
     it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
       const rig = await Rig.start();

@@ -67,6 +67,10 @@ export class Loan {
     this.#budget = budget;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** False: there is no room, and nothing was taken. */
   take(bytes: number): boolean {
     if (!this.#budget.fits(bytes)) return false;

@@ -111,6 +111,7 @@ describe("a hostile tenant", function () {
     for (const key of keysUpTo(9)) await rig.at(1).must("Put", { key: key + MEBIBYTE });
     const call = await rig.at(1).watch(ALL);
     const { index } = rig.peer(1).replica.state;
+    Object.assign(rig.store(1).host, { heapLimitBytes: 256 << 20 });
     let walks = 0;
     const visitChanged = index.visitChanged.bind(index);
     index.visitChanged = (...args) => (walks++, visitChanged(...args));

@@ -88,9 +88,9 @@ export class Exchange implements CallListener {
     return Reply.onHeapOf(replica.host).field(1, replica.header(replica.state.revision)).raw(toBytes(codec, response));
   }
 
-  /** The log goes on making responses while this one waits for its lane. */
+  /** The log goes on making responses while this one waits for its lane. One that is no larger than its request was counted with that. */
   #counted(reply: Reply): Reply {
-    if (reply.weight > CALL_BYTES && this.outbox.call.caller !== null && !this.#loan.take(reply.weight))
+    if (reply.weight > this.#loan.bytes && this.outbox.call.caller !== null && !this.#loan.take(reply.weight))
       throw ERRORS.answerTooLarge;
     return reply;
   }

@@ -46,7 +46,7 @@ const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 /** With more changes waiting for a round, none are kept, and all watchers fall behind. */
 const WAITING_CHANGES = 32_768;
 /** The same for their keys, which nothing else counts once they are compacted. */
-const WAITING_KEY_BYTES = 8 << 20;
+const WAITING_KEYS_HEAP_RATIO = 1 / 32;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 /** V8 hashes a string of over 16,383 characters by its length alone, so in a Map each lookup would compare it with all others. */
 const hashable = (name: string): string =>
@@ -144,11 +144,12 @@ export class WatchHub {
 
   /** Takes the changes of an entry. */
   handOut(changes: readonly Change[]): void {
-    const { state, share, onError } = this.#means;
+    const { host, state, share, onError } = this.#means;
     const feed = this.#feed;
     if (feed === undefined || changes.length === 0) return;
     for (const { key } of changes) feed.keyBytes += key.length;
-    if (feed.changeCount > WAITING_CHANGES || feed.keyBytes > WAITING_KEY_BYTES) feed.entries = [];
+    if (feed.changeCount > WAITING_CHANGES || feed.keyBytes > WAITING_KEYS_HEAP_RATIO * host.heapLimitBytes)
+      feed.entries = [];
     else feed.entries.push(changes);
     feed.changeCount += changes.length;
     feed.applied = state.revision;

@@ -120,6 +120,31 @@ describe("a hostile tenant", function () {
     assert.deepEqual([walks, call.responses[1]?.events?.length], [1, 9]);
   });
 
+  for (const [what, most, begin] of [
+    ["puts", 30, (rig: Rig) => rig.at(1).begin("Put", { key: "k", value: "v".repeat(100_000) })],
+    ["watches", 1_000, (rig: Rig) => rig.at(1).begin("Watch", { createRequest: { key: "k" } })],
+  ] as const) {
+    it(`cannot pile up cancelled ${what} that wait for their turn`, async () => {
+      const rig = await Rig.start();
+      const { share } = rig.peer(1).replica;
+      Object.assign(rig.store(1).host, { heapLimitBytes: 32 << 20 });
+      share.run(() => (rig.time.stall(10), false));
+      times(3 * most, () => begin(rig).cancel());
+      assert.ok(share.jobCount > most / 3 && share.jobCount < most, `${share.jobCount} jobs`);
+      await rig.time.advance(100);
+      assert.equal(share.budgets.requests.lentBytes, 0);
+      await rig.at(1).must("Put", { key: "k" });
+    });
+  }
+
+  it("cannot fill a store's log", async () => {
+    const rig = await Rig.start();
+    let lines = 0;
+    rig.store(1).host.logger.log = () => void lines++;
+    for (let count = 0; count < 10; count++) await rig.at(1).must("Defragment", {});
+    assert.equal(lines, 1);
+  });
+
   it("cannot copy over 16 MiB of values with one transaction", async () => {
     const caller = (await Rig.start()).at(1);
     for (const key of keysUpTo(17)) await caller.must("Put", { key, value: MEBIBYTE });

@@ -184,6 +184,11 @@ export class KeyspaceShare implements Share {
     this.run(step, lane);
   }
 
+  /** Jobs that wait for their turn. */
+  get jobCount(): number {
+    return this.#allLanes.reduce((sum, { jobs }) => sum + jobs.length, 0);
+  }
+
   /** Lets the lane `log` go on during rests, or no longer. */
   hurry(isHurried: boolean): void {
     this.#lanes.log.isRestless = isHurried;

@@ -42,8 +42,16 @@ export class Exchange implements CallListener {
     if (this.#service === undefined) return;
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
+    const fail = (error: unknown) => outbox.fail(replica.statusOf(error));
+    try {
+      // Its first step counts the request, which may wait long for its lane.
+      work.next();
+    } catch (error) {
+      fail(error);
+      return;
+    }
     const lane = request.length > SHORT_BYTES ? "long" : "calls";
-    replica.share.perform(work, (error) => outbox.fail(replica.statusOf(error)), {
+    replica.share.perform(work, fail, {
       lane,
       isWanted: () => !outbox.isOver,
     });
@@ -98,7 +106,8 @@ export class Exchange implements CallListener {
   *#serve(service: Service, request: Uint8Array): Work<void> {
     try {
       // As it came, and as text or as a command.
-      this.keep(CALL_BYTES + 2 * request.length);
+      this.keep(CALL_BYTES + 2 * request.length + (this.outbox.call.caller?.token.length ?? 0));
+      yield;
       this.outbox.send(yield* service(this, request));
       this.outbox.finish();
     } finally {

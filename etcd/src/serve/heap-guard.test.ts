@@ -35,6 +35,10 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     );
   });
 
+  it("lets no other reserve more than the room that is left", async () => {
+    assert.equal((await rig.at(1, "b").ask("RoleAdd", { name: "r".repeat(10_000) })).error, NO_SPACE);
+  });
+
   it("leaves a small one its room when it deletes all keys", async () => {
     await rig.at(1).must("DeleteRange", ALL);
     await rig.time.advance(1_000);

@@ -27,9 +27,9 @@ export class HeapGuard {
     this.#host = host;
   }
 
-  mayGrow(state: KeyspaceState): boolean {
+  mayGrow(state: KeyspaceState, bytes = 0): boolean {
     const own = this.#count(state);
-    return own < SIZE_PER_ROOM * (HEAP_RATIO * this.#host.heapLimitBytes - this.#bytes);
+    return own + bytes < SIZE_PER_ROOM * (HEAP_RATIO * this.#host.heapLimitBytes - this.#bytes - bytes);
   }
 
   promisedTo(state: KeyspaceState): number {

@@ -101,7 +101,7 @@ export function withRoom(
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
   // Deleted keys leave the index only with a compaction at a later revision, and without keys only a put makes one.
   const needsRevision = isPut && state.index.liveKeys === 0 && isSettled;
-  if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(state))) throw ERRORS.noSpace;
+  if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(state, bytes))) throw ERRORS.noSpace;
   return heap.during(state, bytes, write());
 }
 

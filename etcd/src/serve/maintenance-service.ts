@@ -86,8 +86,8 @@ export function* alarm(exchange: Exchange, request: Uint8Array): Work<Reply> {
 
 export function* defragment(exchange: Exchange): Work<Reply> {
   (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireRoot();
-  const { host, name } = exchange.replica;
-  host.logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
+  const { logger, name } = exchange.replica;
+  logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
   return exchange.reply(HeaderResponse, {});
 }
 
@@ -149,7 +149,7 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
   const { replica, outbox } = exchange;
   if (yield* beginRescue(exchange)) {
     const fields = { keyspace: replica.name, revision: replica.state.revision };
-    replica.host.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
+    replica.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
   }
   // Between two entries, the rows are what the state says.
   while (replica.isApplying) yield;

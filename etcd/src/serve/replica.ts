@@ -1,5 +1,5 @@
 /** One keyspace on one store. It is made anew whenever its rows are replaced, and holds nothing that they do not tell. */
-import { RheaError, deferred, type Deferred } from "@rhea/common";
+import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@rhea/common";
 import { KeyspaceCommand } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { Handed } from "../handed.js";
@@ -37,6 +37,8 @@ export class Replica implements Watched {
   readonly name: string;
   readonly group: Group;
   readonly host: Host;
+  /** For what its callers can cause as often as they like. */
+  readonly logger: Logger;
   readonly share: KeyspaceShare;
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
@@ -78,6 +80,7 @@ export class Replica implements Watched {
     this.name = name;
     this.group = group;
     ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
+    this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.backlog = new Backlog(this.share.budgets.answers);
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
@@ -208,7 +211,7 @@ export class Replica implements Watched {
       this.group.fail(failure);
       return ERRORS.replicaGone;
     }
-    this.host.logger.log("error", "a keyspace's call failed", { keyspace: this.name, error: failure.message });
+    this.logger.log("error", "a keyspace's call failed", { keyspace: this.name, error: failure.message });
     return { code: CODE.internal, message: `rhea: the call failed on store ${this.host.storeId}: see its log` };
   }
 

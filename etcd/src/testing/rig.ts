@@ -106,7 +106,7 @@ export class Rig {
       scheduler: time.scheduler,
       rng: createRandom(storeId),
       net: this.net.of(address),
-      logger: { ...silentLogger, log },
+      logger: { ...silentLogger, log, isEnabled: () => true },
       heapLimitBytes: Infinity,
       stores: () => STORES,
       hasNoRegion: async (name) => !this.#logs.has(name),

@@ -318,7 +318,9 @@ describe("mutual TLS", function () {
     const files = place("server", first);
     const address = await serve(secured(files));
     const { serial } = describeCertificate(first["tls.crt"]);
-    const complaints = (pattern: RegExp): number => lines.filter((line) => pattern.test(line)).length;
+    // A look that was under way when the test before ended may still complain of that one's files.
+    const complaints = (pattern: RegExp): number =>
+      lines.filter((line) => line.includes(at("server")) && pattern.test(line)).length;
 
     writeFileSync(files.certFile, first["tls.crt"].slice(0, 200));
     await until(
@@ -337,10 +339,7 @@ describe("mutual TLS", function () {
     replaceByRename(at("server"), second);
     const renewed = describeCertificate(second["tls.crt"]).serial;
     await until("the new serial is shown", async () => (await shownSerial(address, second)) === renewed);
-    assert.equal(
-      lines.filter((line) => line.includes("stays")).length,
-      new Set(lines.filter((line) => line.includes("stays"))).size,
-    );
+    assert.equal(complaints(/no such file/), 1);
   });
 
   it("refuses to start with files that are absent, garbage or of two pairs, by name", async () => {

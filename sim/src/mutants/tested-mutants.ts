@@ -38,7 +38,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "fullStoreLeads",
     file: "raft/src/node/conditions.ts",
-    find: 'if (this.#own.space === "enough") return false;',
+    find: 'if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;',
     replace: "return false;",
     breaks: "a store below its disk reserve keeps its leaderships",
     test: ["raft/src/node/disk-space.test.ts", "lead nothing that others with room can lead"],

@@ -145,6 +145,34 @@ describe("a hostile tenant", function () {
     assert.equal(lines, 1);
   });
 
+  it("has its cancelled watch streams counted while they wait for the leader", async () => {
+    const rig = await Rig.start();
+    rig.peer(2).isStalled = true;
+    await rig.at(2).must("Put", { key: "k" });
+    times(100, () =>
+      rig
+        .at(2)
+        .begin("Watch", { createRequest: { key: "k" } })
+        .cancel(),
+    );
+    const { requests } = rig.peer(2).replica.share.budgets;
+    assert.ok(requests.lentBytes > 100 * 8_000);
+    await rig.time.advance(2_000);
+    assert.equal(requests.lentBytes, 0);
+  });
+
+  it("keeps no pooled buffer alive with a watcher", async () => {
+    const rig = await Rig.start();
+    const added: object[] = [];
+    rig.peer(1).replica.hub.add = (watcher) => void added.push(watcher);
+    await rig.at(1).watch({ key: "k", watchId: 7n });
+    const kept = Object.values(added[0]!).filter((field) => field instanceof Uint8Array);
+    assert.deepEqual(
+      kept.map(({ buffer }) => buffer.byteLength),
+      [2],
+    );
+  });
+
   it("cannot copy over 16 MiB of values with one transaction", async () => {
     const caller = (await Rig.start()).at(1);
     for (const key of keysUpTo(17)) await caller.must("Put", { key, value: MEBIBYTE });

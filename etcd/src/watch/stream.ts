@@ -24,6 +24,8 @@ import type { Listener, WatchHub, Watcher } from "./hub.js";
 
 /** Memory of a decoded request: each of its bytes may be a filter. */
 const DECODED_PER_BYTE = 12;
+/** Memory of a stream with its token, which a request that waits keeps. */
+const STREAM_BYTES = 8 << 10;
 
 /** The replica, as its watch streams see it. */
 export interface Watched extends Sender {
@@ -195,7 +197,7 @@ export class WatchStream implements CallListener, Listener {
       this.#loan.giveBack(weightOfRequest(bytes));
       // It may wait for the leader, also after the call has ended.
       const loan = new Loan(this.#replica.share.budgets.requests);
-      if (!loan.take(DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
+      if (!loan.take(STREAM_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
       try {
         yield* this.#follow(decode(WatchRequest, bytes));
       } finally {
@@ -250,7 +252,8 @@ export class WatchStream implements CallListener, Listener {
     const id = watchId === 0n ? this.#nextId++ : watchId;
     const watcher: OwnWatcher = {
       id,
-      label: toBytes(WatchResponse, { watchId: id }),
+      // A copy, or each watcher could keep a whole slab of Node's pool of buffers.
+      label: new Uint8Array(toBytes(WatchResponse, { watchId: id })),
       span,
       listener: this,
       startRevision,

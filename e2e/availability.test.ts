@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RegionRoute, RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
+import { freeAddresses } from "./harness/hand-cluster.js";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
 
@@ -56,7 +57,9 @@ describe("stores that stop, hang or fill up", function () {
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-availability-"));
     pd = await ready(launchMember("pd", join(folder, "pd-0"), []), PATIENCE_MS);
-    for (let i = 0; i < 3; i++) stores.push(await start({ name: `s-${i}` }));
+    // A port that the system has chosen may go to any connection while its store is away.
+    for (const [i, address] of (await freeAddresses(3)).entries())
+      stores.push(await start({ name: `s-${i}`, address }));
     kv = await connect({ pd: [pd.address], timeoutMs: PATIENCE_MS });
     await whole();
     for (let region = 1; region < REGIONS; region++) {

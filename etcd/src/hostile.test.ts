@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KeyspaceState as Phase, toBytes } from "@rhea/proto";
+import { KeyspaceAction, KeyspaceState as Phase, toBytes } from "@rhea/proto";
 import { RangeRequest, SortTarget, TxnRequest } from "@rhea/proto/etcd";
 import { Reply } from "./replies/reply.js";
 import type { Application } from "./state/command.js";
@@ -171,6 +171,17 @@ describe("a hostile tenant", function () {
       kept.map(({ buffer }) => buffer.byteLength),
       [2],
     );
+  });
+
+  it("cannot keep an administrator behind its waiting writes", async () => {
+    const rig = await Rig.start();
+    rig.log.isHeld = true;
+    times(2_000, () => rig.at(1).begin("Put", { key: "k" }));
+    void rig.beginManaging({ action: KeyspaceAction.KEYSPACE_DELETE });
+    await rig.time.advance(100);
+    rig.log.commit();
+    await rig.time.advance(100);
+    assert.equal(rig.peer(1).replica.state.record.state, Phase.KEYSPACE_DELETING);
   });
 
   it("cannot copy over 16 MiB of values with one transaction", async () => {

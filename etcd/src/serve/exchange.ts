@@ -85,7 +85,7 @@ export class Exchange implements CallListener {
   write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, surcharge = 0): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
-    const line = action === "renewLease" ? this.replica.urgent : this.replica.proposals;
+    const line = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     const applied = line.submit({ action: numberOf(action), request, caller, secret }, surcharge);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }

@@ -48,7 +48,7 @@ export class Replica implements Watched {
   readonly streams = new Set<WatchStream>();
   readonly hub: WatchHub;
   readonly proposals: Proposals;
-  /** Renewals, expiries and sweeps, which must not wait behind a tenant's flood of writes. */
+  /** Renewals, expiries, sweeps and administrators' commands, which must not wait behind a tenant's flood of writes. */
   readonly urgent: Proposals;
   /** Snapshots that are being sent. */
   snapshots = 0;

@@ -140,7 +140,9 @@ describe("a hostile tenant", function () {
   it("cannot fill a store's log", async () => {
     const rig = await Rig.start();
     let lines = 0;
-    rig.store(1).host.logger.log = () => void lines++;
+    rig.store(1).host.logger.log = () => {
+      lines++;
+    };
     for (let count = 0; count < 10; count++) await rig.at(1).must("Defragment", {});
     assert.equal(lines, 1);
   });

@@ -28,12 +28,12 @@ describe("a replica of a large keyspace", function () {
     for (let afterMs = 0; afterMs < 30_000; afterMs += 300)
       rig.time.plan(afterMs, () => rig.at(1, "b").begin("Range", { key: "k" }));
     rig.tickMs = 1;
-    const timeOf = async (rangeEnd: string): Promise<number> => {
+    const timeOf = async (how: "must" | "ask", rangeEnd: string): Promise<number> => {
       const beganMs = rig.time.nowMs;
-      await rig.at(1).ask("DeleteRange", { ...ALL, rangeEnd });
+      await rig.at(1)[how]("DeleteRange", { ...ALL, rangeEnd });
       return rig.time.nowMs - beganMs;
     };
-    const [firstMs, secondMs] = [await timeOf("k20000"), await timeOf("l")];
+    const [firstMs, secondMs] = [await timeOf("must", "k20000"), await timeOf("ask", "l")];
     assert.ok(firstMs < 4_000 && secondMs > 6_000, `${firstMs} and ${secondMs} ms`);
   });
 

@@ -173,6 +173,8 @@ describe("watchers", function () {
     await rig.at(1).must("Put", { key: "k", value: LARGE });
     for (let count = 0; count < 100; count++) await rig.at(1).must("Put", { key: "k" });
     const [[stream], before] = [rig.peer(1).replica.streams, queryObjects(Reply, { format: "count" })];
+    // Behind half a message, the caller would not find it.
+    stream!.outbox.call.write = () => assert.fail("a word ahead of unsent events");
     void rig.store(1).leave();
     assert.ok(queryObjects(Reply, { format: "count" }) < before - 100 && stream?.outbox.isOver);
     call.readOn();

@@ -42,6 +42,9 @@ async function startBoth(cluster: SuiteCluster): Promise<[string, ...string[]]> 
       ),
     90_000,
   );
+  // etcd 3.6 serves up to 4 s before it writes its storage version, which its snapshots name.
+  const isSettled = async () => !/"storage":"(?:3\.5|unknown)/.test(await (await fetch(`${etcd}/version`)).text());
+  await until("etcd has its storage version", isSettled, 60_000);
   return [etcd, ...urls];
 }
 

@@ -25,7 +25,7 @@ describe("the calls of all keyspaces on a store", function () {
     assert.match((await rig.at(1).ask("LeaseTimeToLive", { id: 1n, keys: true })).error ?? "", /too large/);
     const call = rig.at(1).begin("Watch", { createRequest: { key: "k", filters: new Array<0>(200_000).fill(0) } });
     await rig.time.advance(100);
-    assert.equal(call.status?.message, "etcdserver: too many requests");
+    assert.match(call.status?.message ?? "", /no room for this watch/);
     assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
   });
 
@@ -49,6 +49,17 @@ describe("the calls of all keyspaces on a store", function () {
     rig.peer(1).replica.share.budgets.requests.add(1 << 30);
     rig.log.commit();
     assert.equal((await call.answer()).error, undefined);
+  });
+
+  it("end a watch without room with the code after which Go's client resumes, also through another store", async () => {
+    const rig = await Rig.start();
+    const open = [await rig.at(1).watch({ key: "k" }), await rig.at(4).watch({ key: "k" })];
+    for (const storeId of [1, 2, 3]) rig.peer(storeId).replica.share.budgets.requests.add(1 << 30);
+    for (const call of open) call.send({ progressRequest: {} });
+    const later = [1, 4].map((storeId) => rig.at(storeId).begin("Watch", { createRequest: { key: "k" } }));
+    await rig.time.advance(100);
+    for (const { status } of [...open, ...later]) assert.equal(status?.code, 14);
+    assert.equal((await rig.at(4).ask("Put", { key: "k" })).error, "8 etcdserver: too many requests");
   });
 
   for (const kind of ["watchers", "answers"] as const) {

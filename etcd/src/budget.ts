@@ -9,6 +9,9 @@ const SIZE_PER_ROOM = 1 / 2;
 /** And so much whatever the others have taken. */
 const SURE_BYTES = 256 << 10;
 
+/** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */
+export const CALL_BYTES = 6 << 10;
+
 /** Of a request that is kept as it came. */
 export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;
 

@@ -6,6 +6,7 @@ import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
 import { range } from "./state/range.js";
 import { rangeOperation } from "./state/requests.js";
+import { ERRORS } from "./status.js";
 import { encodeRequest } from "./testing/api.js";
 import { ALL, Rig, keysUpTo } from "./testing/rig.js";
 
@@ -158,7 +159,7 @@ describe("a hostile tenant", function () {
         .cancel(),
     );
     const { requests } = rig.peer(2).replica.share.budgets;
-    assert.ok(requests.lentBytes > 100 * 8_000);
+    assert.ok(requests.lentBytes > 100 * 6_000);
     await rig.time.advance(2_000);
     assert.equal(requests.lentBytes, 0);
   });
@@ -256,7 +257,7 @@ describe("a hostile tenant", function () {
         const calls = times(160, () => rig.at(1).begin("Watch", first, { readMs: Infinity }));
         await rig.time.advance(100);
         const taken = calls.filter((call) => call.sendBytes(padding).status === undefined);
-        assert.equal(calls.at(-1)?.status?.message, TOO_MANY);
+        assert.equal(calls.at(-1)?.status, ERRORS.watchRefused);
         for (const call of taken) call.cancel();
         return taken.length;
       };

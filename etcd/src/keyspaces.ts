@@ -6,7 +6,7 @@ import {
   type KeyspaceInfoInit,
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
-import { Loan } from "./budget.js";
+import { CALL_BYTES, Loan } from "./budget.js";
 import type { Call, CallListener, ClientCertificate, Door, Entrance } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
@@ -20,6 +20,7 @@ import { HeapGuard } from "./serve/heap-guard.js";
 import { KEEP_ALIVE_PATH, MANAGE, METHODS, WATCH_PATH, serveHere, unknownMethod } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
+import { SHED_MS, chooseShed, type LiveMemory } from "./shedding.js";
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
@@ -134,6 +135,19 @@ export class Keyspaces implements Door, Front {
     this.links.close();
   }
 
+  /** Call it after each full garbage collection. */
+  onMeasured(live: LiveMemory): void {
+    const { heapLimitBytes, logger } = this.host;
+    for (const [keyspace, countedBytes] of chooseShed(live, heapLimitBytes, () => this.#weigh())) {
+      logger.log(
+        "warn",
+        "memory is short, so a keyspace loses its calls here for 5 s: lower its load, or give the stores more memory",
+        { keyspace, countedBytes, ...live, heapLimitBytes },
+      );
+      this.#shed(keyspace);
+    }
+  }
+
   replicaOf(keyspace: string): Replica | undefined {
     return this.#replicas.get(keyspace);
   }
@@ -156,6 +170,25 @@ export class Keyspaces implements Door, Front {
     this.#calls.delete(call);
   }
 
+  /** The keyspaces that have calls to lose, with the bytes that those count as. */
+  *#weigh(): Iterable<[string, number]> {
+    const calls = new Map([...this.#replicas].map(([name, replica]) => [name, replica.calls.size]));
+    for (const { origin } of this.#calls) calls.set(origin.keyspace, (calls.get(origin.keyspace) ?? 0) + 1);
+    for (const [name, count] of calls) {
+      const { isShed, countedBytes } = this.#turns.shareOf(name);
+      if (!isShed) yield [name, countedBytes + CALL_BYTES * count];
+    }
+  }
+
+  #shed(keyspace: string): void {
+    const share = this.#turns.shareOf(keyspace);
+    share.isShed = true;
+    this.host.scheduler.setTimer(SHED_MS, () => (share.isShed = false));
+    for (const call of this.#calls)
+      if (call.origin.keyspace === keyspace && call.origin.caller !== null) call.end(ERRORS.shed);
+    this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);
+  }
+
   #entrance(keyspace: string, user: string, authority: string): Entrance {
     const withoutToken = { keyspace, caller: { user, authority, token: "" } };
     const share = this.#turns.shareOf(keyspace);
@@ -165,6 +198,10 @@ export class Keyspaces implements Door, Front {
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
       if (method === undefined || (isStream && this.#left !== undefined)) {
         call.end(method === undefined ? unknownMethod(path) : ERRORS.stopped);
+        return DEAF;
+      }
+      if (share.isShed) {
+        call.end(ERRORS.shed);
         return DEAF;
       }
       const origin = token === "" ? withoutToken : { keyspace, caller: { user, authority, token } };

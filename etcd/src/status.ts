@@ -89,6 +89,11 @@ export const ERRORS = {
     "rhea: a compaction has overtaken this answer; any write in the request was done",
   ),
   unread: new EtcdError(CODE.unavailable, "rhea: this call's answers are not read, and others need the room"),
+  watchRefused: new EtcdError(CODE.unavailable, "rhea: the keyspace has no room for this watch now: try again"),
+  shed: new EtcdError(
+    CODE.unavailable,
+    "rhea: a store is short of memory and has ended this keyspace's calls; a write may have been done",
+  ),
   replicaGone: new EtcdError(
     CODE.unavailable,
     "rhea: the replica that served this call has gone; a write may have been done",

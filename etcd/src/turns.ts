@@ -3,7 +3,7 @@
  * also rests between its slices, so that the neighbour's calls find the loop, and the machine, free.
  */
 import type { Clock, Scheduler } from "@rhea/common";
-import { Pool, type Budgets } from "./budget.js";
+import { CALL_BYTES, Pool, type Budgets } from "./budget.js";
 import type { Share } from "./call.js";
 import { Queue, type Work } from "./work.js";
 
@@ -132,6 +132,8 @@ interface Manner {
 export class KeyspaceShare implements Share {
   readonly budgets: Budgets;
   workedAtMs = 0;
+  /** It has just lost its calls for lack of memory. */
+  isShed = false;
   readonly #turns: Turns;
   readonly #lanes = { log: new Lane(), calls: new Lane(), long: new Lane(), bulk: new Lane(), replay: new Lane(true) };
   readonly #allLanes = Object.values(this.#lanes);
@@ -187,6 +189,15 @@ export class KeyspaceShare implements Share {
   /** Jobs that wait for their turn. */
   get jobCount(): number {
     return this.#allLanes.reduce((sum, { jobs }) => sum + jobs.length, 0);
+  }
+
+  get takesCalls(): boolean {
+    return !this.isShed && this.budgets.requests.fits(CALL_BYTES * this.jobCount);
+  }
+
+  /** The memory of its calls, by estimate. */
+  get countedBytes(): number {
+    return Object.values(this.budgets).reduce((sum, { lentBytes }) => sum + lentBytes, CALL_BYTES * this.jobCount);
   }
 
   /** Lets the lane `log` go on during rests, or no longer. */

@@ -22,6 +22,15 @@ export function* waitFor<T>(promise: Promise<T>): Work<T> {
   return (yield promise) as T;
 }
 
+/** Does work that waits for no promise, and drops it at the first step before which it is of no use. Then the result is undefined. */
+export function* asLongAs<T>(isOfUse: () => boolean, work: Work<T>): Work<T | undefined> {
+  for (; isOfUse(); yield) {
+    const step = work.next();
+    if (step.done === true) return step.value;
+  }
+  return undefined;
+}
+
 /** Sorts stably, stepping aside after so many comparisons. The argument is used up. */
 export function* sortInSteps<T>(items: T[], compare: (a: T, b: T) => number, perStep = STEP_KEYS): Work<T[]> {
   let [from, to] = [items, new Array<T>(items.length)];

@@ -1,5 +1,5 @@
 /** Calls that a store makes itself: for administrators, for pages, and for each request of a stream of lease renewals. */
-import type { Loan } from "../budget.js";
+import { CALL_BYTES, type Loan } from "../budget.js";
 import { PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
@@ -7,9 +7,7 @@ import { Queue } from "../work.js";
 
 /** Renewals of one stream that are under way or not read yet; above it the stream is held. */
 const RENEWALS = 1_024;
-/** Memory of a renewal that is under way. It may have come as 5 bytes. */
-const RENEWAL_BYTES = 8 << 10;
-/** Of one that has not begun. */
+/** Memory of a renewal that has not begun. It may have come as 5 bytes. */
 const WAITING_BYTES = 512;
 
 /** Begins a call. */
@@ -108,12 +106,12 @@ export class Renewals implements CallListener {
 
   #renew(request: Uint8Array): void {
     this.#loan.giveBack(WAITING_BYTES);
-    if (!this.#loan.take(RENEWAL_BYTES)) {
+    if (!this.#loan.take(CALL_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
     this.#underWay++;
-    const answer = ask(this.#route, this.#call.path, request).finally(() => this.#loan.giveBack(RENEWAL_BYTES));
+    const answer = ask(this.#route, this.#call.path, request).finally(() => this.#loan.giveBack(CALL_BYTES));
     this.#answered = Promise.all([answer, this.#answered]).then(
       ([response]) => {
         this.#underWay--;

@@ -132,7 +132,9 @@ export class Routed implements CallListener {
   end(status: Status): void {
     if (this.#isOver) return;
     this.onCancel();
-    this.call.end(status);
+    // Go's client resumes a watch after UNAVAILABLE, and gives it up for good after RESOURCE_EXHAUSTED.
+    const isResumable = this.method.service === undefined && status.code === CODE.resourceExhausted;
+    this.call.end(isResumable ? ERRORS.watchRefused : status);
   }
 
   tick(nowMs: number): void {

@@ -66,8 +66,7 @@ export class Outbox implements Waiting {
   queue(reply: Reply): void {
     if (this.#state !== "open") return;
     if (reply.isTooLarge || !this.#sender.backlog.add(this, reply.weight)) {
-      // Go's client resumes a watch after UNAVAILABLE, and gives it up after RESOURCE_EXHAUSTED.
-      this.fail(this.#isOfWatch ? ERRORS.unread : ERRORS.answerTooLarge);
+      this.fail(ERRORS.answerTooLarge);
       return;
     }
     this.#replies.push(reply);

@@ -2,7 +2,7 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
-import { Loan } from "../budget.js";
+import { CALL_BYTES, Loan } from "../budget.js";
 import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
 import { Outbox } from "../replies/outbox.js";
@@ -15,8 +15,6 @@ import type { Replica } from "./replica.js";
 
 /** etcd's limit for what enters the log. */
 const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
-/** Memory of a call that is being served, beside its request. */
-const CALL_BYTES = 4 << 10;
 
 /** Longer requests have a lane of their own, so that hundreds of them hold no renewal up. */
 const SHORT_BYTES = 1 << 10;
@@ -106,7 +104,7 @@ export class Exchange implements CallListener {
   *#serve(service: Service, request: Uint8Array): Work<void> {
     try {
       // As it came, and as text or as a command.
-      this.keep(CALL_BYTES + 2 * request.length + (this.outbox.call.caller?.token.length ?? 0));
+      this.keep(CALL_BYTES + 2 * request.length);
       yield;
       this.outbox.send(yield* service(this, request));
       this.outbox.finish();

@@ -29,7 +29,7 @@ import { Rights } from "../state/rights.js";
 import { single } from "../state/span.js";
 import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
-import { STEP_KEYS, keyCounter, type Work } from "../work.js";
+import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
 import { COMMAND_BYTES } from "./proposals.js";
 
@@ -70,8 +70,10 @@ function* readAtOneRevision({ replica, outbox }: Exchange, operation: Operation)
   for (;;) {
     const [run, reply] = [beginRun(state, new Rights(state, outbox.call.caller)), Reply.onHeapOf(replica.host)];
     try {
-      yield* execute(run, operation, reply);
-      if (run.oldest >= state.record.compactedRevision) return reply.field(1, replica.header(run.revision));
+      // Not only at the end: it would keep compacted keys alive, which nothing counts.
+      const isWhole = () => run.oldest >= state.record.compactedRevision;
+      yield* asLongAs(isWhole, execute(run, operation, reply));
+      if (isWhole()) return reply.field(1, replica.header(run.revision));
     } catch (error) {
       if (error !== ERRORS.overtaken) throw error;
     }

@@ -98,16 +98,13 @@ export function unknownMethod(path: string): EtcdError {
   return new EtcdError(CODE.unimplemented, `rhea: unknown method ${path.slice(0, 100)}: ${why}`);
 }
 
-/** What a waiting job may keep of its call, with the token. Nothing else counts that once the call is cancelled. */
-const JOB_BYTES = 6 << 10;
-
 /** Lets this store's replica take a call, or says that it cannot. */
 export function serveHere(replica: Replica | undefined, call: Handed): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
   if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));
   else if (replica?.isServing !== true || (method.needsLeader && !replica.group.isLeader))
     call.end(outcomeOf(ERRORS.misdirected, replica?.leaderStoreId));
-  else if (call.caller !== null && !replica.share.budgets.requests.fits(JOB_BYTES * replica.share.jobCount))
+  else if (call.caller !== null && !replica.share.takesCalls)
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));
   else
     return method.service === undefined ? new WatchStream(call, replica) : new Exchange(call, replica, method.service);

@@ -11,7 +11,7 @@ import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import { ERRORS } from "../status.js";
 import type { KeyspaceShare } from "../turns.js";
-import { STEP_KEYS, keyCounter, type Work } from "../work.js";
+import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import { changesSince, pagesOf, tasteKey, type Page, type Taste } from "./events.js";
 
 /** One stream, as its watchers see it. */
@@ -292,10 +292,12 @@ export class WatchHub {
       listener.onCompacted(watcher);
       return;
     }
-    const { changes, to } = yield* changesSince(state, watcher.span, next);
-    const pages = yield* pagesOf(changes, watcher, compactedRevision, this.#means.host);
-    const isOvertaken = state.record.compactedRevision !== compactedRevision && state.record.compactedRevision >= next;
-    if (watcher.isRemoved || isOvertaken) return;
+    const isOfUse = () => !watcher.isRemoved && state.record.compactedRevision <= Math.max(compactedRevision, next - 1);
+    const found = yield* asLongAs(isOfUse, changesSince(state, watcher.span, next));
+    if (found === undefined) return;
+    const { changes, to } = found;
+    const pages = yield* asLongAs(isOfUse, pagesOf(changes, watcher, compactedRevision, this.#means.host));
+    if (pages === undefined) return;
     watcher.next = to + 1;
     listener.behind.delete(watcher);
     // A round that has begun may have passed it over.

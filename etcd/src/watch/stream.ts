@@ -7,7 +7,7 @@ import {
   type WatchCreateRequest,
   type WatchResponseInit,
 } from "@rhea/proto/etcd";
-import { Loan, weightOfRequest } from "../budget.js";
+import { CALL_BYTES, Loan, weightOfRequest } from "../budget.js";
 import type { CallListener, Status } from "../call.js";
 import type { Handed } from "../handed.js";
 import { IdMap } from "../id-map.js";
@@ -24,8 +24,6 @@ import type { Listener, WatchHub, Watcher } from "./hub.js";
 
 /** Memory of a decoded request: each of its bytes may be a filter. */
 const DECODED_PER_BYTE = 12;
-/** Memory of a stream with its token, which a request that waits keeps. */
-const STREAM_BYTES = 8 << 10;
 
 /** The replica, as its watch streams see it. */
 export interface Watched extends Sender {
@@ -197,7 +195,7 @@ export class WatchStream implements CallListener, Listener {
       this.#loan.giveBack(weightOfRequest(bytes));
       // It may wait for the leader, also after the call has ended.
       const loan = new Loan(this.#replica.share.budgets.requests);
-      if (!loan.take(STREAM_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
+      if (!loan.take(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
       try {
         yield* this.#follow(decode(WatchRequest, bytes));
       } finally {

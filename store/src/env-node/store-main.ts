@@ -25,6 +25,7 @@ import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { keepHeapSmall } from "./small-heap.js";
 import { openStoreKv } from "./open-kv.js";
+import { watchLiveMemory } from "./live-memory.js";
 import { optimizeSooner } from "./optimize-sooner.js";
 import { readProcedures } from "./read-procedures.js";
 
@@ -42,6 +43,14 @@ export async function storeMain(context: MainContext): Promise<void> {
   if (config !== undefined) await runStore(config, readProcedures(config.procedures), context);
 }
 
+function tendV8(config: StoreConfig, storeNow: () => RunningStore | undefined): void {
+  const servesKeyspaces = config["etcd.address"] !== undefined;
+  keepHeapSmall({ servesKeyspaces });
+  if (servesKeyspaces) optimizeSooner(nodeScheduler, () => storeNow()?.engine.counters.entriesApplied);
+  // Also without a port: other stores hand calls over.
+  watchLiveMemory((live) => storeNow()?.engine.keyspaces.all.onMeasured(live));
+}
+
 async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
   const { net, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger);
@@ -54,9 +63,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
-  const servesKeyspaces = config["etcd.address"] !== undefined;
-  keepHeapSmall({ servesKeyspaces });
-  if (servesKeyspaces) optimizeSooner(nodeScheduler, () => served.store?.engine.counters.entriesApplied);
+  tendV8(config, storeNow);
   let isStopped = false;
   void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);

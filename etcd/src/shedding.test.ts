@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { SHED_MS, chooseShed, type LiveMemory } from "./shedding.js";
+import { ERRORS } from "./status.js";
+import { Rig } from "./testing/rig.js";
+
+const NOTHING: LiveMemory = { heapBytes: 0, pageBytes: 0, bufferBytes: 0 };
+
+describe("a store that measures its memory", () => {
+  for (const [what, live, names] of [
+    ["nobody while there is room", { heapBytes: 690, pageBytes: 800, bufferBytes: 350 }, []],
+    ["the heaviest for its heap", { heapBytes: 700 }, ["heaviest"]],
+    ["the heaviest for half-empty pages", { heapBytes: 410, pageBytes: 820 }, ["heaviest"]],
+    ["the heaviest for its buffers", { heapBytes: 100, bufferBytes: 1_000 }, ["heaviest"]],
+    ["all but the light ones near the end", { heapBytes: 850 }, ["heavy", "heaviest"]],
+  ] as const) {
+    it(`sheds ${what}`, () => {
+      const chosen = chooseShed({ ...NOTHING, ...live }, 1_000, () =>
+        Object.entries({ light: 3, heavy: 4, heaviest: 5 }),
+      );
+      assert.deepEqual(
+        chosen.map(([name]) => name),
+        names,
+      );
+    });
+  }
+
+  for (const [where, storeId, through] of [
+    ["its own", 1, 1],
+    ["those handed to it", 1, 4],
+    ["those that it has handed on", 4, 4],
+  ] as const) {
+    it(`ends one keyspace's calls, ${where}, and takes them again later`, async () => {
+      const rig = await Rig.start();
+      await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+      Object.assign(rig.store(storeId).host, { heapLimitBytes: 32 << 20 });
+      await rig.at(through).must("Put", { key: "k" });
+      const heavy = Array.from({ length: 50 }, () => rig.at(through).begin("Watch", { createRequest: { key: "k" } }));
+      const light = await rig.at(through, "b").watch({ key: "k" });
+      await rig.time.advance(100);
+
+      for (let twice = 0; twice < 2; twice++) rig.store(storeId).onMeasured({ ...NOTHING, heapBytes: 24 << 20 });
+      await rig.time.advance(100);
+      assert.ok(heavy.every(({ status }) => status?.message === ERRORS.shed.message));
+      assert.deepEqual(
+        rig.warnings.map((fields) => fields?.["keyspace"]),
+        ["a"],
+      );
+      assert.match((await rig.at(through).ask("Put", { key: "k" })).error ?? "", /too many requests|short of memory/);
+      await rig.at(through, "b").must("Put", { key: "k" });
+      await rig.time.until("the neighbour's event", () => light.responses.length === 2);
+      await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE });
+
+      await rig.time.advance(SHED_MS);
+      assert.equal((await rig.at(through).must("Put", { key: "k" })).header?.revision, 3);
+    });
+  }
+});

@@ -23,6 +23,7 @@ const LIST_BYTES = 400;
 /** Extensions that may be longer, since they hold keys, names or padding: padding, ticket, pre-shared key, cookie, CAs, key share, encrypted hello. */
 const LONG_EXTENSIONS = [21, 35, 41, 44, 47, 51, 0xfe0d];
 export const DER = {
+  boolean: 0x01,
   integer: 0x02,
   bits: 0x03,
   octets: 0x04,
@@ -199,7 +200,7 @@ export function certificateOf(der: Buffer): X509Certificate {
 }
 
 /** The signed bytes name the algorithm, but nothing in them is believed yet: the usual ones are tried. */
-function isSignedBy(der: Buffer, signer: X509Certificate): boolean {
+export function isSignedBy(der: Buffer, signer: X509Certificate): boolean {
   const { signed, issuer, signature } = partsOf(der);
   if (!issuer.equals(partsOf(signer.raw).subject)) return false;
   const key = signer.publicKey;

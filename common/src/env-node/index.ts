@@ -14,7 +14,7 @@ export type { StatusPage } from "./status-server.js";
 export { readConfigFile, readProcessConfig } from "./process-config.js";
 export { runMain } from "./run-main.js";
 export type { MainContext } from "./run-main.js";
-export { SCREENED_TLS_1_2 } from "./certificate-screen.js";
+export { SCREENED_TLS_1_2, isSignedBy } from "./certificate-screen.js";
 export { ConnectionLimit } from "./connection-limit.js";
 export { listenOn } from "./listen.js";
 export { checkPlainChain, readPlainCertificate } from "./plain-certificate.js";

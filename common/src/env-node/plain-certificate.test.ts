@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate, generateKeyPairSync } from "node:crypto";
 import { checkPlainChain } from "./plain-certificate.js";
-import { certificate, holder } from "./testing/certificates.js";
+import { certificate, holder, onlyExtension } from "./testing/certificates.js";
 
 describe("plain certificates", () => {
   const root = holder("root");
@@ -16,6 +16,12 @@ describe("plain certificates", () => {
       () => checkPlainChain(keyed(generateKeyPairSync("ec", { namedCurve: "secp256k1" }))),
       /key is none of/,
     );
+  });
+
+  it("have few distribution points, however short", () => {
+    const withPoints = (count: number) => [der(), der(root, onlyExtension("551d1f", "3004a002a100".repeat(count)))];
+    checkPlainChain(withPoints(4));
+    assert.throws(() => checkPlainChain(withPoints(5)), /over 4 CRL distribution points/);
   });
 
   it("are few, with short names and extensions", () => {

@@ -14,6 +14,8 @@ const MOST_BYTES = {
   "RSA modulus": 1_025,
   "RSA exponent": 4,
 } as const;
+/** With 165 of them a certificate takes a MiB for as long as its connection is open. */
+const DISTRIBUTION_POINTS = { oid: "551d1f", most: 4 } as const;
 const RSA = "06092a864886f70d0101010500";
 /** Ed25519, and P-256, P-384 and P-521 by name. */
 const CURVES = [
@@ -35,6 +37,16 @@ function checkKey(key: Reader): void {
   requireShort("RSA exponent", numbers.der(DER.integer).rest);
 }
 
+function checkExtension(extension: Reader): void {
+  const { oid, most } = DISTRIBUTION_POINTS;
+  requireShort("extension", extension.rest);
+  if (extension.der(DER.oid).rest.toString("hex") !== oid) return;
+  if (extension.rest[0] === DER.boolean) extension.der(DER.boolean);
+  const points = extension.der(DER.octets).der(DER.sequence);
+  for (let count = 0; count < most && points.rest.length > 0; count++) points.der(DER.sequence);
+  if (points.rest.length > 0) throw new Error(`a client's certificate has over ${most} CRL distribution points`);
+}
+
 function checkShape(der: Buffer): void {
   requireShort("certificate", der);
   const { issuer, subject, afterSubject } = partsOf(der);
@@ -44,7 +56,7 @@ function checkShape(der: Buffer): void {
   checkKey(fields.der(DER.sequence));
   if (fields.rest.length === 0) return;
   for (const extensions = fields.der(DER.extensions).der(DER.sequence); extensions.rest.length > 0;)
-    requireShort("extension", extensions.der(DER.sequence).rest);
+    checkExtension(extensions.der(DER.sequence));
 }
 
 /** Throws unless each of these certificates, in DER, is plain, and they are few. */

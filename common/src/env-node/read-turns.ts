@@ -166,6 +166,17 @@ function meteredUnder(socket: TLSSocket): MeteredSocket {
   return (socket as unknown as { _handle: { _parentWrap: { stream: MeteredSocket } } })._handle._parentWrap.stream;
 }
 
+/**
+ * A certificate with a garbled extension makes Node destroy the socket, while OpenSSL goes on with the handshake. At the first data after that, Node throws
+ * where nobody can catch it.
+ */
+function dropDataOnceDestroyed(socket: TLSSocket): void {
+  const handle = (socket as unknown as { _handle: { onread: (bytes: unknown) => unknown } | null })._handle;
+  if (handle === null) return;
+  const { onread } = handle;
+  handle.onread = (bytes) => (socket.destroyed ? undefined : onread.call(handle, bytes));
+}
+
 interface ReadRules {
   /** What certificates must pass at this moment. */
   readonly trusted: () => Trust;
@@ -194,7 +205,11 @@ export function readInTurns(
     metered.once("refused", ({ message }: Error) => onRefused(socket.remoteAddress, message));
     for (const listener of listeners) listener.call(server, metered);
   });
+  const guarded = new WeakSet<TLSSocket>();
   server.on("keylog", (line: Buffer, socket: TLSSocket) => {
+    // No data come without a key, and Node shows the socket no sooner.
+    if (!guarded.has(socket)) dropDataOnceDestroyed(socket);
+    guarded.add(socket);
     if (!socket.destroyed) meteredUnder(socket).screen?.onKeyLog(line);
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {

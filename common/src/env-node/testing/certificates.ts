@@ -15,7 +15,10 @@ export interface Holder {
 }
 
 export const holder = (name: string): Holder => ({ name, keys: generateKeyPairSync("ed25519") });
-const IS_CA = der(0xa3, der(0x30, der(0x30, "0603551d130101ff", der(0x04, der(0x30, "0101ff")))));
+/** One critical extension, by its OID and the content of its sequence, in hex. */
+export const onlyExtension = (oid: string, content: string): Buffer =>
+  der(0xa3, der(0x30, der(0x30, der(0x06, oid), "0101ff", der(0x04, der(0x30, content)))));
+const IS_CA = onlyExtension("551d13", "0101ff");
 
 /** As PEM. It always names Ed25519 as its algorithm, which only OpenSSL's verification would mind. */
 export function certificate(subject: Holder, issuer: Holder, extensions = IS_CA): string {

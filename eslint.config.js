@@ -66,6 +66,7 @@ const refusedSyntax = [
   { selector: "TSEnumDeclaration", message: "Use a union of string literals: only erasable TypeScript is allowed." },
   { selector: "TSModuleDeclaration[kind='namespace']", message: "Use a module: only erasable TypeScript is allowed." },
   { selector: "TSParameterProperty", message: "Declare and assign the field: only erasable TypeScript is allowed." },
+  { selector: "Identifier[name='getPeerX509Certificate']", message: "It leaks the chain: use getPeerCertificate." },
   { selector: "ExportDefaultDeclaration", message: "Use a named export." },
   { selector: "ObjectExpression > SpreadElement > ObjectExpression", message: "Write its fields in the outer object." },
 ];

@@ -23,9 +23,11 @@ export class TlsCluster {
   readonly #ca = createCa({ name: "test", ...validity() });
   readonly #clients: RheaClient[] = [];
   readonly #storeNodeFlags: readonly string[];
+  readonly #storeFlags: readonly string[];
   #addresses: readonly string[] = [];
 
-  constructor(storeNodeFlags: readonly string[] = []) {
+  constructor(storeNodeFlags: readonly string[] = [], storeFlags: readonly string[] = []) {
+    this.#storeFlags = storeFlags;
     this.#storeNodeFlags = storeNodeFlags;
   }
 
@@ -105,7 +107,7 @@ export class TlsCluster {
         ...["--address", this.address(name), "--status-address", this.address(name, "status")],
         ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
         ...(name === "store-2" ? [] : ["--debug-pages"]),
-        ...(role === "store" ? ["--pd", this.address(PD)] : []),
+        ...(role === "store" ? ["--pd", this.address(PD), ...this.#storeFlags] : []),
       ]);
       this.processes.set(name, running);
       await running.says(/ready: /, 60_000);

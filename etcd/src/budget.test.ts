@@ -25,7 +25,7 @@ describe("the calls of all keyspaces on a store", function () {
     assert.match((await rig.at(1).ask("LeaseTimeToLive", { id: 1n, keys: true })).error ?? "", /too large/);
     const call = rig.at(1).begin("Watch", { createRequest: { key: "k", filters: new Array<0>(200_000).fill(0) } });
     await rig.time.advance(100);
-    assert.match(call.status?.message ?? "", /no room for this watch/);
+    assert.match(call.status?.message ?? "", /no room for this call/);
     assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
   });
 

@@ -6,6 +6,16 @@ export interface Status {
   readonly message: string;
 }
 
+/** The call has done nothing, and no other on its connection will. The port has the client connect again: it may have a new certificate by now. */
+export const DISTRUSTED: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
+
+const RESOURCE_EXHAUSTED = 8;
+const NO_ROOM: Status = { code: 14, message: "rhea: the keyspace has no room for this call now: try again" };
+
+/** Go's client gives a watch up for good if that, or the login before it, ends with RESOURCE_EXHAUSTED. After UNAVAILABLE it goes on. */
+export const resumable = (path: string, status: Status): Status =>
+  status.code === RESOURCE_EXHAUSTED && /\/(?:Watch|Authenticate)$/.test(path) ? NO_ROOM : status;
+
 /** Before each gRPC message: whether it is compressed, and its length. */
 export const PREFIX_BYTES = 5;
 
@@ -84,10 +94,16 @@ export interface Entrance {
   serve(call: Call): CallListener;
 }
 
+/** That of a connection with a certificate. */
+export interface CertifiedEntrance extends Entrance {
+  /** True only if the keyspace is known to trust the certificate's CA no more. */
+  isLockedOut(): Promise<boolean>;
+}
+
 /** What a port serves. */
 export interface Door {
   /** For a connection with TLS. Rejects with the reason for which it is to be closed. */
-  admit(certificate: ClientCertificate): Promise<Entrance>;
+  admit(certificate: ClientCertificate): Promise<CertifiedEntrance>;
   /** For one without. Throws INVALID_ARGUMENT for what is no keyspace's name. */
   enter(keyspace: string): Entrance;
 }

@@ -6,7 +6,6 @@ import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
 import { range } from "./state/range.js";
 import { rangeOperation } from "./state/requests.js";
-import { ERRORS } from "./status.js";
 import { encodeRequest } from "./testing/api.js";
 import { ALL, Rig, keysUpTo } from "./testing/rig.js";
 
@@ -138,6 +137,30 @@ describe("a hostile tenant", function () {
     });
   }
 
+  for (const [what, begin] of [
+    ["list", (rig: Rig) => rig.at(1).begin("Range", { ...ALL, revision: 2 })],
+    ["watcher", (rig: Rig) => rig.at(1).begin("Watch", { createRequest: { ...ALL, startRevision: 2 } })],
+  ] as const) {
+    it(`cannot keep compacted keys with a ${what} that is slow`, async () => {
+      const rig = await Rig.start();
+      await rig.at(1).fill(keysUpTo(200));
+      const { index } = rig.peer(1).replica.state;
+      let steps = 0;
+      function* endless<T>(value: T): Generator<T> {
+        for (; ; steps++) yield value;
+      }
+      const history = index.get("k00000")!;
+      Object.assign(index, { visitChanged: () => endless(undefined), slices: () => endless([history]) });
+      rig.tickMs = 1;
+      begin(rig);
+      await rig.time.until("its first steps", () => steps > 0);
+      rig.peer(1).replica.state.update({ compactedRevision: 3 });
+      const before = steps;
+      await rig.time.advance(100);
+      assert.equal(steps, before);
+    });
+  }
+
   it("cannot fill a store's log", async () => {
     const rig = await Rig.start();
     let lines = 0;
@@ -257,7 +280,7 @@ describe("a hostile tenant", function () {
         const calls = times(160, () => rig.at(1).begin("Watch", first, { readMs: Infinity }));
         await rig.time.advance(100);
         const taken = calls.filter((call) => call.sendBytes(padding).status === undefined);
-        assert.equal(calls.at(-1)?.status, ERRORS.watchRefused);
+        assert.equal(calls.at(-1)?.status?.code, 14);
         for (const call of taken) call.cancel();
         return taken.length;
       };

@@ -7,7 +7,7 @@ import {
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
 import { CALL_BYTES, Loan } from "./budget.js";
-import type { Call, CallListener, ClientCertificate, Door, Entrance } from "./call.js";
+import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
 import { Management } from "./front/management.js";
@@ -97,14 +97,17 @@ export class Keyspaces implements Door, Front {
     });
   }
 
-  async admit(certificate: ClientCertificate): Promise<Entrance> {
+  async admit(certificate: ClientCertificate): Promise<CertifiedEntrance> {
     const { issuer, commonName } = certificate;
-    const signerIn = (cas: readonly Uint8Array[] = []) => cas.find((ca) => certificate.isSignedBy(ca));
-    const signer =
-      signerIn(this.#replicas.get(issuer)?.state.record.settings?.clientCas?.certificates) ??
-      signerIn(await this.#management.authoritiesOf(issuer));
-    if (signer !== undefined) return this.#entrance(issuer, commonName, digestOf(signer));
-    throw new RheaError("PERMISSION_DENIED", `no client CA of a keyspace named ${issuer} has signed the certificate`);
+    const signer = await this.#findAuthority(issuer, (ca) => certificate.isSignedBy(ca));
+    if (signer === undefined)
+      throw new RheaError("PERMISSION_DENIED", `no client CA of a keyspace named ${issuer} has signed the certificate`);
+    const isLockedOut = () =>
+      this.#findAuthority(issuer, (ca) => Buffer.compare(ca, signer) === 0).then(
+        (found) => found === undefined,
+        () => false,
+      );
+    return { ...this.#entrance(issuer, commonName, digestOf(signer)), isLockedOut };
   }
 
   enter(keyspace: string): Entrance {
@@ -187,6 +190,12 @@ export class Keyspaces implements Door, Front {
     for (const call of this.#calls)
       if (call.origin.keyspace === keyspace && call.origin.caller !== null) call.end(ERRORS.shed);
     this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);
+  }
+
+  /** Among a keyspace's client CAs. The replica here may not have the newest. */
+  async #findAuthority(keyspace: string, fits: (ca: Uint8Array) => boolean): Promise<Uint8Array | undefined> {
+    const known = this.#replicas.get(keyspace)?.state.record.settings?.clientCas?.certificates;
+    return known?.find(fits) ?? (await this.#management.authoritiesOf(keyspace)).find(fits);
   }
 
   #entrance(keyspace: string, user: string, authority: string): Entrance {

@@ -1,5 +1,5 @@
 /** The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the letter. */
-import type { Status } from "./call.js";
+import { DISTRUSTED, type Status } from "./call.js";
 
 /** gRPC's codes. */
 export const CODE = {
@@ -89,7 +89,6 @@ export const ERRORS = {
     "rhea: a compaction has overtaken this answer; any write in the request was done",
   ),
   unread: new EtcdError(CODE.unavailable, "rhea: this call's answers are not read, and others need the room"),
-  watchRefused: new EtcdError(CODE.unavailable, "rhea: the keyspace has no room for this watch now: try again"),
   shed: new EtcdError(
     CODE.unavailable,
     "rhea: a store is short of memory and has ended this keyspace's calls; a write may have been done",
@@ -102,7 +101,7 @@ export const ERRORS = {
     CODE.unavailable,
     "rhea: access to the keyspace has changed; a write may have been done",
   ),
-  foreignCertificate: new EtcdError(CODE.unauthenticated, "rhea: the keyspace no longer trusts this certificate's CA"),
+  foreignCertificate: new EtcdError(DISTRUSTED.code, DISTRUSTED.message),
   /** Never shown: the store that has the connection tries another replica. Nothing was done. */
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),

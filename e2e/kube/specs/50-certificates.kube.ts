@@ -98,7 +98,7 @@ describe("certificates", () => {
       const socket = connect(
         { host, port: 7410, servername: host, rejectUnauthorized: false, ALPNProtocols: ["h2"] },
         () => {
-          resolve(socket.getPeerX509Certificate()?.serialNumber ?? "");
+          resolve(socket.getPeerCertificate().serialNumber);
           socket.destroy();
         },
       );

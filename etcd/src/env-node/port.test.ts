@@ -5,16 +5,31 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
+import { Duplex } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
 import { VirtualTime, folderPerTest } from "@rhea/testkit";
-import type { Call, Door, Entrance } from "../call.js";
+import type { Call, CertifiedEntrance, Door } from "../call.js";
 import { message } from "../http2/testing/peer.js";
 import { openEtcdPort, type EtcdPort } from "./port.js";
 
 const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
+
+/** Sends the end of a handshake and the first data in one packet. Resolves when the connection is closed. */
+async function rush(port: number, own: { readonly cert: Buffer; readonly key: Buffer }): Promise<void> {
+  const tcp = connect(port, "127.0.0.1").on("error", () => undefined);
+  const socket = new Duplex({ read: () => undefined, write: (bytes: Buffer, _, done) => (tcp.write(bytes), done()) });
+  tcp.on("data", (bytes) => socket.push(bytes));
+  const secured = connectTls({ ...own, socket, rejectUnauthorized: false }).on("error", () => tcp.destroy());
+  secured.once("keylog", () => tcp.cork());
+  // That clears the errors which a garbled certificate of our own leaves in OpenSSL.
+  assert.throws(() => new X509Certificate(""));
+  secured.once("secureConnect", () => secured.write("GET /livez HTTP/1.1\r\n\r\n", () => tcp.end()));
+  await new Promise((done) => tcp.once("close", done));
+  secured.destroy();
+}
 
 describe("the etcd port", () => {
   const path = folderPerTest();
@@ -23,7 +38,8 @@ describe("the etcd port", () => {
   let last: Call;
   let entered = "";
   let waiting = deferred();
-  const entrance: Entrance = {
+  const entrance: CertifiedEntrance = {
+    isLockedOut: async () => false,
     keyspace: "a",
     storeId: 1,
     share: {
@@ -124,29 +140,61 @@ describe("the etcd port", () => {
     assert.equal(await ask("Echo", Buffer.alloc(999)), "12 requests must not be compressed");
   });
 
-  it("ends a connection whose certificate has expired, and one that stays a stranger (needs openssl)", async function () {
+  it("ends a connection whose certificate has expired or is locked out, and one that stays a stranger (needs openssl)", async function () {
     if (!hasOpenssl) this.skip();
     const args = "req -x509 -nodes -newkey ed25519 -days 1 -subj /CN=a -keyout key -out crt";
     execFileSync("openssl", args.split(" "), { cwd: path(), stdio: "ignore" });
     const own = { cert: readFileSync(path("crt")), key: readFileSync(path("key")), rejectUnauthorized: false };
     const time = new VirtualTime();
-    time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validTo) - 30_000;
+    time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validTo) - 60_000;
     const tls = { caFile: path("crt"), certFile: path("crt"), keyFile: path("key") };
-    const door = { admit: async () => entrance, enter: () => entrance };
+    let admitted = entrance;
+    const door = { admit: async () => admitted, enter: () => entrance };
     port = await openEtcdPort({ address: "127.0.0.1:0", tls, door, logger: silentLogger }, time);
     const dial = () => connectTls(Number(port!.address.split(":")[1]), "127.0.0.1", own).on("error", () => undefined);
+    const beganMs = time.nowMs;
     const stranger = dial().resume();
     await once(stranger, "secureConnect");
-    const known = dial();
-    known.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-    await once(known, "data");
+    const greet = async (socket = dial()) => {
+      socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+      await once(socket, "data");
+      return socket;
+    };
+    const known = await greet();
+    admitted = { ...entrance, isLockedOut: async () => time.nowMs > beganMs + 10_000 };
+    const lockedOut = await greet();
     for (const [socket, ms] of [
       [stranger, 10_000],
-      [known, 30_000],
+      [lockedOut, 15_000],
+      [known, 45_000],
     ] as const) {
       assert.ok(!socket.destroyed);
       await Promise.all([new Promise((done) => socket.once("close", done)), time.advance(ms)]);
     }
+  });
+
+  it("outlives certificates with garbled extensions, and so do its other connections (needs openssl)", async function () {
+    if (!hasOpenssl) this.skip();
+    this.timeout(60_000);
+    const issue = (name: string, ...extensions: string[]) => {
+      const args = `req -x509 -nodes -newkey ed25519 -subj /CN=a -keyout ${name}.key -out ${name}.crt`.split(" ");
+      execFileSync("openssl", [...args, ...extensions.flatMap((one) => ["-addext", one])], {
+        cwd: path(),
+        stdio: "ignore",
+      });
+      return { cert: readFileSync(path(`${name}.crt`)), key: readFileSync(path(`${name}.key`)) };
+    };
+    const own = issue("good");
+    const address = await open({ caFile: path("good.crt"), certFile: path("good.crt"), keyFile: path("good.key") });
+    const neighbour = connectHttp2(`https://${address}`, { ...own, rejectUnauthorized: false });
+    // What Node does depends on where its reads cut the handshake.
+    for (const oid of ["2.5.29.15", "2.5.29.17", "2.5.29.37", "1.3.6.1.5.5.7.1.1"]) {
+      for (let length = 100; length < 1_000; length += 100) {
+        await rush(Number(address.split(":")[1]), issue("bad", `${oid}=DER:0500`, `nsComment=${"0".repeat(length)}`));
+        assert.equal(await textOf(neighbour.request({ ":path": "/livez" })), "ok\n");
+      }
+    }
+    neighbour.destroy();
   });
 
   (hasOpenssl ? it : it.skip)(

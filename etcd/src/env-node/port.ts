@@ -40,7 +40,17 @@ const CONNECTIONS = 32_768;
 const STRANGERS = { connections: 512, timeoutMs: 10_000 } as const;
 const LINGER_MS = 500;
 const STOPPED: Status = { code: GRPC.unavailable, message: "etcdserver: server stopped" };
-const EXPIRED: Status = { code: GRPC.unavailable, message: "the client's certificate has expired" };
+const EXPIRED: Status = {
+  code: GRPC.unavailable,
+  message: "the client's certificate has expired, or its CA was removed",
+};
+
+/** For how long a connection with TLS may stay. Afterwards it would still take its keyspace's room. */
+interface Pass {
+  /** Unix time. */
+  endsMs: number;
+  isLockedOut(): Promise<boolean>;
+}
 
 /** Leaves half of the process's file descriptors to its disk and its other ports. */
 function mostConnections(): number {
@@ -58,8 +68,7 @@ class Port {
   readonly #limit = new ConnectionLimit(mostConnections(), STRANGERS.connections);
   /** By their TCP socket, with the timer that ends them. */
   readonly #strangers = new Map<Socket, TimerHandle>();
-  /** With the Unix time at which their certificate expires. */
-  readonly #connections = new Map<Connection, number>();
+  readonly #connections = new Map<Connection, Pass | undefined>();
   readonly #keyspaces = new Map<string, KeyspaceLoad>();
   readonly #load = new Load("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
   #lookTimer: TimerHandle | undefined;
@@ -116,7 +125,7 @@ class Port {
     this.#strangers.set(tcp, timer);
     // "close" follows each error.
     tcp.on("error", () => undefined).once("close", () => this.#forgetStranger(tcp));
-    if (this.#tls === undefined) this.#greet(tcp, tcp, (name) => this.#door.enter(name ?? DEFAULT_KEYSPACE), Infinity);
+    if (this.#tls === undefined) this.#greet(tcp, tcp, (name) => this.#door.enter(name ?? DEFAULT_KEYSPACE));
   }
 
   /** Nothing reads from the socket until the door has answered. */
@@ -124,18 +133,21 @@ class Port {
     const tcp = this.#limit.socketOf(socket);
     if (tcp === undefined || socket.destroyed) return;
     try {
-      const certificate = readClientCertificate(socket.getPeerX509Certificate(), this.#time.clock);
+      const certificate = readClientCertificate(socket.getPeerCertificate(), this.#time.clock);
       const entrance = await this.#door.admit(certificate);
       if (!isOpen(socket) || !isOpen(tcp)) return;
       this.#tls?.charge(socket, entrance.keyspace);
-      this.#greet(socket, tcp, () => entrance, certificate.expiresMs);
+      this.#greet(socket, tcp, () => entrance, {
+        endsMs: certificate.expiresMs,
+        isLockedOut: () => entrance.isLockedOut(),
+      });
     } catch (error) {
       // Without a word: a Go client that has seen HTTP/2's settings would connect again without a pause.
       this.#refuse(tcp, RheaError.from(error).message);
     }
   }
 
-  #greet(socket: Socket, tcp: Socket, enter: (keyspace: string | undefined) => Entrance, expiresMs: number): void {
+  #greet(socket: Socket, tcp: Socket, enter: (keyspace: string | undefined) => Entrance, pass?: Pass): void {
     let bytes = EMPTY_BYTES;
     const onData = (chunk: Buffer): void => {
       if (!isOpen(tcp)) return;
@@ -154,7 +166,7 @@ class Port {
         else if (greeting.kind === "get") {
           const cancel = pagesOf(enter(greeting.keyspace), residentBytes)(greeting.target, answer);
           tcp.once("close", cancel);
-        } else this.#open(socket, tcp, enter(greeting.keyspace), expiresMs).receive(greeting.rest);
+        } else this.#open(socket, tcp, enter(greeting.keyspace), pass).receive(greeting.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);
       }
@@ -162,7 +174,7 @@ class Port {
     socket.on("data", onData);
   }
 
-  #open(socket: Socket, tcp: Socket, entrance: Entrance, expiresMs: number): Connection {
+  #open(socket: Socket, tcp: Socket, entrance: Entrance, pass?: Pass): Connection {
     const name = entrance.keyspace;
     const keyspace = this.#keyspaces.get(name) ?? new KeyspaceLoad(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
@@ -171,7 +183,7 @@ class Port {
     const connection = new Connection(new SocketLink(socket, tcp), entrance, means);
     keyspace.connections++;
     this.#keyspaces.set(name, keyspace);
-    this.#connections.set(connection, expiresMs);
+    this.#connections.set(connection, pass);
     this.#forgetStranger(tcp);
     this.#limit.prove(tcp, name);
     socket.on("data", (chunk: Buffer) => connection.receive(chunk)).on("end", () => connection.destroy());
@@ -185,10 +197,8 @@ class Port {
 
   #look(): void {
     const nowMs = this.#time.clock.wallMs();
-    for (const [connection, expiresMs] of this.#connections) {
-      // The client may have a new certificate by now. Its calls get a moment to finish.
-      if (nowMs > expiresMs + LOOK_MS) connection.stop(EXPIRED);
-      else if (nowMs > expiresMs) connection.drain();
+    for (const [connection, pass] of this.#connections) {
+      if (pass !== undefined) void checkPass(connection, pass, nowMs);
       connection.look();
     }
     this.#lookTimer = this.#time.scheduler.setTimer(LOOK_MS, () => this.#look());
@@ -207,6 +217,14 @@ class Port {
   #logRefusal(remote: string | undefined, why: string): void {
     this.#logger.log("warn", "refused a connection to the etcd port", { remote, why });
   }
+}
+
+/** The client may have a new certificate by now. Its calls get a moment to finish. */
+async function checkPass(connection: Connection, pass: Pass, nowMs: number): Promise<void> {
+  if (nowMs < pass.endsMs && (await pass.isLockedOut())) pass.endsMs = nowMs;
+  if (nowMs >= pass.endsMs + 2 * LOOK_MS) connection.destroy();
+  else if (nowMs >= pass.endsMs + LOOK_MS) connection.stop(EXPIRED);
+  else if (nowMs >= pass.endsMs) connection.drain();
 }
 
 function residentBytes(): number {

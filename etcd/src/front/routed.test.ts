@@ -174,4 +174,19 @@ describe("a store that leaves", () => {
     rig.log.elect(2);
     assert.deepEqual([(await early.answer()).header, (await late.answer()).header], [{ revision: 2 }, { revision: 3 }]);
   });
+
+  it("fails if it requires a leader and there is none: at once where there is a replica", async () => {
+    const rig = await Rig.start();
+    const [local, strict] = [{ key: "k", serializable: true }, { requiresLeader: true }];
+    await rig.at(4).must("Range", local, strict);
+    await rig.at(2).must("Range", local, strict);
+    rig.log.elect(0);
+    await rig.time.advance(5_000);
+    for (const { status } of [rig.at(2).begin("Range", local, strict), rig.at(2).begin("Put", { key: "k" }, strict)])
+      assert.equal(status?.message, "etcdserver: no leader");
+    assert.equal((await rig.at(4).ask("Range", local, strict)).error, "14 etcdserver: no leader");
+    await rig.at(2).must("Range", local);
+    rig.log.elect(3);
+    await rig.at(2).must("Put", { key: "k" }, strict);
+  });
 });

@@ -4,7 +4,7 @@
  */
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
 import { weightOfRequest, type Loan } from "../budget.js";
-import type { Call, CallListener, Status } from "../call.js";
+import { DISTRUSTED, resumable, type Call, type CallListener, type Status } from "../call.js";
 import type { Handed, Outcome } from "../handed.js";
 import type { Host } from "../host.js";
 import { KEEP_ALIVE_PATH, type Method } from "../serve/methods.js";
@@ -132,9 +132,7 @@ export class Routed implements CallListener {
   end(status: Status): void {
     if (this.#isOver) return;
     this.onCancel();
-    // Go's client resumes a watch after UNAVAILABLE, and gives it up for good after RESOURCE_EXHAUSTED.
-    const isResumable = this.method.service === undefined && status.code === CODE.resourceExhausted;
-    this.call.end(isResumable ? ERRORS.watchRefused : status);
+    this.call.end(resumable(this.call.path, status));
   }
 
   tick(nowMs: number): void {
@@ -157,14 +155,15 @@ export class Routed implements CallListener {
   onOutcome(storeId: number, outcome: Outcome): void {
     const { locator, host } = this.#front;
     const { keyspace } = this.origin;
-    const { code, isMisdirected, isAbsent, leaderStoreId } = outcome;
+    const { code, message, isMisdirected, isAbsent, leaderStoreId } = outcome;
     this.#attempt = undefined;
     if (storeId !== host.storeId) {
       if (leaderStoreId !== storeId || isMisdirected)
         locator.note(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
       if (this.method.needsLeader) this.#front.replicaOf(keyspace)?.noteWriteElsewhere();
     }
-    const mayGoOn = isMisdirected || (code === CODE.unavailable && this.method.isRepeatable);
+    const mayGoOn =
+      isMisdirected || (code === CODE.unavailable && this.method.isRepeatable && message !== DISTRUSTED.message);
     if (this.#requests === undefined || !(mayGoOn || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();
@@ -211,7 +210,8 @@ export class Routed implements CallListener {
     const replica = this.#attempts++ % 2 === 0 ? this.#front.replicaOf(keyspace) : undefined;
     const isHere = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
     const storeId = isHere ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
-    if (storeId !== 0) this.#handTo(storeId);
+    if (replica?.lacksLeaderFor(this.call) === true) this.end(ERRORS.noLeader);
+    else if (storeId !== 0) this.#handTo(storeId);
     else
       void locator.search(keyspace).then((found) => {
         if (typeof found === "number") locator.note(keyspace, found);

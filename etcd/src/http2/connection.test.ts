@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { DISTRUSTED } from "../call.js";
 import { HeaderDecoder } from "./hpack.js";
 import { KeyspaceLoad, Load } from "./load.js";
 import { Peer, frame, headers, loneLoad, message, uint32 } from "./testing/peer.js";
@@ -41,6 +42,19 @@ describe("an HTTP/2 connection", () => {
       }),
       { numRuns: 500 },
     );
+  });
+
+  it("has a client whose CA is no longer trusted send its call on a new connection", () => {
+    const peer = new Peer();
+    peer.send(headers(1));
+    peer.calls[0]!.call.end({ ...DISTRUSTED });
+    peer.send();
+    assert.deepEqual(
+      peer.frames.map(({ type }) => type),
+      [7, 3],
+      "GOAWAY, then RST_STREAM",
+    );
+    assert.deepEqual([peer.frames[1]!.payload, peer.socket.isEnded], [uint32(7), true]);
   });
 
   it("answers 256 calls in one write", () => {

@@ -1,6 +1,6 @@
 /** One HTTP/2 connection after its preface: when it reads, writes and tells listeners, which calls it takes, and how it ends. */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
-import type { Entrance, Pages, Status } from "../call.js";
+import { resumable, type Entrance, type Pages, type Status } from "../call.js";
 import { Allowance } from "./allowance.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
@@ -10,7 +10,7 @@ import { Sender } from "./outbox.js";
 import { PingAnswers, type Time } from "./ping-answers.js";
 import { FAULT, FRAME, GRPC, MAX_31_BITS, Violation } from "./protocol.js";
 import { Receiver } from "./receiver.js";
-import { readHead, type Refusal } from "./request-head.js";
+import { readHead } from "./request-head.js";
 import { Stream, type StreamHost } from "./stream.js";
 
 /** A connection's socket. None of its methods calls back before it returns. */
@@ -44,7 +44,7 @@ type State =
   | "destroyed";
 
 const PING = { alive: Buffer.from("alive?  "), warned: Buffer.from("goodbye?") } as const;
-const TOO_MANY: Refusal = { httpStatus: 200, code: GRPC.resourceExhausted, message: "etcdserver: too many requests" };
+const TOO_MANY: Status = { code: GRPC.resourceExhausted, message: "etcdserver: too many requests" };
 const STALLED_SECONDS = (PER_CONNECTION.stalledLooks * LOOK_MS) / 1_000;
 
 const weightOf = ({ path, token }: Stream): number => PER_CALL.ownBytes + path.length + token.length;
@@ -121,7 +121,7 @@ export class Connection implements StreamHost {
 
   /** Takes no more calls, and ends the open ones with this status. */
   stop(status: Status): void {
-    this.#takeNoMore();
+    this.takeNoMore();
     for (const stream of this.streams.values()) stream.fail(status);
   }
 
@@ -169,7 +169,7 @@ export class Connection implements StreamHost {
     this.#lastTakenId = streamId;
     let head = readHead(fields);
     if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isPage" in head)
-      head = head.isPage ? { ...TOO_MANY, httpStatus: 503 } : TOO_MANY;
+      head = { ...resumable(head.path, TOO_MANY), httpStatus: head.isPage ? 503 : 200 };
     if (head === undefined) {
       this.#frames.reset(streamId, FAULT.protocol);
     } else if ("httpStatus" in head) {
@@ -188,7 +188,7 @@ export class Connection implements StreamHost {
   }
 
   onPingAnswer(payload: Buffer): void {
-    if (this.#state === "warned" && payload.equals(PING.warned)) this.#takeNoMore();
+    if (this.#state === "warned" && payload.equals(PING.warned)) this.takeNoMore();
   }
 
   isBackedUp(): boolean {
@@ -217,6 +217,12 @@ export class Connection implements StreamHost {
     this.#load.calls--;
     this.heldBytes -= weightOf(stream);
     this.wake();
+  }
+
+  takeNoMore(): void {
+    if (this.#state !== "open" && this.#state !== "warned") return;
+    this.#state = "finishing";
+    this.#frames.goAway(this.#lastTakenId, FAULT.none, "");
   }
 
   breakOff(why: string, fault: number = FAULT.none): void {
@@ -322,12 +328,6 @@ export class Connection implements StreamHost {
 
   #pauseWhileInputWaits(): void {
     if (this.#isPaused !== this.#hasInput) this.#link.setPaused((this.#isPaused = this.#hasInput));
-  }
-
-  #takeNoMore(): void {
-    if (this.#state !== "open" && this.#state !== "warned") return;
-    this.#state = "finishing";
-    this.#frames.goAway(this.#lastTakenId, FAULT.none, "");
   }
 
   #dropCalls(): void {

@@ -1,5 +1,5 @@
 /** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
-import type { Call, CallListener, Entrance, Pages, Status } from "../call.js";
+import { DISTRUSTED, type Call, type CallListener, type Entrance, type Pages, type Status } from "../call.js";
 import { DEAF } from "../handed.js";
 import type { FrameReader } from "./frame-reader.js";
 import { Inbox, type InboxHost } from "./inbox.js";
@@ -26,6 +26,8 @@ export interface StreamHost extends InboxHost {
   onCancel(stream: Stream): void;
   /** Nothing more is sent or read on the stream. */
   onClose(stream: Stream): void;
+  /** The connection ends after its open calls. */
+  takeNoMore(): void;
   /** Ends the whole connection. */
   breakOff(why: string): void;
 }
@@ -162,7 +164,11 @@ export class Stream implements Call {
 
   #sendStatus(): void {
     const { frames } = this.#host.sender;
-    if (this.outbox.isInMessage && this.#status.code === GRPC.unavailable) {
+    const isDistrusted = this.#status.message === DISTRUSTED.message;
+    if (isDistrusted) this.#host.takeNoMore();
+    // gRPC sends a refused call again by itself, also a write.
+    if (isDistrusted && !this.outbox.hasHead) frames.reset(this.id, FAULT.refusedStream);
+    else if (this.outbox.isInMessage && this.#status.code === GRPC.unavailable) {
       // Go's client takes trailers in the middle of a message for INTERNAL, whatever they say. Only two things are UNAVAILABLE to it: a lost connection,
       // and a refused stream, which it believes to have had no effect and may send again by itself.
       if (REPEATABLE.test(this.path)) frames.reset(this.id, FAULT.refusedStream);

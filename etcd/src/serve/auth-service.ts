@@ -58,10 +58,10 @@ export function* grantPermission(exchange: Exchange, request: Uint8Array): Work<
 
 /** Nobody but root can make the store hash, unless it is to log in. */
 function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
-  const { passwords, name } = exchange.replica;
+  const { passwords } = exchange.replica;
   (yield* exchange.begin()).requireRoot();
   if (given.hashedPassword !== "") throw FOREIGN_HASH;
-  return given.password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(name, given.password));
+  return given.password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(exchange.outbox, given.password));
 }
 
 export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
@@ -86,7 +86,7 @@ export function* authenticate(exchange: Exchange, request: Uint8Array): Work<Rep
   if (!state.record.isAuthEnabled) throw ERRORS.authNotEnabled;
   const user = state.accounts.users.get(name);
   if (user?.refusesPassword === true) throw NO_PASSWORD;
-  const isRight = yield* waitFor(replica.passwords.matches(replica.name, password, user?.password ?? EMPTY_BYTES));
+  const isRight = yield* waitFor(replica.passwords.matches(outbox, password, user?.password ?? EMPTY_BYTES));
   if (user === undefined || !isRight) throw ERRORS.authFailed;
   // For the password that was checked: if it has changed meanwhile, the token is worth nothing.
   return exchange.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });

@@ -102,7 +102,11 @@ export function unknownMethod(path: string): EtcdError {
 export function serveHere(replica: Replica | undefined, call: Handed): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
   if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));
-  else if (replica?.isServing !== true || (method.needsLeader && !replica.group.isLeader))
+  else if (
+    replica?.isServing !== true ||
+    replica.lacksLeaderFor(call) ||
+    (method.needsLeader && !replica.group.isLeader)
+  )
     call.end(outcomeOf(ERRORS.misdirected, replica?.leaderStoreId));
   else if (call.caller !== null && !replica.share.takesCalls)
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));

@@ -1,15 +1,28 @@
 /** Hashes of passwords. A store makes one at a time, its keyspaces in turn: each takes 40 ms of a thread that the disks need too. */
 import { scrypt, timingSafeEqual } from "node:crypto";
 import type { Rng } from "@rhea/common";
+import type { Outbox } from "../replies/outbox.js";
 import { ERRORS } from "../status.js";
+import { Queue } from "../work.js";
 
 const [SALT_BYTES, HASH_BYTES] = [16, 32];
-const WAITING_PER_KEYSPACE = 256;
+/** scrypt's N. */
+const COST = { stored: 16_384, remembered: 2 } as const;
+
+/** The call that waits. Its keyspace's budget bounds how many do. */
+type Asker = Pick<Outbox, "call" | "isOver">;
+
+const derive = (password: string, salt: Uint8Array, cost: number): Promise<Buffer> =>
+  new Promise((resolve, reject) =>
+    scrypt(password, salt, HASH_BYTES, { cost }, (error, hash) => (error === null ? resolve(hash) : reject(error))),
+  );
 
 export class Passwords {
   readonly #rng: Rng;
   /** By keyspace; the first is served next. */
-  readonly #lines = new Map<string, (() => Promise<void>)[]>();
+  readonly #lines = new Map<string, Queue<() => Promise<void>>>();
+  /** For a stored hash, a cheap one of the password that has matched it: after a restart, hundreds of clients log in as one user. */
+  readonly #matched = new WeakMap<Uint8Array, Buffer>();
   #isWorking = false;
 
   constructor(rng: Rng) {
@@ -17,28 +30,30 @@ export class Passwords {
   }
 
   /** Resolves to salt and hash. */
-  async hash(keyspace: string, password: string): Promise<Uint8Array> {
+  hash(asker: Asker, password: string): Promise<Uint8Array> {
     const salt = this.#rng.bytes(SALT_BYTES);
-    return Buffer.concat([salt, await this.#derive(keyspace, password, salt)]);
+    return this.#inTurn(asker, async () => Buffer.concat([salt, await derive(password, salt, COST.stored)]));
   }
 
-  async matches(keyspace: string, password: string, stored: Uint8Array): Promise<boolean> {
-    const derived = await this.#derive(keyspace, password, stored.subarray(0, SALT_BYTES));
-    return stored.length === SALT_BYTES + HASH_BYTES && timingSafeEqual(derived, stored.subarray(SALT_BYTES));
+  /** A right password waits its turn too. Else the lack of a quick answer would tell of a wrong one for nothing. */
+  matches(asker: Asker, password: string, stored: Uint8Array): Promise<boolean> {
+    return this.#inTurn(asker, async () => {
+      const [salt, hash] = [stored.subarray(0, SALT_BYTES), stored.subarray(SALT_BYTES)];
+      const [cheap, known] = [await derive(password, salt, COST.remembered), this.#matched.get(stored)];
+      if (known !== undefined && timingSafeEqual(cheap, known)) return true;
+      const derived = await derive(password, salt, COST.stored);
+      const isRight = hash.length === HASH_BYTES && timingSafeEqual(derived, hash);
+      if (isRight) this.#matched.set(stored, cheap);
+      return isRight;
+    });
   }
 
-  #derive(keyspace: string, password: string, salt: Uint8Array): Promise<Buffer> {
-    const line = this.#lines.get(keyspace) ?? [];
-    if (line.length >= WAITING_PER_KEYSPACE) return Promise.reject(ERRORS.tooManyRequests);
+  #inTurn<T>(asker: Asker, task: () => Promise<T>): Promise<T> {
+    const { keyspace } = asker.call;
+    const line = this.#lines.get(keyspace) ?? new Queue();
     this.#lines.set(keyspace, line);
     return new Promise((resolve, reject) => {
-      const derive = (done: () => void): void =>
-        scrypt(password, salt, HASH_BYTES, (error, hash) => {
-          if (error === null) resolve(hash);
-          else reject(error);
-          done();
-        });
-      line.push(() => new Promise(derive));
+      line.push(async () => (asker.isOver ? reject(ERRORS.deadline) : task().then(resolve, reject)));
       if (!this.#isWorking) void this.#work();
     });
   }

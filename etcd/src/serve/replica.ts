@@ -111,6 +111,10 @@ export class Replica implements Watched {
     return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }
 
+  lacksLeaderFor({ requiresLeader }: Pick<Handed, "requiresLeader">): boolean {
+    return requiresLeader && this.isServing && this.isLeaderless;
+  }
+
   readonly read = (version: Version): Uint8Array => {
     this.group.noteRead(version.size);
     return this.state.read(version);

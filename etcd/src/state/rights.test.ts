@@ -12,9 +12,14 @@ const [OLD, NEW] = [
 const DENIED = "7 etcdserver: permission denied";
 const BAD_TOKEN = "16 etcdserver: invalid auth token";
 const trusting = (...certificates: Buffer[]) => ({ clientCas: { certificates } });
+const signedBy = (ca: Buffer, commonName: string) => ({
+  issuer: "a",
+  commonName,
+  isSignedBy: (one: Uint8Array) => ca.equals(one),
+});
 
 async function certified(rig: Rig, storeId: number, commonName: string, ca = OLD): Promise<Caller> {
-  const admitted = rig.store(storeId).admit({ issuer: "a", commonName, isSignedBy: (one) => ca.equals(one) });
+  const admitted = rig.store(storeId).admit(signedBy(ca, commonName));
   return new Caller(await rig.time.finish(admitted), rig.time);
 }
 
@@ -34,6 +39,20 @@ async function guarded(password = ""): Promise<{ rig: Rig; root: Caller; ada: Ca
 }
 
 describe("a keyspace with auth on", () => {
+  it("lets a thousand clients log in at once behind as many that have gone, each by its own password", async function () {
+    // A hash for each would take over a minute.
+    this.timeout(20_000);
+    const { rig, root } = await guarded("pw");
+    const logIn = (password: string) => rig.at(1).begin("Authenticate", { name: "ada", password });
+    const gone = Array.from({ length: 1_000 }, () => logIn("wrong"));
+    await rig.time.advance(10);
+    for (const call of gone) call.cancel();
+    for (const call of Array.from({ length: 1_000 }, () => logIn("pw"))) assert.ok((await call.answer()).token);
+    assert.match((await logIn("wrong").answer()).error ?? "", /authentication failed/);
+    await root.must("UserChangePassword", { name: "ada", password: "new" });
+    assert.match((await logIn("pw").answer()).error ?? "", /authentication failed/);
+  });
+
   it("lets a certificate's user do what its roles allow, in every branch of a transaction", async () => {
     const { rig, root, ada } = await guarded();
     await ada.must("Range", { key: "a", rangeEnd: "c" });
@@ -165,7 +184,7 @@ describe("a client CA that is removed", () => {
       old.begin("Range", { key: "k", serializable: true }),
     ];
     for (const call of [...refused, await old.watch(ALL)])
-      assert.match((await call.answer()).error ?? "", /^16 rhea: .* no longer trusts/);
+      assert.match((await call.answer()).error ?? "", /^14 rhea: .* no longer trusts/);
     await rig.time.advance(1_000);
     assert.deepEqual([eventsOf(lost).length, eventsOf(kept).length], [0, 1]);
     assert.equal((await rejection(certified(rig, 4, "ada"))).code, "PERMISSION_DENIED");
@@ -177,6 +196,25 @@ describe("a client CA that is removed", () => {
     await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
     await rig.time.advance(10);
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings: trusting(NEW) });
-    for (const name of ["Range", "Put"] as const) assert.match((await old.ask(name, { key: "k" })).error ?? "", /^16 /);
+    for (const name of ["Range", "Put"] as const)
+      assert.match((await old.ask(name, { key: "k" })).error ?? "", /no longer trusts/);
+  });
+
+  it("is found out by stores with and without a replica, but not from silence", async () => {
+    const rig = await Rig.start(trusting(OLD, NEW));
+    const entrances = await rig.time.finish(
+      Promise.all([2, 4].flatMap((storeId) => [OLD, NEW].map((ca) => rig.store(storeId).admit(signedBy(ca, "root"))))),
+    );
+    const look = async () => {
+      await rig.time.advance(1_000);
+      return rig.time.finish(Promise.all(entrances.map((entrance) => entrance.isLockedOut())));
+    };
+    rig.log.elect(0);
+    assert.deepEqual(await look(), [false, false, false, false]);
+    rig.log.elect(1);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: trusting(NEW) });
+    assert.deepEqual(await look(), [true, false, true, false]);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
+    assert.deepEqual(await look(), [true, true, true, true]);
   });
 });

@@ -226,7 +226,7 @@ export class WatchStream implements CallListener, Listener {
       check(yield* this.#replica.admit(this.outbox.call));
       return undefined;
     } catch (error) {
-      if (!(error instanceof EtcdError) || error === ERRORS.foreignCertificate) throw error;
+      if (!(error instanceof EtcdError)) throw error;
       const name = CODE_NAMES[error.code];
       if (name === undefined) throw error;
       return `rpc error: code = ${name} desc = ${error.message}`;

@@ -8,7 +8,7 @@ function withSettings(command: Command, isNew = true): Command {
     .option("--quota <size>", `how much it may hold, 1Mi to 16Gi${byDefault("2Gi")}`)
     .option("--history <time>", `compact older revisions, 0: only when a client asks${byDefault("1h")}`)
     .option("--progress-interval <time>", `between progress notifications to watches${byDefault("10m")}`)
-    .option("--client-ca <file>", "with TLS: the CAs of its clients, whose common name is the keyspace's name");
+    .option("--client-ca <file>", "with TLS: its clients' CAs; each CA's common name is the keyspace's name");
 }
 
 function withLoading(command: Command): Command {

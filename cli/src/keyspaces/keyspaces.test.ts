@@ -56,6 +56,15 @@ describe("rheactl keyspace", () => {
     return at("a.db");
   }
 
+  it("warns of a new one that nobody can connect to", async () => {
+    const { run } = cluster(["https://a:1"]);
+    writeFileSync(at("ca.crt"), CA);
+    for (const line of ["create b", `restore c ${await snapshot()}`])
+      assert.match((await run(line)).err, /no client CA/);
+    assert.equal((await run(`create a --client-ca ${at("ca.crt")}`)).err, "");
+    assert.equal((await cluster(["http://a:1"]).run("create a")).err, "");
+  });
+
   it("creates one with its settings, and refuses those that cannot be", async () => {
     const { held, run } = cluster();
     writeFileSync(at("ca.crt"), CA);

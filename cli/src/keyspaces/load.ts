@@ -6,7 +6,7 @@ import { KeyValue, LeaseGrantRequest } from "@rhea/proto/etcd";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
 import { startProgress, type Progress } from "../notes.js";
 import { keyText } from "../output.js";
-import { recordOf } from "./manage.js";
+import { recordOf, warnIfLocked } from "./manage.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
 /** An etcd at one revision. */
@@ -49,6 +49,7 @@ export async function loadKeyspace(
       );
     })
     .finally(() => progress.clear());
+  await warnIfLocked(context, info);
   const leftOut = counts.leftOut === 0 ? "" : `; ${counts.leftOut} keys were left out, as their leases are gone`;
   const text = `keyspace ${name} serves ${counts.keys} keys and ${counts.leases} leases at revision ${info.revision}${leftOut}`;
   await print(context, { keyspace: recordOf(info), ...counts }, ["RESULT"], [[text]]);

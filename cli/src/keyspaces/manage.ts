@@ -37,9 +37,19 @@ export async function existing(keyspaces: KeyspaceAdmin, name: string): Promise<
   throw new RheaError("NOT_FOUND", `keyspace ${name} does not exist: see rheactl keyspace list`);
 }
 
+/** For a keyspace that has just been made. Never fails. */
+export async function warnIfLocked(context: CommandContext, { name, settings }: KeyspaceInfo): Promise<void> {
+  if ((settings?.clientCas?.certificates.length ?? 0) > 0) return;
+  const stores = await (await context.admin()).stores().catch(() => []);
+  if (!stores.some(({ store }) => store?.etcdUrl.startsWith("https:") === true)) return;
+  const advice = `run rheactl keyspace set ${name} --client-ca FILE, or let a RheaKeyspace adopt it`;
+  warn(context, `keyspace ${name} has no client CA, so nobody can connect yet: ${advice}`, { name });
+}
+
 export async function createKeyspace(context: CommandContext, name: string, options: SettingsOptions): Promise<void> {
   const settings = settingsOf(context.cli.cwd, name, options);
   const info = await (await context.admin()).keyspaces.create(name, { settings });
+  await warnIfLocked(context, info);
   await print(context, recordOf(info), HEADERS, [rowOf(info)]);
 }
 

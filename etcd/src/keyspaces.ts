@@ -63,7 +63,11 @@ export class Keyspaces implements Door, Front {
   open(name: string, group: Group): Replica {
     this.drop(name);
     const means = { host: this.host, share: this.#turns.shareOf(name), passwords: this.#passwords, heap: this.#heap };
-    const replica = new Replica(name, group, means);
+    const isLedElsewhere = async () => {
+      const found = await this.locator.searchLeader(name);
+      return typeof found === "number" && found !== this.host.storeId;
+    };
+    const replica = new Replica(name, group, { ...means, isLedElsewhere });
     this.#replicas.set(name, replica);
     this.#tickSoon();
     return replica;

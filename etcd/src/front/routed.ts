@@ -160,7 +160,7 @@ export class Routed implements CallListener {
     if (storeId !== host.storeId) {
       if (leaderStoreId !== storeId || isMisdirected)
         locator.note(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
-      if (this.method.needsLeader) this.#front.replicaOf(keyspace)?.noteWriteElsewhere();
+      if (this.method.needsLeader || code === 0) this.#front.replicaOf(keyspace)?.standing.noteAnswerElsewhere();
     }
     const mayGoOn =
       isMisdirected || (code === CODE.unavailable && this.method.isRepeatable && message !== DISTRUSTED.message);

@@ -81,7 +81,7 @@ export function* authenticate(exchange: Exchange, request: Uint8Array): Work<Rep
   const { name, password } = decode(AuthenticateRequest, request);
   const { replica, outbox } = exchange;
   const { state } = replica;
-  yield* replica.catchUp();
+  yield* replica.standing.catchUp();
   requireEntry(state, outbox.call.caller);
   if (!state.record.isAuthEnabled) throw ERRORS.authNotEnabled;
   const user = state.accounts.users.get(name);

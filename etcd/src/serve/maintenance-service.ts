@@ -94,7 +94,7 @@ export function* defragment(exchange: Exchange): Work<Reply> {
 /** A survivor's state is all that is left when the quorum is lost for good, so root gets it as in etcd. True: that is the case, and it may be old. */
 function* beginRescue(exchange: Exchange): Work<boolean> {
   const { replica, outbox } = exchange;
-  const { isLeaderless } = replica;
+  const isLeaderless = replica.standing.isLeaderless && !(yield* waitFor(replica.standing.doubt()));
   (yield* isLeaderless ? replica.admitAsMember(outbox.call) : exchange.begin()).requireRoot();
   return isLeaderless;
 }
@@ -209,7 +209,7 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
       CODE.failedPrecondition,
       `keyspace ${name}: store ${replica.host.storeId} has too little memory for more keys: see its log`,
     );
-  if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.catchUp();
+  if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.standing.catchUp();
   else yield* exchange.write("manage", bytes);
   const { regionId, leaderStoreId } = group;
   return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), name, regionId, leaderStoreId }));

@@ -19,10 +19,9 @@ import type { Work } from "../work.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
 import { Proposal, Proposals } from "./proposals.js";
+import { Standing } from "./standing.js";
 import { Upkeep } from "./upkeep.js";
 
-/** Streams that asked for a leader end when there has been none for about three elections. */
-const LEADERLESS_MS = 3_000;
 /** A replica without calls, leases or new entries is looked at only so often. */
 const REST_MS = 1_000;
 /** What reading a slice of rows costs outside of the keyspace's steps. */
@@ -32,6 +31,10 @@ const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 const HURRY = { afterMs: 1_000, everyMs: 30_000 } as const;
 /** A shorter load is not worth telling the other replicas. */
 const LONG_LOAD_SLICES = 16;
+
+interface Means extends Pick<Replica, "host" | "share" | "passwords" | "heap"> {
+  readonly isLedElsewhere: () => Promise<boolean>;
+}
 
 export class Replica implements Watched {
   readonly name: string;
@@ -43,6 +46,7 @@ export class Replica implements Watched {
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
   readonly state: KeyspaceState;
+  readonly standing: Standing;
   readonly backlog: Backlog;
   readonly calls = new Set<Outbox>();
   readonly streams = new Set<WatchStream>();
@@ -62,21 +66,13 @@ export class Replica implements Watched {
   #isClosed = false;
   /** Resolved when the next entry is applied, or the replica closed. */
   #nextEntry: Deferred | undefined;
-  /** Since the last look at the leader, a write through this store was answered by another. */
-  #isBehindOwnWrites = false;
-  #catchingUp: Promise<void> | undefined;
-  /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
-  #hasCaughtUp = false;
-  #isProbing = false;
-  #hasProbeFailed = false;
-  #ledAtMs: number;
   /** The first tick during the entry under way. */
   #applyingSinceMs: number | undefined;
   #hurriedAtMs = -Infinity;
   /** Ticks before this are passed over, unless it has calls. */
   #restsUntilMs = 0;
 
-  constructor(name: string, group: Group, means: Pick<Replica, "host" | "share" | "passwords" | "heap">) {
+  constructor(name: string, group: Group, means: Means) {
     this.name = name;
     this.group = group;
     ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
@@ -89,7 +85,9 @@ export class Replica implements Watched {
     this.proposals = new Proposals(group, this.share);
     this.urgent = new Proposals(group, this.share);
     this.#upkeep = new Upkeep(this);
-    this.#ledAtMs = this.host.clock.monotonicMs();
+    // Its load is over only with the entries that came meanwhile.
+    const onCaughtUp = () => this.#isClosed || group.setLoading(false);
+    this.standing = new Standing({ group, clock: this.host.clock, isLedElsewhere: means.isLedElsewhere, onCaughtUp });
     this.#loading = this.#load();
     this.#loading.catch((error: unknown) => this.#isClosed || group.fail(RheaError.from(error)));
   }
@@ -102,17 +100,12 @@ export class Replica implements Watched {
     return this.group.leaderStoreId;
   }
 
-  /** For longer than an election takes. */
-  get isLeaderless(): boolean {
-    return this.leaderStoreId === 0 && this.host.clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
-  }
-
   get isLearner(): boolean {
     return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }
 
   lacksLeaderFor({ requiresLeader }: Pick<Handed, "requiresLeader">): boolean {
-    return requiresLeader && this.isServing && this.isLeaderless;
+    return requiresLeader && this.isServing && this.standing.isLeaderless && !this.standing.isStranded;
   }
 
   readonly read = (version: Version): Uint8Array => {
@@ -147,43 +140,25 @@ export class Replica implements Watched {
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
 
-  /** Ends when all that was acknowledged before is applied here. */
-  *catchUp(): Work<void> {
-    try {
-      yield this.group.readIndex();
-      this.#onCaughtUp();
-    } catch {
-      throw ERRORS.misdirected;
-    }
-  }
-
   /** For keys and events that etcd gives from what a member has: a member has all that was written through it, also before its restart. */
   *admit(call: Handed): Work<Rights> {
-    if (!this.#hasCaughtUp) yield* this.catchUp();
-    return yield* this.admitAsMember(call);
+    if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
+    const rights = yield* this.admitAsMember(call);
+    if (this.standing.isStranded) throw ERRORS.misdirected;
+    return rights;
   }
 
   /** For questions about this member, which have to be answered without a quorum too. */
   *admitAsMember({ caller }: Handed): Work<Rights> {
-    if (this.#isBehindOwnWrites) {
-      this.#isBehindOwnWrites = false;
-      const end = (): void => {
-        if (this.#catchingUp === round) this.#catchingUp = undefined;
-      };
-      const round: Promise<void> = (this.#catchingUp = this.group.readIndex().then(end, end));
-    }
-    if (this.#catchingUp !== undefined) yield this.#catchingUp;
+    const ownAnswers = this.standing.ownAnswers();
+    if (ownAnswers !== undefined) yield ownAnswers;
     try {
       return new Rights(this.state, caller);
     } catch {
       // The keyspace, its CA or the user may be newer than what is applied here.
-      yield* this.catchUp();
+      yield* this.standing.catchUp();
       return new Rights(this.state, caller);
     }
-  }
-
-  noteWriteElsewhere(): void {
-    this.#isBehindOwnWrites = true;
   }
 
   /** Ends when another entry has been applied. */
@@ -226,21 +201,20 @@ export class Replica implements Watched {
       return;
     }
     if (this.isApplying && this.group.isLeader) this.#hurryIfLong(nowMs);
-    // A learner never campaigns, so it names its last leader for ever: it has to ask.
-    const hasToAsk = this.streams.size > 0 && this.isLearner;
-    if (!this.#hasCaughtUp || hasToAsk) void this.#probe();
-    if (this.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
+    const isUnled = this.standing.tick(
+      nowMs,
+      this.streams.size === 0 ? undefined : this.isLearner ? "learner" : "voter",
+    );
     for (const stream of this.streams) {
-      if (nowMs - this.#ledAtMs >= LEADERLESS_MS && stream.outbox.call.requiresLeader)
-        stream.outbox.fail(ERRORS.noLeader);
+      if (isUnled && this.standing.isStranded) stream.onLeave(ERRORS.replicaGone);
+      else if (isUnled && stream.outbox.call.requiresLeader) stream.outbox.fail(ERRORS.noLeader);
       else stream.tick(nowMs);
     }
     this.state.forgetFresh();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
-    // A rest counts as time with a leader: the lack of one is noticed late rather than early.
-    if (this.#hasCaughtUp && this.#ledAtMs === nowMs && this.calls.size + this.state.leases.size === 0)
-      this.#ledAtMs = this.#restsUntilMs = nowMs + REST_MS;
+    if (this.calls.size + this.state.leases.size === 0 && this.standing.rest(nowMs, REST_MS))
+      this.#restsUntilMs = nowMs + REST_MS;
   }
 
   endCalls(status: Status): void {
@@ -249,16 +223,10 @@ export class Replica implements Watched {
   }
 
   close(): void {
-    if (!this.#isClosed && !this.#hasCaughtUp) this.group.setLoading(false);
+    if (!this.#isClosed && !this.standing.hasCaughtUp) this.group.setLoading(false);
     this.#isClosed = true;
     this.endCalls(ERRORS.replicaGone);
     this.#nextEntry?.resolve();
-  }
-
-  /** Its load is over only with the entries that came meanwhile. */
-  #onCaughtUp(): void {
-    if (!this.#isClosed && !this.#hasCaughtUp) this.group.setLoading(false);
-    this.#hasCaughtUp = true;
   }
 
   #hurryIfLong(nowMs: number): void {
@@ -279,20 +247,7 @@ export class Replica implements Watched {
       await walk.close();
     }
     this.#loading = undefined;
-    void this.#probe();
-  }
-
-  /** Catches up without a call: when one comes, there may be no leader to ask. */
-  async #probe(): Promise<void> {
-    if (this.#isProbing || this.group.leaderStoreId === 0) return;
-    this.#isProbing = true;
-    const isAnswered = await this.group.readIndex().then(
-      () => true,
-      () => false,
-    );
-    if (isAnswered) this.#onCaughtUp();
-    this.#hasProbeFailed = !isAnswered;
-    this.#isProbing = false;
+    void this.standing.probe();
   }
 
   *#applyEntry(commands: readonly Committed[], stamp: number, publish: () => void, finish: () => void): Work<void> {

@@ -52,6 +52,8 @@ export class MemoryPeer implements Group, Rows {
   readonly saidLoading: boolean[] = [];
   /** While set, it applies nothing. Call {@link MemoryPeer.goOn} afterwards. */
   isStalled = false;
+  /** It was removed without hearing of it, and finds no leader. */
+  isForgotten = false;
   readonly #log: MemoryLog;
   readonly #storeId: number;
   readonly #pending = new Map<string, Buffer | undefined>();
@@ -75,7 +77,7 @@ export class MemoryPeer implements Group, Rows {
   }
 
   get leaderStoreId(): number {
-    return this.#log.leader;
+    return this.isForgotten ? 0 : this.#log.leader;
   }
 
   get term(): number {
@@ -97,8 +99,8 @@ export class MemoryPeer implements Group, Rows {
   }
 
   async readIndex(): Promise<void> {
-    const { time, entries, leader } = this.#log;
-    const [index, endMs] = [leader === 0 ? Infinity : entries.length, time.nowMs + READ_LIMIT_MS];
+    const { time, entries } = this.#log;
+    const [index, endMs] = [this.leaderStoreId === 0 ? Infinity : entries.length, time.nowMs + READ_LIMIT_MS];
     for (let pauseMs = 1; this.appliedIndex < index; pauseMs = Math.min(50, 2 * pauseMs)) {
       if (time.nowMs > endMs || !this.isServing) throw new RheaError("UNAVAILABLE", "no read index");
       await sleep(time.scheduler, pauseMs);

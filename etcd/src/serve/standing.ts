@@ -1,0 +1,121 @@
+/** Whether a replica may answer from what it has. An etcd member is never behind its own answers, but a store also hands calls to other replicas. */
+import type { Clock } from "@rhea/common";
+import type { Group } from "../host.js";
+import { ERRORS } from "../status.js";
+import type { Work } from "../work.js";
+
+/** About three elections. */
+const LEADERLESS_MS = 3_000;
+
+interface Means {
+  readonly group: Group;
+  readonly clock: Clock;
+  /** Asks the other stores. Never rejects. */
+  readonly isLedElsewhere: () => Promise<boolean>;
+  /** Told once. */
+  readonly onCaughtUp: () => void;
+}
+
+export class Standing {
+  /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
+  hasCaughtUp = false;
+  /** Another store leads, and this replica cannot catch up with it. It may have been removed without hearing of it. */
+  isStranded = false;
+  readonly #means: Means;
+  /** Since the last look at the leader, a call through this store was answered by another. */
+  #isBehindOwnAnswers = false;
+  #catchingUp: Promise<void> | undefined;
+  #isProbing = false;
+  #hasProbeFailed = false;
+  #ledAtMs: number;
+  #doubtedAtMs = -Infinity;
+
+  constructor(means: Means) {
+    this.#means = means;
+    this.#ledAtMs = means.clock.monotonicMs();
+  }
+
+  /** For longer than an election takes. */
+  get isLeaderless(): boolean {
+    const { group, clock } = this.#means;
+    return group.leaderStoreId === 0 && clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
+  }
+
+  noteAnswerElsewhere(): void {
+    this.#isBehindOwnAnswers = true;
+  }
+
+  /** Ends when all that was acknowledged before is applied here. Throws `misdirected`. */
+  *catchUp(): Work<void> {
+    if (this.isStranded) throw ERRORS.misdirected;
+    try {
+      yield this.#means.group.readIndex();
+      this.#onCaughtUp();
+    } catch {
+      void this.doubt();
+      throw ERRORS.misdirected;
+    }
+  }
+
+  /** Undefined, or resolved, when it has what this store has answered, is stranded, or has found no leader anywhere. */
+  ownAnswers(): Promise<void> | undefined {
+    if (this.#isBehindOwnAnswers && !this.isStranded) {
+      this.#isBehindOwnAnswers = false;
+      const round: Promise<void> = (this.#catchingUp = this.#means.group
+        .readIndex()
+        .catch(() => this.doubt())
+        .then(() => {
+          if (this.#catchingUp === round) this.#catchingUp = undefined;
+        }));
+    }
+    return this.#catchingUp;
+  }
+
+  /** For a replica that has failed to reach a leader. True: there is one, so it is stranded. */
+  async doubt(): Promise<boolean> {
+    const isLed = await this.#means.isLedElsewhere();
+    this.isStranded ||= isLed;
+    return isLed;
+  }
+
+  /** Catches up without a call: when one comes, there may be no leader to ask. */
+  async probe(): Promise<void> {
+    const { group } = this.#means;
+    if (this.#isProbing || group.leaderStoreId === 0) return;
+    this.#isProbing = true;
+    const isAnswered = await group.readIndex().then(
+      () => true,
+      () => false,
+    );
+    if (isAnswered) this.#onCaughtUp();
+    this.#hasProbeFailed = !isAnswered;
+    this.#isProbing = false;
+  }
+
+  /** True: its watchers have been without a leader for too long. */
+  tick(nowMs: number, watchedAs: "voter" | "learner" | undefined): boolean {
+    // A learner never campaigns, so it names its last leader for ever: it has to ask.
+    const hasToAsk = watchedAs === "learner";
+    if (!this.hasCaughtUp || this.isStranded || hasToAsk) void this.probe();
+    if (this.#means.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
+    if (watchedAs === undefined || nowMs - this.#ledAtMs < LEADERLESS_MS) return false;
+    if (nowMs - this.#doubtedAtMs >= LEADERLESS_MS) {
+      this.#doubtedAtMs = nowMs;
+      void this.doubt();
+    }
+    return true;
+  }
+
+  /** After a tick. True: it needs none for so long. That counts as time with a leader: the lack of one is noticed late rather than early. */
+  rest(nowMs: number, restMs: number): boolean {
+    if (!this.hasCaughtUp || this.isStranded || this.#ledAtMs !== nowMs) return false;
+    this.#ledAtMs += restMs;
+    return true;
+  }
+
+  #onCaughtUp(): void {
+    if (!this.hasCaughtUp) this.#means.onCaughtUp();
+    this.hasCaughtUp = true;
+    this.isStranded = false;
+  }
+}

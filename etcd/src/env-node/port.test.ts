@@ -20,7 +20,13 @@ const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
 /** Sends the end of a handshake and the first data in one packet. Resolves when the connection is closed. */
 async function rush(port: number, own: { readonly cert: Buffer; readonly key: Buffer }): Promise<void> {
   const tcp = connect(port, "127.0.0.1").on("error", () => undefined);
-  const socket = new Duplex({ read: () => undefined, write: (bytes: Buffer, _, done) => (tcp.write(bytes), done()) });
+  const socket = new Duplex({
+    read: () => undefined,
+    write: (bytes: Buffer, _, done) => {
+      tcp.write(bytes);
+      done();
+    },
+  });
   tcp.on("data", (bytes) => socket.push(bytes));
   const secured = connectTls({ ...own, socket, rejectUnauthorized: false }).on("error", () => tcp.destroy());
   secured.once("keylog", () => tcp.cork());

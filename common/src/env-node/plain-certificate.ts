@@ -44,7 +44,7 @@ function checkExtension(extension: Reader): void {
   if (extension.rest[0] === DER.boolean) extension.der(DER.boolean);
   const points = extension.der(DER.octets).der(DER.sequence);
   for (let count = 0; count < most && points.rest.length > 0; count++) points.der(DER.sequence);
-  if (points.rest.length > 0) throw new Error(`a client's certificate has over ${most} CRL distribution points`);
+  if (points.rest.length > 0) throw new Error(`a certificate has over ${most} CRL distribution points`);
 }
 
 function checkShape(der: Buffer): void {

@@ -7,10 +7,10 @@ import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { CertificateScreen, type Trust } from "./certificate-screen.js";
 import { KeptBuffers } from "./kept-buffers.js";
+import { RecordCutter } from "./record-cutter.js";
 import { writesOf } from "./silence-watch.js";
 import { nodeClock, nodeScheduler } from "./time.js";
 
-const SLICE_BYTES = 16 << 10;
 /** Ms of a turn for all connections of one owner, and the most that is carried into later turns. */
 const TURN_MS = 4;
 const DEBT_MS = 32;
@@ -72,6 +72,7 @@ class MeteredSocket extends Duplex {
   screen: CertificateScreen | undefined;
   /** Undefined: it never waits. */
   #account: Account | undefined;
+  readonly #cutter = new RecordCutter();
   #bytesLeft = HANDSHAKE_BYTES;
   #secured: TLSSocket | undefined;
   #unreadReplyBytes = 0;
@@ -101,14 +102,15 @@ class MeteredSocket extends Duplex {
   }
 
   #handOn(chunk: Buffer): void {
-    for (let at = 0; at < chunk.length && !this.destroyed; at += SLICE_BYTES) {
+    for (let at = 0; at < chunk.length && !this.destroyed;) {
       const account = this.#account;
       if (account?.hasTime === false) account.lineUp(this);
       if (account?.hasTime === false || this.isPaused()) {
         this.socket.pause().unshift(chunk.subarray(at));
         return;
       }
-      const slice = chunk.subarray(at, at + SLICE_BYTES);
+      const slice = this.#cutter.cut(chunk, at);
+      at += slice.length;
       const beganMs = performance.now();
       if (this.#admits(slice)) this.#pass(slice);
       else this.destroy();

@@ -7,12 +7,13 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { Duplex } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
-import { connect as connectTls, createSecureContext } from "node:tls";
+import { TLSSocket, connect as connectTls, createSecureContext } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
 import { VirtualTime, folderPerTest } from "@rhea/testkit";
 import type { Call, CertifiedEntrance, Door } from "../call.js";
 import { message } from "../http2/testing/peer.js";
+import { readClientCertificate } from "./client-certificate.js";
 import { openEtcdPort, type EtcdPort } from "./port.js";
 
 const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
@@ -77,6 +78,19 @@ describe("the etcd port", () => {
     });
     if (tls === undefined) client = new grpc.Client(port.address, grpc.credentials.createInsecure());
     return port.address;
+  }
+  function selfSigned(name: string, ...extensions: string[]) {
+    const [certFile, keyFile] = [path(`${name}.crt`), path(`${name}.key`)];
+    const args = [
+      ..."req -x509 -nodes -newkey ed25519 -days 1 -subj /CN=a".split(" "),
+      "-keyout",
+      keyFile,
+      "-out",
+      certFile,
+    ];
+    execFileSync("openssl", [...args, ...extensions.flatMap((one) => ["-addext", one])], { stdio: "ignore" });
+    const own = { cert: readFileSync(certFile), key: readFileSync(keyFile), rejectUnauthorized: false };
+    return { own, files: { caFile: certFile, certFile, keyFile } };
   }
   const same = (bytes: Buffer) => bytes;
   const ask = (method: string, request: Buffer) =>
@@ -148,12 +162,9 @@ describe("the etcd port", () => {
 
   it("ends a connection whose certificate has expired or is locked out, and one that stays a stranger (needs openssl)", async function () {
     if (!hasOpenssl) this.skip();
-    const args = "req -x509 -nodes -newkey ed25519 -days 1 -subj /CN=a -keyout key -out crt";
-    execFileSync("openssl", args.split(" "), { cwd: path(), stdio: "ignore" });
-    const own = { cert: readFileSync(path("crt")), key: readFileSync(path("key")), rejectUnauthorized: false };
+    const { own, files: tls } = selfSigned("a");
     const time = new VirtualTime();
     time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validTo) - 60_000;
-    const tls = { caFile: path("crt"), certFile: path("crt"), keyFile: path("key") };
     let admitted = entrance;
     const door = { admit: async () => admitted, enter: () => entrance };
     port = await openEtcdPort({ address: "127.0.0.1:0", tls, door, logger: silentLogger }, time);
@@ -182,25 +193,53 @@ describe("the etcd port", () => {
   it("outlives certificates with garbled extensions, and so do its other connections (needs openssl)", async function () {
     if (!hasOpenssl) this.skip();
     this.timeout(60_000);
-    const issue = (name: string, ...extensions: string[]) => {
-      const args = `req -x509 -nodes -newkey ed25519 -subj /CN=a -keyout ${name}.key -out ${name}.crt`.split(" ");
-      execFileSync("openssl", [...args, ...extensions.flatMap((one) => ["-addext", one])], {
-        cwd: path(),
-        stdio: "ignore",
-      });
-      return { cert: readFileSync(path(`${name}.crt`)), key: readFileSync(path(`${name}.key`)) };
-    };
-    const own = issue("good");
-    const address = await open({ caFile: path("good.crt"), certFile: path("good.crt"), keyFile: path("good.key") });
-    const neighbour = connectHttp2(`https://${address}`, { ...own, rejectUnauthorized: false });
+    const { own, files } = selfSigned("good");
+    const address = await open(files);
+    const neighbour = connectHttp2(`https://${address}`, own);
     // What Node does depends on where its reads cut the handshake.
     for (const oid of ["2.5.29.15", "2.5.29.17", "2.5.29.37", "1.3.6.1.5.5.7.1.1"]) {
       for (let length = 100; length < 1_000; length += 100) {
-        await rush(Number(address.split(":")[1]), issue("bad", `${oid}=DER:0500`, `nsComment=${"0".repeat(length)}`));
+        await rush(
+          Number(address.split(":")[1]),
+          selfSigned("bad", `${oid}=DER:0500`, `nsComment=${"0".repeat(length)}`).own,
+        );
         assert.equal(await textOf(neighbour.request({ ":path": "/livez" })), "ok\n");
       }
     }
     neighbour.destroy();
+  });
+
+  it("takes no signature of a CA that has expired (needs openssl)", function () {
+    if (!hasOpenssl) this.skip();
+    const [ca, time] = [new X509Certificate(selfSigned("a").own.cert), new VirtualTime()];
+    time.wallOffsetMs = Date.parse(ca.validTo) - 30_000;
+    const shown = readClientCertificate(ca.toLegacyObject(), time.clock);
+    assert.ok(shown.isSignedBy(ca.raw));
+    time.wallOffsetMs += 60_000;
+    assert.ok(!shown.isSignedBy(ca.raw));
+  });
+
+  it("keeps few records of a connection that is not being read (needs openssl)", async function () {
+    if (!hasOpenssl) this.skip();
+    this.timeout(60_000);
+    const { own, files } = selfSigned("a");
+    const admission = deferred();
+    const address = await open(files, () => admission.promise.then(() => entrance));
+    const socket = connectTls(Number(address.split(":")[1]), "127.0.0.1", own);
+    let records = 0;
+    TLSSocket.prototype.push = function (record: Buffer) {
+      records++;
+      return Duplex.prototype.push.call(this, record);
+    };
+    try {
+      for (const letter of `GET /livez HTTP/1.1\r\nA: ${"a".repeat(500)}\r\n\r\n`)
+        await new Promise((written) => socket.write(letter, () => setImmediate(written)));
+      assert.ok(records > 0 && records <= 16, `${records} records`);
+    } finally {
+      Reflect.deleteProperty(TLSSocket.prototype, "push");
+    }
+    admission.resolve();
+    assert.match(await textOf(socket), /^HTTP\/1.1 200 /);
   });
 
   (hasOpenssl ? it : it.skip)(

@@ -22,13 +22,25 @@ export function createTlsListener(
   const context = (): SecureContextOptions => ({ ...source.material.options, ...SCREENED_TLS_1_2, ca: [] });
   // HTTP/1.1 is for health and metrics.
   const ALPNProtocols = ["h2", "http/1.1"];
-  const server = createServer({ ...context(), ALPNProtocols, requestCert: true, rejectUnauthorized: false });
+  // A paused socket must stop at once. By default one of TLS keeps up to 65,536 records of one byte, each in a buffer of its own.
+  const highWaterMark = 1;
+  const server = createServer({
+    ...context(),
+    ALPNProtocols,
+    highWaterMark,
+    requestCert: true,
+    rejectUnauthorized: false,
+  });
   const charge = readInTurns(server, {
     trusted: () => checkPlainChain,
     // No keyspace has this name.
     ownerOf: () => "",
     onRefused,
     onEnded: (keyspace, why) => logger.log("warn", "ended a connection of an etcd client", { keyspace, why }),
+  });
+  server.on("secureConnection", (socket) => {
+    // The option reaches only the sockets of TCP.
+    (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark = highWaterMark;
   });
   server.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {
     // Not for probes, which only connect.

@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";
+import { readPlainCertificate } from "@rhea/common/env-node";
 import { KEYSPACE_SETTINGS, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
 import { durationMs } from "../commands/duration.js";
 import { bytesText } from "../output.js";
@@ -58,9 +59,9 @@ function authorities(cwd: string, path: string, name: string): Buffer[] {
   return blocks.map((block, index) => {
     let certificate: X509Certificate;
     try {
-      certificate = new X509Certificate(block);
+      certificate = readPlainCertificate(new X509Certificate(block).raw);
     } catch (thrown) {
-      throw refuse(`certificate ${index + 1} cannot be read: ${RheaError.from(thrown).message}`);
+      throw refuse(`certificate ${index + 1} cannot be used: ${RheaError.from(thrown).message}`);
     }
     if (!certificate.ca) throw refuse(`certificate ${index + 1} is not that of a CA`);
     // Node has no text for an empty subject.

@@ -57,8 +57,9 @@ describe("the calls of all keyspaces on a store", function () {
     for (const storeId of [1, 2, 3]) rig.peer(storeId).replica.share.budgets.requests.add(1 << 30);
     for (const call of open) call.send({ progressRequest: {} });
     const later = [1, 4].map((storeId) => rig.at(storeId).begin("Watch", { createRequest: { key: "k" } }));
+    const login = rig.at(1).begin("Authenticate", {});
     await rig.time.advance(100);
-    for (const { status } of [...open, ...later]) assert.equal(status?.code, 14);
+    for (const { status } of [...open, ...later, login]) assert.equal(status?.code, 14);
     assert.equal((await rig.at(4).ask("Put", { key: "k" })).error, "8 etcdserver: too many requests");
   });
 

@@ -191,8 +191,7 @@ export class Keyspaces implements Door, Front {
     const share = this.#turns.shareOf(keyspace);
     share.isShed = true;
     this.host.scheduler.setTimer(SHED_MS, () => (share.isShed = false));
-    for (const call of this.#calls)
-      if (call.origin.keyspace === keyspace && call.origin.caller !== null) call.end(ERRORS.shed);
+    for (const call of this.#calls) if (call.origin.share === share) call.end(ERRORS.shed);
     this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);
   }
 
@@ -203,8 +202,8 @@ export class Keyspaces implements Door, Front {
   }
 
   #entrance(keyspace: string, user: string, authority: string): Entrance {
-    const withoutToken = { keyspace, caller: { user, authority, token: "" } };
     const share = this.#turns.shareOf(keyspace);
+    const withoutToken = { keyspace, share, caller: { user, authority, token: "" } };
     const serve = (call: Call): CallListener => {
       const { path, token } = call;
       const method = METHODS.get(path);
@@ -217,7 +216,7 @@ export class Keyspaces implements Door, Front {
         call.end(ERRORS.shed);
         return DEAF;
       }
-      const origin = token === "" ? withoutToken : { keyspace, caller: { user, authority, token } };
+      const origin = token === "" ? withoutToken : { keyspace, share, caller: { user, authority, token } };
       if (!isStream) return new Routed(this, call, origin, method);
       const loan = new Loan(share.budgets.requests);
       if (path === WATCH_PATH) return new Routed(this, call, origin, method, loan);

@@ -47,7 +47,7 @@ class Link {
     const pipe = new Pipe(++this.#lastCall, this.#sender);
     const { keyspace, path, caller, requiresLeader } = call;
     this.#calls.set(pipe.call, { call, pipe });
-    this.#sender.frameFor(pipe.call).open = { keyspace, path, caller, requiresLeader };
+    this.#sender.open(pipe.call, { keyspace, path, caller, requiresLeader });
     return {
       onMessage: (request) => {
         if (!pipe.send(request)) call.hold(true);

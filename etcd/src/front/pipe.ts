@@ -1,6 +1,6 @@
 /** The frames of one stream between two stores. Each call has a window of its own in both directions, so a caller who does not read holds up nobody else. */
 import type { RpcStream, Scheduler } from "@rhea/common";
-import type { RelayFrame, RelayFrames, RelayFramesInit } from "@rhea/proto";
+import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 
 const WINDOW_BYTES = 128 << 10;
 /** A frame counts as so many more. */
@@ -8,6 +8,10 @@ const FRAME_BYTES = 64;
 const MESSAGE_BYTES = 1 << 20;
 
 type Frame = { -readonly [Field in keyof RelayFrame]?: RelayFrame[Field] };
+
+/** At most. A token can be a thousand times as long as its request. */
+export const bytesToOpen = ({ caller }: Pick<RelayOpen, "caller">): number =>
+  160 + (caller === null ? 0 : 3 * (caller.token.length + caller.user.length));
 
 /** Sends the frames of a turn as one message. */
 export class FrameSender {
@@ -31,6 +35,11 @@ export class FrameSender {
     if (data !== undefined) frame.data = data;
     this.#bytes += FRAME_BYTES + (data?.length ?? 0);
     return frame;
+  }
+
+  open(call: number, open: RelayOpen): void {
+    this.frameFor(call).open = open;
+    this.#bytes += bytesToOpen(open);
   }
 
   readonly flush = (): void => {

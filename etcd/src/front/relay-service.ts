@@ -77,6 +77,7 @@ export class RelayService implements StreamListener<RelayFrames> {
       path,
       caller,
       requiresLeader,
+      isRelayed: true,
       mayWrite: () => this.#transit.admits(keyspace, onRoom),
       write: (bytes) => {
         const hasRoom = pipe.send(bytes);

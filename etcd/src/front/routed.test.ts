@@ -19,6 +19,20 @@ describe("a call at a store that does not lead", () => {
     assert.equal(await versionOf(rig, 4), 12);
   });
 
+  it("passes a neighbour's thousands with long tokens", async () => {
+    const rig = await Rig.start();
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+    await rig.at(4, "b").must("Put", { key: "k" });
+    rig.tickMs = 0.01;
+    const token = "\xff".repeat(3_900);
+    const flood = Array.from({ length: 3_000 }, () => rig.at(4).begin("Put", { key: "k" }, { token }));
+    await rig.time.advance(5);
+    await rig.at(4, "b").must("Put", { key: "k" });
+    const { calls, state } = rig.peer(1).replica;
+    assert.ok(calls.size + state.revision < 1_500, `it came behind ${calls.size + state.revision} calls`);
+    for (const call of flood) assert.equal((await call.answer()).error, undefined);
+  });
+
   it("gives up after seven seconds without a leader, or at its deadline, unless it is serializable", async () => {
     const rig = await Rig.start();
     await rig.rest();
@@ -182,8 +196,9 @@ describe("a store that leaves", () => {
     await rig.at(2).must("Range", local, strict);
     rig.log.elect(0);
     await rig.time.advance(5_000);
-    for (const { status } of [rig.at(2).begin("Range", local, strict), rig.at(2).begin("Put", { key: "k" }, strict)])
-      assert.equal(status?.message, "etcdserver: no leader");
+    const calls = [rig.at(2).begin("Range", local, strict), rig.at(2).begin("Put", { key: "k" }, strict)];
+    await rig.time.advance(20);
+    for (const { status } of calls) assert.equal(status?.message, "etcdserver: no leader");
     assert.equal((await rig.at(4).ask("Range", local, strict)).error, "14 etcdserver: no leader");
     await rig.at(2).must("Range", local);
     rig.log.elect(3);

@@ -10,8 +10,10 @@ import type { Host } from "../host.js";
 import { KEEP_ALIVE_PATH, type Method } from "../serve/methods.js";
 import type { Replica } from "../serve/replica.js";
 import { CODE, ERRORS } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
 import type { Links } from "./link.js";
 import type { Locator } from "./locator.js";
+import { bytesToOpen } from "./pipe.js";
 
 /** etcd's time for a request. */
 const LIMIT_MS = 7_000;
@@ -20,6 +22,8 @@ const DOUBT_MS = 500;
 const PAUSE_MS = { first: 2, most: 100 } as const;
 /** A stream that has sent more without an answer stays where it is. */
 const KEPT_BYTES = 4 << 20;
+/** What a byte costs on a link, outside of its keyspace's steps. */
+const RELAY_MS = 5 / 2 ** 20;
 
 /** The store, as its calls see it. */
 export interface Front {
@@ -38,6 +42,8 @@ export interface Front {
 export interface Origin {
   readonly keyspace: string;
   readonly caller: KeyspaceCaller | null;
+  /** None for an administrator. */
+  readonly share?: KeyspaceShare;
 }
 
 /** The call at one replica. What is said of it after it was given up is not heard. */
@@ -210,7 +216,8 @@ export class Routed implements CallListener {
     const replica = this.#attempts++ % 2 === 0 ? this.#front.replicaOf(keyspace) : undefined;
     const isHere = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
     const storeId = isHere ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
-    if (replica?.lacksLeaderFor(this.call) === true) this.end(ERRORS.noLeader);
+    if (replica?.lacksLeaderFor(this.call) === true)
+      void replica.standing.doubt().then((isLed) => (isLed ? this.#try() : this.end(ERRORS.noLeader)));
     else if (storeId !== 0) this.#handTo(storeId);
     else
       void locator.search(keyspace).then((found) => {
@@ -232,7 +239,14 @@ export class Routed implements CallListener {
       );
   }
 
+  /** In its keyspace's time: after a change of leader thousands of calls go on at once, and neighbours wait behind them on the link. */
   #handTo(storeId: number): void {
+    const { share } = this.origin;
+    if (share === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
+    else share.run(() => (this.#begin(storeId), false));
+  }
+
+  #begin(storeId: number): void {
     if (this.#isOver) return;
     const front = this.#front;
     const link = storeId === front.host.storeId ? undefined : front.links.to(storeId);
@@ -245,6 +259,7 @@ export class Routed implements CallListener {
       this.#tryLater();
       return;
     }
+    if (link !== undefined) this.origin.share?.charge(RELAY_MS * (bytesToOpen(this.origin) + this.#requestBytes));
     const attempt = (this.#attempt = new Attempt(this, storeId));
     if (this.#attempts > 1 || this.#requestBytes > KEPT_BYTES) this.call.hold(false);
     attempt.listener = link === undefined ? front.serveHere(attempt) : link.serve(attempt);

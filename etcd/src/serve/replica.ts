@@ -19,7 +19,7 @@ import type { Work } from "../work.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
 import { Proposal, Proposals } from "./proposals.js";
-import { Standing } from "./standing.js";
+import { LEADERLESS_MS, Standing } from "./standing.js";
 import { Upkeep } from "./upkeep.js";
 
 /** A replica without calls, leases or new entries is looked at only so often. */
@@ -143,6 +143,7 @@ export class Replica implements Watched {
   /** For keys and events that etcd gives from what a member has: a member has all that was written through it, also before its restart. */
   *admit(call: Handed): Work<Rights> {
     if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
+    if (this.standing.isLeaderless) this.standing.doubtSeldom();
     const rights = yield* this.admitAsMember(call);
     if (this.standing.isStranded) throw ERRORS.misdirected;
     return rights;
@@ -201,15 +202,7 @@ export class Replica implements Watched {
       return;
     }
     if (this.isApplying && this.group.isLeader) this.#hurryIfLong(nowMs);
-    const isUnled = this.standing.tick(
-      nowMs,
-      this.streams.size === 0 ? undefined : this.isLearner ? "learner" : "voter",
-    );
-    for (const stream of this.streams) {
-      if (isUnled && this.standing.isStranded) stream.onLeave(ERRORS.replicaGone);
-      else if (isUnled && stream.outbox.call.requiresLeader) stream.outbox.fail(ERRORS.noLeader);
-      else stream.tick(nowMs);
-    }
+    this.#tickStreams(nowMs);
     this.state.forgetFresh();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
@@ -227,6 +220,22 @@ export class Replica implements Watched {
     this.#isClosed = true;
     this.endCalls(ERRORS.replicaGone);
     this.#nextEntry?.resolve();
+  }
+
+  /** Watchers must not wait in silence while their keyspace goes on elsewhere. */
+  #tickStreams(nowMs: number): void {
+    const { standing, streams } = this;
+    // A learner never campaigns, so it names its last leader for ever. A full disk gets heartbeats, and no entries.
+    const isUnled = standing.tick(nowMs, streams.size > 0 && (this.isLearner || this.group.isShortOfSpace));
+    if (isUnled && streams.size > 0) standing.doubtSeldom();
+    for (const stream of streams) {
+      const { requiresLeader, isRelayed = false } = stream.outbox.call;
+      // The store with the connection may reach a leader that this one does not.
+      if (isUnled && (standing.isStranded || (isRelayed && !requiresLeader && nowMs - stream.beganMs >= LEADERLESS_MS)))
+        stream.onLeave(ERRORS.replicaGone);
+      else if (isUnled && requiresLeader) stream.outbox.fail(ERRORS.noLeader);
+      else stream.tick(nowMs);
+    }
   }
 
   #hurryIfLong(nowMs: number): void {

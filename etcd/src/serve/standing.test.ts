@@ -28,6 +28,24 @@ describe("a replica that was removed without hearing of it", () => {
     assert.equal(await localValue(), "new");
   });
 
+  it("hands on a call that requires a leader", async () => {
+    forget();
+    await rig.time.advance(5_000);
+    await rig.at(2).must("Put", { key: "k" }, { requiresLeader: true });
+  });
+
+  it("finds out by serializable reads alone, and gives what it has once no other replica is left", async () => {
+    forget();
+    await rig.at(1).must("Put", { key: "k", value: "new" });
+    await rig.time.advance(5_000);
+    await localValue();
+    await rig.time.advance(100);
+    assert.equal(await localValue(), "new");
+    for (const storeId of [1, 3]) rig.peer(storeId).fail();
+    await rig.time.advance(15_000);
+    assert.equal(await localValue(), "old");
+  });
+
   it("does not take itself for the last survivor", async () => {
     forget();
     await rig.at(1).must("Put", { key: "k" });
@@ -47,5 +65,27 @@ describe("a replica that was removed without hearing of it", () => {
     await rig.time.advance(500);
     await rig.at(2).watch(ALL);
     assert.equal(rig.peer(2).replica.streams.size, 1);
+  });
+});
+
+describe("a watch does not wait in silence", () => {
+  it("at a replica whose full disk gets no entries", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(2).watch(ALL);
+    Object.assign(rig.peer(2), { isShortOfSpace: true, isStalled: true });
+    await rig.time.advance(10_000);
+    assert.equal(call.status?.code, undefined);
+    await rig.at(1).must("Put", { key: "k" });
+    assert.match((await call.answer()).error ?? "", /^14 rhea/);
+    const resumed = await rig.at(2).watch({ ...ALL, startRevision: 2 });
+    await rig.time.until("the event", () => eventsOf(resumed).length === 1);
+  });
+
+  it("at a replica that finds no leader, if another store has handed it there", async () => {
+    const rig = await Rig.start();
+    const [own, relayed] = [await rig.at(1).watch(ALL), await rig.at(4).watch(ALL)];
+    rig.log.elect(0);
+    await rig.time.advance(5_000);
+    assert.deepEqual([own.status?.code, relayed.status?.code], [undefined, 14]);
   });
 });

@@ -5,7 +5,9 @@ import { ERRORS } from "../status.js";
 import type { Work } from "../work.js";
 
 /** About three elections. */
-const LEADERLESS_MS = 3_000;
+export const LEADERLESS_MS = 3_000;
+/** Without a leader anywhere for so long, what a stranded replica has may be all that is left. */
+const STRANDED_MS = 10_000;
 
 interface Means {
   readonly group: Group;
@@ -28,6 +30,7 @@ export class Standing {
   #isProbing = false;
   #hasProbeFailed = false;
   #ledAtMs: number;
+  #ledElsewhereAtMs = -Infinity;
   #doubtedAtMs = -Infinity;
 
   constructor(means: Means) {
@@ -74,7 +77,9 @@ export class Standing {
   /** For a replica that has failed to reach a leader. True: there is one, so it is stranded. */
   async doubt(): Promise<boolean> {
     const isLed = await this.#means.isLedElsewhere();
-    this.isStranded ||= isLed;
+    const nowMs = this.#means.clock.monotonicMs();
+    if (isLed) [this.isStranded, this.#ledElsewhereAtMs] = [true, nowMs];
+    else if (nowMs - this.#ledElsewhereAtMs >= STRANDED_MS) this.isStranded = false;
     return isLed;
   }
 
@@ -92,18 +97,20 @@ export class Standing {
     this.#isProbing = false;
   }
 
-  /** True: its watchers have been without a leader for too long. */
-  tick(nowMs: number, watchedAs: "voter" | "learner" | undefined): boolean {
-    // A learner never campaigns, so it names its last leader for ever: it has to ask.
-    const hasToAsk = watchedAs === "learner";
+  /** As {@link Standing.doubt}, unless that was done lately. */
+  doubtSeldom(): void {
+    const nowMs = this.#means.clock.monotonicMs();
+    if (nowMs - this.#doubtedAtMs < LEADERLESS_MS) return;
+    this.#doubtedAtMs = nowMs;
+    void this.doubt();
+  }
+
+  /** `hasToAsk`: that it names a leader is not enough. True: it has been without one for too long. */
+  tick(nowMs: number, hasToAsk: boolean): boolean {
     if (!this.hasCaughtUp || this.isStranded || hasToAsk) void this.probe();
+    if (this.isStranded) this.doubtSeldom();
     if (this.#means.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
-    if (watchedAs === undefined || nowMs - this.#ledAtMs < LEADERLESS_MS) return false;
-    if (nowMs - this.#doubtedAtMs >= LEADERLESS_MS) {
-      this.#doubtedAtMs = nowMs;
-      void this.doubt();
-    }
-    return true;
+    return nowMs - this.#ledAtMs >= LEADERLESS_MS;
   }
 
   /** After a tick. True: it needs none for so long. That counts as time with a leader: the lack of one is noticed late rather than early. */

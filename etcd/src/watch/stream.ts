@@ -10,6 +10,7 @@ import {
 import { CALL_BYTES, Loan, weightOfRequest } from "../budget.js";
 import type { CallListener, Status } from "../call.js";
 import type { Handed } from "../handed.js";
+import type { Host } from "../host.js";
 import { IdMap } from "../id-map.js";
 import { Outbox, type Sender } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
@@ -27,6 +28,7 @@ const DECODED_PER_BYTE = 12;
 
 /** The replica, as its watch streams see it. */
 export interface Watched extends Sender {
+  readonly host: Host;
   readonly share: KeyspaceShare;
   readonly state: KeyspaceState;
   readonly hub: WatchHub;
@@ -59,6 +61,7 @@ const CODE_NAMES: Readonly<Record<number, string>> = {
 export class WatchStream implements CallListener, Listener {
   readonly behind = new Set<Watcher>();
   readonly outbox: Outbox;
+  readonly beganMs: number;
   readonly #replica: Watched;
   readonly #watchers = new IdMap<OwnWatcher>();
   readonly #requests = new Queue<Uint8Array>();
@@ -69,10 +72,11 @@ export class WatchStream implements CallListener, Listener {
   /** The state's revisions at the first and the last request for progress that have no answer yet. */
   #asked: { readonly first: number; readonly last: number } | undefined;
   #owesPeriodic = false;
-  #periodBeganMs: number | undefined;
+  #periodBeganMs: number;
 
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
+    this.beganMs = this.#periodBeganMs = replica.host.clock.monotonicMs();
     this.#loan = new Loan(replica.share.budgets.requests);
     this.outbox = new Outbox(call, replica, true);
     this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
@@ -161,7 +165,7 @@ export class WatchStream implements CallListener, Listener {
 
   tick(nowMs: number): void {
     const periodMs = this.#replica.state.record.settings?.progressMs ?? KEYSPACE_SETTINGS.progressMs.default;
-    if (nowMs - (this.#periodBeganMs ??= nowMs) < periodMs) return;
+    if (nowMs - this.#periodBeganMs < periodMs) return;
     [this.#periodBeganMs, this.#owesPeriodic] = [nowMs, true];
     this.#replica.share.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
   }

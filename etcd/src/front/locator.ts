@@ -27,10 +27,10 @@ export class Locator {
     return this.#hints.get(keyspace) ?? 0;
   }
 
-  /** 0 forgets. */
+  /** 0 forgets. So does this store: a hint is the way past its own replica. */
   note(keyspace: string, storeId: number): void {
     if (this.#hints.size >= KEPT_HINTS) this.#hints.clear();
-    if (storeId === 0) this.#hints.delete(keyspace);
+    if (storeId === 0 || storeId === this.#host.storeId) this.#hints.delete(keyspace);
     else this.#hints.set(keyspace, storeId);
   }
 

@@ -46,6 +46,16 @@ describe("a replica that was removed without hearing of it", () => {
     assert.equal(await localValue(), "old");
   });
 
+  it("is passed over once its store reaches the others again, though it was the only one in reach", async () => {
+    forget();
+    const { host } = rig.store(2);
+    const stores = host.stores();
+    host.stores = () => stores.filter(({ storeId }) => storeId === 2);
+    assert.equal((await rig.at(2).ask("Put", { key: "k" })).error, "14 etcdserver: no leader");
+    host.stores = () => stores;
+    await rig.at(2).must("Put", { key: "k" });
+  });
+
   it("does not take itself for the last survivor", async () => {
     forget();
     await rig.at(1).must("Put", { key: "k" });

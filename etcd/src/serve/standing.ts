@@ -105,9 +105,10 @@ export class Standing {
     void this.doubt();
   }
 
-  /** `hasToAsk`: that it names a leader is not enough. True: it has been without one for too long. */
-  tick(nowMs: number, hasToAsk: boolean): boolean {
-    if (!this.hasCaughtUp || this.isStranded || hasToAsk) void this.probe();
+  /** `isDoubtful`: that it names a leader is not enough. True: it has been without one for too long. */
+  tick(nowMs: number, isDoubtful: boolean): boolean {
+    const hasToAsk = isDoubtful || this.isStranded;
+    if (!this.hasCaughtUp || hasToAsk) void this.probe();
     if (this.isStranded) this.doubtSeldom();
     if (this.#means.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
     return nowMs - this.#ledAtMs >= LEADERLESS_MS;

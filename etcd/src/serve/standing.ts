@@ -106,11 +106,12 @@ export class Standing {
   }
 
   /** `isDoubtful`: that it names a leader is not enough. True: it has been without one for too long. */
-  tick(nowMs: number, isDoubtful: boolean): boolean {
+  tick(nowMs: number, isWatched: boolean, isDoubtful: boolean): boolean {
     const hasToAsk = isDoubtful || this.isStranded;
     if (!this.hasCaughtUp || hasToAsk) void this.probe();
-    if (this.isStranded) this.doubtSeldom();
     if (this.#means.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
+    // Early, so that the answer is there before watchers are told that there is no leader.
+    if (this.isStranded || (isWatched && nowMs - this.#ledAtMs >= LEADERLESS_MS / 2)) this.doubtSeldom();
     return nowMs - this.#ledAtMs >= LEADERLESS_MS;
   }
 

@@ -397,6 +397,7 @@ describe("watchers", function () {
     await rig.time.advance(10_000);
     assert.equal(strict.status?.code, undefined);
     rig.peer(2).isStalled = true;
+    rig.store(2).host.stores = () => [];
     await rig.at(1).must("Put", { key: "k" });
     await rig.time.advance(6_000);
     assert.equal(strict.status?.message, "etcdserver: no leader");

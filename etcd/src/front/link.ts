@@ -1,9 +1,11 @@
 /** This store's way to another one, for calls that a replica there is to serve. */
 import type { RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
+import { weightOfRequest } from "../budget.js";
 import type { CallListener } from "../call.js";
 import { DEAF, outcomeOf, type Handed } from "../handed.js";
 import type { Host } from "../host.js";
+import { WATCH_PATH } from "../serve/methods.js";
 import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
 
@@ -12,6 +14,8 @@ const HELLO_MS = 1_000;
 const REST_MS = 50;
 /** With so much unsent, new calls wait where they are. */
 const QUEUED_BYTES = 32 << 20;
+/** While so much is unsent, the watches of one keyspace may add so much. */
+const JAM = { fromBytes: 2 << 20, watchBytes: 8 << 20 } as const;
 const CANCELLED = outcomeOf({ code: 1, message: "" });
 
 /** No call is sent before the other store has answered: if it is gone, it is certain that nothing was done. */
@@ -23,6 +27,8 @@ class Link {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #sender: FrameSender;
   readonly #calls = new Map<number, { readonly call: Handed; readonly pipe: Pipe }>();
+  /** By keyspace: what its watches have sent since the link was last seen flowing. */
+  readonly #jammed = new Map<string, number>();
   readonly #timer: TimerHandle;
   readonly #onUseless: () => void;
   #onOpened: () => void = () => undefined;
@@ -48,17 +54,17 @@ class Link {
     const { keyspace, path, caller, requiresLeader } = call;
     this.#calls.set(pipe.call, { call, pipe });
     this.#sender.open(pipe.call, { keyspace, path, caller, requiresLeader });
-    return {
-      onMessage: (request) => {
-        if (!pipe.send(request)) call.hold(true);
-      },
-      onEnd: DEAF.onEnd,
-      onDrain: () => pipe.pause(false),
-      onCancel: () => {
-        this.#sender.frameFor(pipe.call).end = CANCELLED;
-        this.#forget(pipe.call);
-      },
+    const onCancel = (): void => {
+      this.#sender.frameFor(pipe.call).end = CANCELLED;
+      this.#forget(pipe.call);
     };
+    const onMessage = (request: Uint8Array): void => {
+      if (path === WATCH_PATH && !this.#takesOfWatch(keyspace, request)) {
+        onCancel();
+        call.end(outcomeOf(ERRORS.tooManyRequests));
+      } else if (!pipe.send(request)) call.hold(true);
+    };
+    return { onMessage, onEnd: DEAF.onEnd, onDrain: () => pipe.pause(false), onCancel };
   }
 
   leave(): void {
@@ -77,6 +83,14 @@ class Link {
     const calls = [...this.#calls.values()];
     this.#calls.clear();
     for (const { call } of calls) call.end(outcomeOf(ERRORS.connectionLost));
+  }
+
+  /** The port bounds other calls' requests until they are answered. Those of a watch need no answer. */
+  #takesOfWatch(keyspace: string, request: Uint8Array): boolean {
+    if (this.#stream.queuedBytes < JAM.fromBytes) this.#jammed.clear();
+    const bytes = (this.#jammed.get(keyspace) ?? 0) + weightOfRequest(request);
+    this.#jammed.set(keyspace, bytes);
+    return bytes <= JAM.watchBytes;
   }
 
   #take({ frames, isLeaving, isMark }: RelayFrames): void {

@@ -60,7 +60,8 @@ export class Locator {
         const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#ask(storeId, keyspace);
         if (isAbsent === true) resolve("absent");
         else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
-        else if (hasReplica === true && !needsLeader) best = storeId;
+        // One that knows a leader can serve reads, even if this store cannot reach that.
+        else if (hasReplica === true && !needsLeader && (leaderStoreId !== 0 || best === "unknown")) best = storeId;
       });
       void Promise.allSettled(answers).then(() => resolve(best));
     });

@@ -56,6 +56,14 @@ describe("a replica that was removed without hearing of it", () => {
     await rig.at(2).must("Put", { key: "k" });
   });
 
+  it("is passed over for a follower by a store that does not reach the leader", async () => {
+    forget();
+    const { host } = rig.store(4);
+    const [, forgotten, follower] = host.stores();
+    host.stores = () => [follower!, forgotten!];
+    await rig.at(4).must("Range", { key: "k" });
+  });
+
   it("does not take itself for the last survivor", async () => {
     forget();
     await rig.at(1).must("Put", { key: "k" });

@@ -225,9 +225,7 @@ export class Replica implements Watched {
   /** Watchers must not wait in silence while their keyspace goes on elsewhere. */
   #tickStreams(nowMs: number): void {
     const { standing, streams } = this;
-    const isWatched = streams.size > 0;
-    // A learner never campaigns, so it names its last leader for ever. A full disk gets heartbeats, and no entries.
-    const isUnled = standing.tick(nowMs, isWatched, isWatched && (this.isLearner || this.group.isShortOfSpace));
+    const isUnled = standing.tick(nowMs, streams.size > 0);
     for (const stream of streams) {
       const { requiresLeader, isRelayed = false } = stream.outbox.call;
       // The store with the connection may reach a leader that this one does not.

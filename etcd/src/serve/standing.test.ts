@@ -87,10 +87,10 @@ describe("a replica that was removed without hearing of it", () => {
 });
 
 describe("a watch does not wait in silence", () => {
-  it("at a replica whose full disk gets no entries", async () => {
+  it("at a replica that names a leader and gets no entries", async () => {
     const rig = await Rig.start();
     const call = await rig.at(2).watch(ALL, { requiresLeader: true });
-    Object.assign(rig.peer(2), { isShortOfSpace: true, isStalled: true });
+    rig.peer(2).isStalled = true;
     await rig.time.advance(10_000);
     assert.equal(call.status?.code, undefined);
     await rig.at(1).must("Put", { key: "k" });

@@ -8,6 +8,8 @@ import type { Work } from "../work.js";
 export const LEADERLESS_MS = 3_000;
 /** Without a leader anywhere for so long, what a stranded replica has may be all that is left. */
 const STRANDED_MS = 10_000;
+/** A replica may name a leader and get no entries: a learner, one with a full disk, one that is not heard. With watchers, it asks after so long without any. */
+const SILENT_MS = 2_000;
 
 interface Means {
   readonly group: Group;
@@ -29,6 +31,9 @@ export class Standing {
   #catchingUp: Promise<void> | undefined;
   #isProbing = false;
   #hasProbeFailed = false;
+  /** As of the last tick. */
+  #appliedIndex = 0;
+  #silentSinceMs = 0;
   #ledAtMs: number;
   #ledElsewhereAtMs = -Infinity;
   #doubtedAtMs = -Infinity;
@@ -93,7 +98,7 @@ export class Standing {
       () => false,
     );
     if (isAnswered) this.#onCaughtUp();
-    this.#hasProbeFailed = !isAnswered;
+    else this.#hasProbeFailed = true;
     this.#isProbing = false;
   }
 
@@ -105,11 +110,13 @@ export class Standing {
     void this.doubt();
   }
 
-  /** `isDoubtful`: that it names a leader is not enough. True: it has been without one for too long. */
-  tick(nowMs: number, isWatched: boolean, isDoubtful: boolean): boolean {
-    const hasToAsk = isDoubtful || this.isStranded;
-    if (!this.hasCaughtUp || hasToAsk) void this.probe();
-    if (this.#means.group.leaderStoreId !== 0 && !(hasToAsk && this.#hasProbeFailed)) this.#ledAtMs = nowMs;
+  /** True: it has been without a leader for too long. */
+  tick(nowMs: number, isWatched: boolean): boolean {
+    const { appliedIndex, isLeader, leaderStoreId } = this.#means.group;
+    if (!isWatched || isLeader || appliedIndex !== this.#appliedIndex) this.#onSignOfLife(nowMs);
+    this.#appliedIndex = appliedIndex;
+    if (!this.hasCaughtUp || this.isStranded || nowMs - this.#silentSinceMs >= SILENT_MS) void this.probe();
+    if (leaderStoreId !== 0 && !this.#hasProbeFailed) this.#ledAtMs = nowMs;
     // Early, so that the answer is there before watchers are told that there is no leader.
     if (this.isStranded || (isWatched && nowMs - this.#ledAtMs >= LEADERLESS_MS / 2)) this.doubtSeldom();
     return nowMs - this.#ledAtMs >= LEADERLESS_MS;
@@ -122,7 +129,13 @@ export class Standing {
     return true;
   }
 
+  #onSignOfLife(nowMs: number): void {
+    this.#silentSinceMs = nowMs;
+    this.#hasProbeFailed = false;
+  }
+
   #onCaughtUp(): void {
+    this.#onSignOfLife(this.#means.clock.monotonicMs());
     if (!this.hasCaughtUp) this.#means.onCaughtUp();
     this.hasCaughtUp = true;
     this.isStranded = false;

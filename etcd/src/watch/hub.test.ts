@@ -399,7 +399,7 @@ describe("watchers", function () {
     rig.peer(2).isStalled = true;
     rig.store(2).host.stores = () => [];
     await rig.at(1).must("Put", { key: "k" });
-    await rig.time.advance(6_000);
+    await rig.time.advance(8_000);
     assert.equal(strict.status?.message, "etcdserver: no leader");
   });
 

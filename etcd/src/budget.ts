@@ -10,7 +10,7 @@ const SIZE_PER_ROOM = 1 / 2;
 const SURE_BYTES = 256 << 10;
 
 /** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */
-export const CALL_BYTES = 6 << 10;
+export const CALL_BYTES = 8 << 10;
 
 /** Of a request that is kept as it came. */
 export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;

@@ -182,7 +182,7 @@ describe("a hostile tenant", function () {
         .cancel(),
     );
     const { requests } = rig.peer(2).replica.share.budgets;
-    assert.ok(requests.lentBytes > 100 * 6_000);
+    assert.ok(requests.lentBytes > 100 * 8_000);
     await rig.time.advance(2_000);
     assert.equal(requests.lentBytes, 0);
   });
@@ -280,7 +280,10 @@ describe("a hostile tenant", function () {
         const calls = times(160, () => rig.at(1).begin("Watch", first, { readMs: Infinity }));
         await rig.time.advance(100);
         const taken = calls.filter((call) => call.sendBytes(padding).status === undefined);
-        assert.equal(calls.at(-1)?.status?.code, 14);
+        assert.deepEqual(calls.at(-1)?.status, {
+          code: 14,
+          message: "rhea: the keyspace has no room for this call now: try again",
+        });
         for (const call of taken) call.cancel();
         return taken.length;
       };

@@ -33,6 +33,22 @@ describe("a call at a store that does not lead", () => {
     for (const call of flood) assert.equal((await call.answer()).error, undefined);
   });
 
+  it("fails if it requires a leader and there is none: at once where there is a replica", async () => {
+    const rig = await Rig.start();
+    const [local, strict] = [{ key: "k", serializable: true }, { requiresLeader: true }];
+    await rig.at(4).must("Range", local, strict);
+    await rig.at(2).must("Range", local, strict);
+    rig.log.elect(0);
+    await rig.time.advance(5_000);
+    const calls = [rig.at(2).begin("Range", local, strict), rig.at(2).begin("Put", { key: "k" }, strict)];
+    await rig.time.advance(20);
+    for (const { status } of calls) assert.equal(status?.message, "etcdserver: no leader");
+    assert.equal((await rig.at(4).ask("Range", local, strict)).error, "14 etcdserver: no leader");
+    await rig.at(2).must("Range", local);
+    rig.log.elect(3);
+    await rig.at(2).must("Put", { key: "k" }, strict);
+  });
+
   it("gives up after seven seconds without a leader, or at its deadline, unless it is serializable", async () => {
     const rig = await Rig.start();
     await rig.rest();
@@ -187,21 +203,5 @@ describe("a store that leaves", () => {
     await rig.time.finish(left!);
     rig.log.elect(2);
     assert.deepEqual([(await early.answer()).header, (await late.answer()).header], [{ revision: 2 }, { revision: 3 }]);
-  });
-
-  it("fails if it requires a leader and there is none: at once where there is a replica", async () => {
-    const rig = await Rig.start();
-    const [local, strict] = [{ key: "k", serializable: true }, { requiresLeader: true }];
-    await rig.at(4).must("Range", local, strict);
-    await rig.at(2).must("Range", local, strict);
-    rig.log.elect(0);
-    await rig.time.advance(5_000);
-    const calls = [rig.at(2).begin("Range", local, strict), rig.at(2).begin("Put", { key: "k" }, strict)];
-    await rig.time.advance(20);
-    for (const { status } of calls) assert.equal(status?.message, "etcdserver: no leader");
-    assert.equal((await rig.at(4).ask("Range", local, strict)).error, "14 etcdserver: no leader");
-    await rig.at(2).must("Range", local);
-    rig.log.elect(3);
-    await rig.at(2).must("Put", { key: "k" }, strict);
   });
 });

@@ -197,7 +197,7 @@ describe("a client CA that is removed", () => {
     await rig.time.advance(10);
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings: trusting(NEW) });
     for (const name of ["Range", "Put"] as const)
-      assert.match((await old.ask(name, { key: "k" })).error ?? "", /no longer trusts/);
+      assert.match((await old.ask(name, { key: "k" })).error ?? "", /^14 rhea: .* no longer trusts/);
   });
 
   it("is found out by stores with and without a replica, but not from silence", async () => {

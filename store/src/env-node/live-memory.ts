@@ -6,13 +6,12 @@ import type { LiveMemory } from "@rhea/etcd";
 const isFull = ({ detail }: PerformanceEntry & { detail?: unknown }): boolean =>
   (detail as { kind: number }).kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 
-/** Tells of each full collection, until the function returned is called. Keeps no process alive. */
-export function watchLiveMemory(onMeasured: (live: LiveMemory) => void): () => void {
+/** Tells of each full collection. Keeps no process alive. */
+export function watchLiveMemory(onMeasured: (live: LiveMemory) => void): void {
   const observer = new PerformanceObserver((list) => {
     if (!list.getEntries().some(isFull)) return;
     const { used_heap_size: heapBytes, total_heap_size: pageBytes, external_memory: bufferBytes } = getHeapStatistics();
     onMeasured({ heapBytes, pageBytes, bufferBytes });
   });
   observer.observe({ entryTypes: ["gc"] });
-  return () => observer.disconnect();
 }

@@ -23,7 +23,7 @@ describe("the calls of all keyspaces on a store", function () {
     for (const key of ["a", "b", "c"]) await rig.at(1).must("Put", { key: key.repeat(400_000), lease: 1n });
     Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
     assert.match((await rig.at(1).ask("LeaseTimeToLive", { id: 1n, keys: true })).error ?? "", /too large/);
-    const call = rig.at(1).begin("Watch", { createRequest: { key: "k", filters: new Array<0>(200_000).fill(0) } });
+    const call = rig.at(1).begin("Watch", { createRequest: { key: "k".repeat(200_000) } });
     await rig.time.advance(100);
     assert.match(call.status?.message ?? "", /no room for this call/);
     assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);

@@ -273,13 +273,13 @@ describe("a hostile tenant", function () {
     it(`cannot pile up the requests of watches ${where}`, async () => {
       const rig = await Rig.start();
       await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
-      // 1.75 MiB in an unknown field, which get no answer.
-      const padding = Buffer.concat([Buffer.of(0x7a, 0x80, 0x80, 0x70), Buffer.alloc(0x70 << 14)]);
-      const first = isAnswered ? { createRequest: { key: "k", startRevision: 1 } } : {};
+      const long = encodeRequest("Watch", { createRequest: { key: "k".repeat(1.75 * 2 ** 20) } });
+      const first = { createRequest: { key: "k", startRevision: 1 } };
+      if (!isAnswered) for (const peer of rig.log.peers.values()) peer.fail();
       const flood = async () => {
         const calls = times(160, () => rig.at(1).begin("Watch", first, { readMs: Infinity }));
         await rig.time.advance(100);
-        const taken = calls.filter((call) => call.sendBytes(padding).status === undefined);
+        const taken = calls.filter((call) => call.sendBytes(long).status === undefined);
         assert.deepEqual(calls.at(-1)?.status, {
           code: 14,
           message: "rhea: the keyspace has no room for this call now: try again",

@@ -7,24 +7,33 @@ import {
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
 import { CALL_BYTES, Loan } from "./budget.js";
-import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance } from "./call.js";
+import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
 import { Management } from "./front/management.js";
 import { Renewals } from "./front/own-calls.js";
 import { RelayService } from "./front/relay-service.js";
-import { Routed, type Front } from "./front/routed.js";
+import { Routed, type Front, type Origin } from "./front/routed.js";
 import { DEAF, outcomeOf, type Handed } from "./handed.js";
 import type { Group, Host } from "./host.js";
+import { WatchCall } from "./resume/watch-call.js";
 import { HeapGuard } from "./serve/heap-guard.js";
-import { KEEP_ALIVE_PATH, MANAGE, METHODS, WATCH_PATH, serveHere, unknownMethod } from "./serve/methods.js";
+import {
+  KEEP_ALIVE_PATH,
+  MANAGE,
+  METHODS,
+  WATCH_PATH,
+  serveHere,
+  unknownMethod,
+  type Method,
+} from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
 import { SHED_MS, chooseShed, type LiveMemory } from "./shedding.js";
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
-import { Turns } from "./turns.js";
+import { Turns, type KeyspaceShare } from "./turns.js";
 
 const TICK_MS = 250;
 
@@ -38,7 +47,7 @@ export class Keyspaces implements Door, Front {
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
   readonly #calls = new Set<Routed>();
-  readonly #renewals = new Set<Renewals>();
+  readonly #streams = new Map<Renewals | WatchCall, KeyspaceShare>();
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */
   #timer: TimerHandle | undefined;
@@ -126,9 +135,9 @@ export class Keyspaces implements Door, Front {
     this.links.leave();
     // Those that their replicas have not ended by then.
     this.host.scheduler.setTimer(TICK_MS, () => {
-      for (const call of this.#calls) if (call.call.path === WATCH_PATH) call.end(ERRORS.stopped);
+      for (const stream of this.#streams.keys()) stream.end(ERRORS.stopped);
     });
-    for (const renewals of this.#renewals) renewals.end(ERRORS.stopped);
+    for (const stream of this.#streams.keys()) if (stream instanceof Renewals) stream.end(ERRORS.stopped);
     for (const relay of this.#relays) relay.leave();
     for (const { streams } of this.#replicas.values()) for (const stream of streams) stream.onLeave(ERRORS.stopped);
     return this.#relays.size === 0 ? undefined : this.#left.promise;
@@ -137,7 +146,7 @@ export class Keyspaces implements Door, Front {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-    for (const call of this.#calls) call.end(ERRORS.stopped);
+    for (const call of [...this.#calls, ...this.#streams.keys()]) call.end(ERRORS.stopped);
     for (const name of this.#replicas.keys()) this.drop(name);
     this.links.close();
   }
@@ -192,6 +201,7 @@ export class Keyspaces implements Door, Front {
     share.isShed = true;
     this.host.scheduler.setTimer(SHED_MS, () => (share.isShed = false));
     for (const call of this.#calls) if (call.origin.share === share) call.end(ERRORS.shed);
+    for (const [stream, owner] of this.#streams) if (owner === share) stream.end(ERRORS.shed);
     this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);
   }
 
@@ -208,24 +218,34 @@ export class Keyspaces implements Door, Front {
       const { path, token } = call;
       const method = METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
-      if (method === undefined || (isStream && this.#left !== undefined)) {
-        call.end(method === undefined ? unknownMethod(path) : ERRORS.stopped);
-        return DEAF;
-      }
-      if (share.isShed) {
-        call.end(ERRORS.shed);
+      const refusal = this.#refusal(share, isStream);
+      if (method === undefined || refusal !== undefined) {
+        call.end(method === undefined ? unknownMethod(path) : refusal);
         return DEAF;
       }
       const origin = token === "" ? withoutToken : { keyspace, share, caller: { user, authority, token } };
-      if (!isStream) return new Routed(this, call, origin, method);
-      const loan = new Loan(share.budgets.requests);
-      if (path === WATCH_PATH) return new Routed(this, call, origin, method, loan);
-      const route = (one: Call) => new Routed(this, one, origin, method);
-      const renewals: Renewals = new Renewals(call, route, loan, () => this.#renewals.delete(renewals));
-      this.#renewals.add(renewals);
-      return renewals;
+      return isStream ? this.#openStream(call, origin, method) : new Routed(this, call, origin, method);
     };
     return { keyspace, storeId: this.host.storeId, share, serve };
+  }
+
+  #refusal(share: KeyspaceShare, isStream: boolean): Status | undefined {
+    if (isStream && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
+    return share.isShed ? ERRORS.shed : undefined;
+  }
+
+  #openStream(call: Call, origin: Required<Origin>, method: Method): CallListener {
+    const { keyspace, share } = origin;
+    const route = (one: Call) => new Routed(this, one, origin, method);
+    const onOver = (): void => void this.#streams.delete(stream);
+    const refusal = () => this.#refusal(share, true);
+    const isLed = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
+    const stream =
+      call.path === WATCH_PATH
+        ? new WatchCall(call, { host: this.host, share, route, refusal, isLed, onOver })
+        : new Renewals(call, route, new Loan(share.budgets.requests), onOver);
+    this.#streams.set(stream, share);
+    return stream;
   }
 
   #serveRelayed(call: Handed): CallListener {

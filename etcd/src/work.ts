@@ -58,6 +58,10 @@ export class Queue<T> {
     return this.#front.length + this.#back.length;
   }
 
+  get first(): T | undefined {
+    return this.#filledFront().at(-1);
+  }
+
   push(item: T): void {
     this.#back.push(item);
   }
@@ -67,7 +71,22 @@ export class Queue<T> {
   }
 
   shift(): T | undefined {
+    return this.#filledFront().pop();
+  }
+
+  takeAll(): T[] {
+    const all = this.#front.reverse().concat(this.#back);
+    this.clear();
+    return all;
+  }
+
+  /** They will be the next, in their order. */
+  putBack(items: readonly T[]): void {
+    for (const item of items.toReversed()) this.#front.push(item);
+  }
+
+  #filledFront(): T[] {
     if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front];
-    return this.#front.pop();
+    return this.#front;
   }
 }

@@ -243,6 +243,7 @@ export interface WatchCreateRequest {
   prevKv: boolean;
   watchId: bigint;
   fragment: boolean;
+  keeping: WatchKeeping | null;
 }
 export interface WatchCreateRequestInit {
   readonly key?: Uint8Array | undefined;
@@ -253,8 +254,20 @@ export interface WatchCreateRequestInit {
   readonly prevKv?: boolean | undefined;
   readonly watchId?: bigint | undefined;
   readonly fragment?: boolean | undefined;
+  readonly keeping?: WatchKeepingInit | null | undefined;
 }
 export declare const WatchCreateRequest: MessageCodec<WatchCreateRequest, WatchCreateRequestInit>;
+export interface WatchKeeping {
+  resumesAt: number | null;
+  nextId: bigint;
+  lacksRoom: boolean;
+}
+export interface WatchKeepingInit {
+  readonly resumesAt?: number | null | undefined;
+  readonly nextId?: bigint | undefined;
+  readonly lacksRoom?: boolean | undefined;
+}
+export declare const WatchKeeping: MessageCodec<WatchKeeping, WatchKeepingInit>;
 export interface WatchCancelRequest {
   watchId: bigint;
 }
@@ -293,6 +306,7 @@ export interface WatchResponse {
   cancelReason: string;
   fragment: boolean;
   events: Event[];
+  isBookmark: boolean;
 }
 export interface WatchResponseInit {
   readonly header?: ResponseHeaderInit | null | undefined;
@@ -303,6 +317,7 @@ export interface WatchResponseInit {
   readonly cancelReason?: string | undefined;
   readonly fragment?: boolean | undefined;
   readonly events?: readonly EventInit[] | undefined;
+  readonly isBookmark?: boolean | undefined;
 }
 export declare const WatchResponse: MessageCodec<WatchResponse, WatchResponseInit>;
 export interface LeaseGrantRequest {

@@ -430,6 +430,7 @@ function readWatchCreateRequest(r) {
   let $prevKv = false;
   let $watchId = 0n;
   let $fragment = false;
+  let $keeping = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -442,12 +443,13 @@ function readWatchCreateRequest(r) {
       case 48: $prevKv = r.bool(); break;
       case 56: $watchId = r.bigInt64(); break;
       case 64: $fragment = r.bool(); break;
+      case 8002: { const end = r.enter(); $keeping = readWatchKeeping(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { key: $key, rangeEnd: $rangeEnd, startRevision: $startRevision, progressNotify: $progressNotify, filters: $filters, prevKv: $prevKv, watchId: $watchId, fragment: $fragment };
+  return { key: $key, rangeEnd: $rangeEnd, startRevision: $startRevision, progressNotify: $progressNotify, filters: $filters, prevKv: $prevKv, watchId: $watchId, fragment: $fragment, keeping: $keeping };
 }
-function writeWatchCreateRequest({ key: $key, rangeEnd: $rangeEnd, startRevision: $startRevision, progressNotify: $progressNotify, filters: $filters, prevKv: $prevKv, watchId: $watchId, fragment: $fragment }, w = new Writer()) {
+function writeWatchCreateRequest({ key: $key, rangeEnd: $rangeEnd, startRevision: $startRevision, progressNotify: $progressNotify, filters: $filters, prevKv: $prevKv, watchId: $watchId, fragment: $fragment, keeping: $keeping }, w = new Writer()) {
   if ($key != null && $key.length > 0) w.uint32(10).bytes($key);
   if ($rangeEnd != null && $rangeEnd.length > 0) w.uint32(18).bytes($rangeEnd);
   if ($startRevision != null && $startRevision !== 0) w.uint32(24).int64($startRevision);
@@ -456,9 +458,33 @@ function writeWatchCreateRequest({ key: $key, rangeEnd: $rangeEnd, startRevision
   if ($prevKv != null && $prevKv !== false) w.uint32(48).bool($prevKv);
   if ($watchId != null && $watchId !== 0n) w.uint32(56).bigInt64($watchId);
   if ($fragment != null && $fragment !== false) w.uint32(64).bool($fragment);
+  if ($keeping != null) writeWatchKeeping($keeping, w.uint32(8002).fork()).ldelim();
   return w;
 }
 export const WatchCreateRequest = { encode: writeWatchCreateRequest, decode: (bytes) => readWatchCreateRequest(readerOf(bytes)) };
+
+function readWatchKeeping(r) {
+  let $resumesAt = null;
+  let $nextId = 0n;
+  let $lacksRoom = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $resumesAt = r.int64(); break;
+      case 16: $nextId = r.bigInt64(); break;
+      case 24: $lacksRoom = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom };
+}
+function writeWatchKeeping({ resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom }, w = new Writer()) {
+  if ($resumesAt != null) w.uint32(8).int64($resumesAt);
+  if ($nextId != null && $nextId !== 0n) w.uint32(16).bigInt64($nextId);
+  if ($lacksRoom != null && $lacksRoom !== false) w.uint32(24).bool($lacksRoom);
+  return w;
+}
+export const WatchKeeping = { encode: writeWatchKeeping, decode: (bytes) => readWatchKeeping(readerOf(bytes)) };
 
 function readWatchCancelRequest(r) {
   let $watchId = 0n;
@@ -532,6 +558,7 @@ function readWatchResponse(r) {
   let $cancelReason = "";
   let $fragment = false;
   let $events = [];
+  let $isBookmark = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -543,12 +570,13 @@ function readWatchResponse(r) {
       case 50: $cancelReason = r.stringVerify(); break;
       case 56: $fragment = r.bool(); break;
       case 90: { const end = r.enter(); $events.push(readEvent(r)); r.leave(end); break; }
+      case 8000: $isBookmark = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { header: $header, watchId: $watchId, created: $created, canceled: $canceled, compactRevision: $compactRevision, cancelReason: $cancelReason, fragment: $fragment, events: $events };
+  return { header: $header, watchId: $watchId, created: $created, canceled: $canceled, compactRevision: $compactRevision, cancelReason: $cancelReason, fragment: $fragment, events: $events, isBookmark: $isBookmark };
 }
-function writeWatchResponse({ header: $header, watchId: $watchId, created: $created, canceled: $canceled, compactRevision: $compactRevision, cancelReason: $cancelReason, fragment: $fragment, events: $events }, w = new Writer()) {
+function writeWatchResponse({ header: $header, watchId: $watchId, created: $created, canceled: $canceled, compactRevision: $compactRevision, cancelReason: $cancelReason, fragment: $fragment, events: $events, isBookmark: $isBookmark }, w = new Writer()) {
   if ($header != null) writeResponseHeader($header, w.uint32(10).fork()).ldelim();
   if ($watchId != null && $watchId !== 0n) w.uint32(16).bigInt64($watchId);
   if ($created != null && $created !== false) w.uint32(24).bool($created);
@@ -557,6 +585,7 @@ function writeWatchResponse({ header: $header, watchId: $watchId, created: $crea
   if ($cancelReason != null && $cancelReason !== "") w.uint32(50).string($cancelReason);
   if ($fragment != null && $fragment !== false) w.uint32(56).bool($fragment);
   if ($events != null) for (let i = 0; i < $events.length; i++) writeEvent($events[i], w.uint32(90).fork()).ldelim();
+  if ($isBookmark != null && $isBookmark !== false) w.uint32(8000).bool($isBookmark);
   return w;
 }
 export const WatchResponse = { encode: writeWatchResponse, decode: (bytes) => readWatchResponse(readerOf(bytes)) };

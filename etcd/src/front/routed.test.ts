@@ -184,11 +184,8 @@ describe("a call at a store that does not lead", () => {
 describe("a store that leaves", () => {
   it("ends its streams, finishes the writes that it has, and is sent no more", async () => {
     const rig = await Rig.start();
-    const streams = [
-      await rig.at(1).watch(ALL),
-      await rig.at(4).watch(ALL),
-      rig.at(1).begin("LeaseKeepAlive", { id: 1n }),
-    ];
+    const relayed = await rig.at(4).watch(ALL);
+    const streams = [await rig.at(1).watch(ALL), rig.at(1).begin("LeaseKeepAlive", { id: 1n })];
     await rig.time.advance(10);
     rig.log.isHeld = true;
     const early = rig.at(4).begin("Put", { key: "k" });
@@ -203,5 +200,6 @@ describe("a store that leaves", () => {
     await rig.time.finish(left!);
     rig.log.elect(2);
     assert.deepEqual([(await early.answer()).header, (await late.answer()).header], [{ revision: 2 }, { revision: 3 }]);
+    await rig.time.until("both events", () => eventsOf(relayed).length === 2);
   });
 });

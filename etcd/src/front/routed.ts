@@ -3,7 +3,6 @@
  * that says that it has done nothing; once anything was answered, no call goes on.
  */
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
-import { weightOfRequest, type Loan } from "../budget.js";
 import { DISTRUSTED, resumable, type Call, type CallListener, type Status } from "../call.js";
 import type { Handed, Outcome } from "../handed.js";
 import type { Host } from "../host.js";
@@ -19,9 +18,8 @@ import { bytesToOpen } from "./pipe.js";
 const LIMIT_MS = 7_000;
 /** A renewal or a relayed call without an answer looks for another leader after so long. A silent link is given up only after seconds, which a lease may not have. */
 const DOUBT_MS = 500;
-const PAUSE_MS = { first: 2, most: 100 } as const;
-/** A stream that has sent more without an answer stays where it is. */
-const KEPT_BYTES = 4 << 20;
+/** Thousands of watches may wait for as long as their keyspace is down. */
+const PAUSE_MS = { first: 2, most: 100, mostOfWatch: 500 } as const;
 /** What a byte costs on a link, outside of its keyspace's steps. */
 const RELAY_MS = 5 / 2 ** 20;
 
@@ -84,36 +82,24 @@ export class Routed implements CallListener {
   readonly method: Method;
   readonly #front: Front;
   /** For the next attempt; undefined once there can be none. */
-  #requests: Uint8Array[] | undefined = [];
-  #requestBytes = 0;
-  /** For the requests of a stream. The port counts that of any other call until it is answered. */
-  readonly #loan: Loan | undefined;
+  #request: Uint8Array | undefined;
   #attempt: Attempt | undefined;
   #attempts = 0;
   #beganMs: number | undefined;
   #isOver = false;
 
-  constructor(front: Front, call: Call, origin: Origin, method: Method, loan?: Loan) {
-    this.#loan = loan;
+  constructor(front: Front, call: Call, origin: Origin, method: Method) {
     this.#front = front;
     this.call = call;
     this.origin = origin;
     this.method = method;
   }
 
+  /** A watch sends its second request only after an answer. */
   onMessage(request: Uint8Array): void {
-    const isFirst = this.#beganMs === undefined;
-    if (this.#isOver || (!isFirst && this.method.service !== undefined)) return;
-    if (this.#requests !== undefined && this.#loan?.take(weightOfRequest(request)) === false) {
-      this.end(ERRORS.tooManyRequests);
-      return;
-    }
-    this.#requests?.push(request);
-    const isTooMuch = this.#requests !== undefined && (this.#requestBytes += request.length + 64) > KEPT_BYTES;
-    if (isTooMuch && this.#attempt === undefined) this.call.hold(true);
-    else if (isTooMuch) this.#dropRequests();
-    this.#attempt?.listener?.onMessage(request);
-    if (!isFirst) return;
+    if (this.method.service === undefined) this.#attempt?.listener?.onMessage(request);
+    if (this.#isOver || this.#beganMs !== undefined) return;
+    this.#request = request;
     this.#beganMs = this.#front.host.clock.monotonicMs();
     this.#front.track(this);
     this.#try();
@@ -130,7 +116,7 @@ export class Routed implements CallListener {
   onCancel(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#dropRequests();
+    this.#request = undefined;
     this.#front.forget(this);
     this.#giveUpAttempt();
   }
@@ -143,9 +129,9 @@ export class Routed implements CallListener {
 
   tick(nowMs: number): void {
     const ageMs = nowMs - (this.#beganMs ?? nowMs);
-    if (ageMs >= DOUBT_MS && ageMs < LIMIT_MS && this.#requests !== undefined) void this.#followLeader();
+    if (ageMs >= DOUBT_MS && ageMs < LIMIT_MS && this.#request !== undefined) void this.#followLeader();
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
-    else if (ageMs < LIMIT_MS || this.#requests === undefined) return;
+    else if (ageMs < LIMIT_MS || this.#request === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
     else if (!this.method.isPatient) {
       this.#front.locator.note(this.origin.keyspace, 0);
@@ -154,7 +140,7 @@ export class Routed implements CallListener {
   }
 
   answer(bytes: Uint8Array): boolean {
-    this.#dropRequests();
+    this.#request = undefined;
     return this.call.write(bytes);
   }
 
@@ -170,14 +156,9 @@ export class Routed implements CallListener {
     }
     const mayGoOn =
       isMisdirected || (code === CODE.unavailable && this.method.isRepeatable && message !== DISTRUSTED.message);
-    if (this.#requests === undefined || !(mayGoOn || isAbsent)) this.end(outcome);
+    if (this.#request === undefined || !(mayGoOn || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();
-  }
-
-  #dropRequests(): void {
-    this.#requests = undefined;
-    this.#loan?.giveBack();
   }
 
   #giveUpAttempt(): void {
@@ -195,7 +176,7 @@ export class Routed implements CallListener {
     const isRenewal = this.call.path === KEEP_ALIVE_PATH;
     if (attempt === undefined || (attempt.storeId === host.storeId && !isRenewal)) return;
     const found = await locator.searchLeader(this.origin.keyspace);
-    const isWaiting = this.#attempt === attempt && this.#requests !== undefined;
+    const isWaiting = this.#attempt === attempt && this.#request !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
     locator.note(this.origin.keyspace, found);
     if (this.method.needsLeader && !isRenewal) return;
@@ -231,12 +212,9 @@ export class Routed implements CallListener {
   #tryLater(): void {
     if (this.#isOver) return;
     const nowMs = this.#front.host.clock.monotonicMs();
+    const mostMs = this.method.service === undefined ? PAUSE_MS.mostOfWatch : PAUSE_MS.most;
     if (nowMs - (this.#beganMs ?? nowMs) >= LIMIT_MS) this.end(this.#withoutLeader());
-    else
-      this.#front.host.scheduler.setTimer(
-        Math.min(PAUSE_MS.most, PAUSE_MS.first * 2 ** (this.#attempts - 1)),
-        this.#try,
-      );
+    else this.#front.host.scheduler.setTimer(Math.min(mostMs, PAUSE_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }
 
   /** In its keyspace's time: after a change of leader thousands of calls go on at once, and neighbours wait behind them on the link. */
@@ -247,8 +225,8 @@ export class Routed implements CallListener {
   }
 
   #begin(storeId: number): void {
-    if (this.#isOver) return;
-    const front = this.#front;
+    const [front, request] = [this.#front, this.#request];
+    if (request === undefined) return;
     const link = storeId === front.host.storeId ? undefined : front.links.to(storeId);
     if (link?.state === "opening") {
       void link.opening.then(() => this.#handTo(storeId));
@@ -259,11 +237,11 @@ export class Routed implements CallListener {
       this.#tryLater();
       return;
     }
-    if (link !== undefined) this.origin.share?.charge(RELAY_MS * (bytesToOpen(this.origin) + this.#requestBytes));
+    if (link !== undefined) this.origin.share?.charge(RELAY_MS * (bytesToOpen(this.origin) + request.length));
     const attempt = (this.#attempt = new Attempt(this, storeId));
-    if (this.#attempts > 1 || this.#requestBytes > KEPT_BYTES) this.call.hold(false);
+    if (this.#attempts > 1) this.call.hold(false);
     attempt.listener = link === undefined ? front.serveHere(attempt) : link.serve(attempt);
-    for (const request of this.#requests ?? []) if (this.#attempt === attempt) attempt.listener.onMessage(request);
+    if (this.#attempt === attempt) attempt.listener.onMessage(request);
   }
 
   /** Without TLS nobody has made the default keyspace for its first caller. */

@@ -13,6 +13,7 @@ import { KeyspaceState } from "../state/keyspace-state.js";
 import { Rights, requireEntry } from "../state/rights.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import type { KeyspaceShare, LaneName } from "../turns.js";
+import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
 import type { Work } from "../work.js";
@@ -61,6 +62,7 @@ export class Replica implements Watched {
   /** An entry is half done: the state is ahead of the published rows. */
   isApplying = false;
   readonly #upkeep: Upkeep;
+  readonly #bookmarks: Bookmarks;
   /** Undefined once the state is in memory. */
   #loading: Promise<void> | undefined;
   #isClosed = false;
@@ -81,6 +83,7 @@ export class Replica implements Watched {
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
+    this.#bookmarks = new Bookmarks(this.streams, this.share);
     this.backlog.onRoom = () => this.hub.wake();
     this.proposals = new Proposals(group, this.share);
     this.urgent = new Proposals(group, this.share);
@@ -144,6 +147,8 @@ export class Replica implements Watched {
   *admit(call: Handed): Work<Rights> {
     if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
     if (this.standing.isLeaderless) this.standing.doubtSeldom();
+    // What the caller's store has answered is not known here.
+    else if (call.isRelayed === true && !this.group.isLeader) this.standing.noteAnswerElsewhere();
     const rights = yield* this.admitAsMember(call);
     if (this.standing.isStranded) throw ERRORS.misdirected;
     return rights;
@@ -203,6 +208,7 @@ export class Replica implements Watched {
     }
     if (this.isApplying && this.group.isLeader) this.#hurryIfLong(nowMs);
     this.#tickStreams(nowMs);
+    this.#bookmarks.tick(nowMs);
     this.state.forgetFresh();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
@@ -229,9 +235,9 @@ export class Replica implements Watched {
     for (const stream of streams) {
       const { requiresLeader, isRelayed = false } = stream.outbox.call;
       // The store with the connection may reach a leader that this one does not.
-      if (isUnled && (standing.isStranded || (isRelayed && !requiresLeader && nowMs - stream.beganMs >= LEADERLESS_MS)))
-        stream.onLeave(ERRORS.replicaGone);
-      else if (isUnled && requiresLeader) stream.outbox.fail(ERRORS.noLeader);
+      const mayDoBetter = isRelayed && !requiresLeader && nowMs - stream.beganMs >= LEADERLESS_MS;
+      if (isUnled && (nowMs >= standing.givesUpAtMs || mayDoBetter)) stream.onLeave(ERRORS.replicaGone);
+      else if (isUnled && requiresLeader && !standing.isStranded) stream.outbox.fail(ERRORS.noLeader);
       else stream.tick(nowMs);
     }
   }
@@ -284,6 +290,7 @@ export class Replica implements Watched {
     this.share.hurry(false);
     this.hub.handOut(state.takeChanges());
     if (state.record !== before) this.#upkeep.sweep();
+    if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
     this.#nextEntry?.resolve();
     this.#nextEntry = undefined;
     finish();

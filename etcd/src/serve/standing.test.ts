@@ -4,6 +4,12 @@ import { ALL, Rig } from "../testing/rig.js";
 
 const LOCAL = { key: "k", serializable: true };
 
+/** From the other replicas. Store 4 still reaches it. */
+function cutOff(rig: Rig, storeId: number): void {
+  rig.net.isolate(`s${storeId}`, ["s1", "s2", "s3"]);
+  Object.assign(rig.peer(storeId), { isForgotten: true, isStalled: true });
+}
+
 describe("a replica that was removed without hearing of it", () => {
   let rig: Rig;
   const forget = (isForgotten = true) => Object.assign(rig.peer(2), { isForgotten, isStalled: isForgotten }).goOn();
@@ -72,11 +78,11 @@ describe("a replica that was removed without hearing of it", () => {
   });
 
   it("has its watchers go on elsewhere, and serves again if it catches up after all", async () => {
-    const silent = await rig.at(2).watch(ALL);
+    const call = await rig.at(2).watch(ALL);
     forget();
     await rig.at(1).must("Put", { key: "k" });
     await rig.time.advance(5_000);
-    assert.equal(silent.status?.code, 14);
+    assert.deepEqual([eventsOf(call).length, call.status], [1, undefined]);
     const resumed = await rig.at(2).watch({ ...ALL, startRevision: 3 }, { requiresLeader: true });
     await rig.time.until("the event", () => eventsOf(resumed).length === 1);
     forget(false);
@@ -94,16 +100,31 @@ describe("a watch does not wait in silence", () => {
     await rig.time.advance(10_000);
     assert.equal(call.status?.code, undefined);
     await rig.at(1).must("Put", { key: "k" });
-    assert.match((await call.answer()).error ?? "", /^14 rhea/);
-    const resumed = await rig.at(2).watch({ ...ALL, startRevision: 2 });
-    await rig.time.until("the event", () => eventsOf(resumed).length === 1);
+    await rig.time.until("the event", () => eventsOf(call).length === 1, 8_000);
   });
 
   it("at a replica that finds no leader, if another store has handed it there", async () => {
     const rig = await Rig.start();
-    const [own, relayed] = [await rig.at(1).watch(ALL), await rig.at(4).watch(ALL)];
-    rig.log.elect(0);
-    await rig.time.advance(5_000);
-    assert.deepEqual([own.status?.code, relayed.status?.code], [undefined, 14]);
+    const calls = [await rig.at(4).watch(ALL), await rig.at(4).watch(ALL, { requiresLeader: true })];
+    cutOff(rig, 1);
+    rig.log.elect(2);
+    await rig.at(2).must("Put", { key: "k" });
+    await rig.time.until("the event", () => calls.every((call) => eventsOf(call).length === 1), 5_000);
+  });
+});
+
+describe("a replica whose cut has healed", () => {
+  it("has time to bring its watchers what the others have compacted", async () => {
+    const rig = await Rig.start();
+    const call = await rig.at(2).watch(ALL);
+    cutOff(rig, 2);
+    for (const key of ["a", "b", "c"]) await rig.at(1).must("Put", { key });
+    await rig.at(1).must("Compact", { revision: 4 });
+    await rig.time.advance(20_000);
+    rig.net.heal();
+    await rig.time.until("a doubt", () => rig.peer(2).replica.standing.isStranded);
+    await rig.time.advance(3_000);
+    Object.assign(rig.peer(2), { isForgotten: false, isStalled: false }).goOn();
+    await rig.time.until("the events", () => eventsOf(call).length === 3);
   });
 });

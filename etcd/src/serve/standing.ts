@@ -10,6 +10,8 @@ export const LEADERLESS_MS = 3_000;
 const STRANDED_MS = 10_000;
 /** A replica may name a leader and get no entries: a learner, one with a full disk, one that is not heard. With watchers, it asks after so long without any. */
 const SILENT_MS = 2_000;
+/** After a long cut the other stores answer before raft has found them again. */
+const REJOIN_MS = 5_000;
 
 interface Means {
   readonly group: Group;
@@ -37,6 +39,7 @@ export class Standing {
   #ledAtMs: number;
   #ledElsewhereAtMs = -Infinity;
   #doubtedAtMs = -Infinity;
+  #strandedAtMs = 0;
 
   constructor(means: Means) {
     this.#means = means;
@@ -47,6 +50,11 @@ export class Standing {
   get isLeaderless(): boolean {
     const { group, clock } = this.#means;
     return group.leaderStoreId === 0 && clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
+  }
+
+  /** When its watchers are to go elsewhere. The log may yet bring them events that the others have compacted, so it waits as long again as it was alone. */
+  get givesUpAtMs(): number {
+    return this.isStranded ? this.#strandedAtMs + Math.min(REJOIN_MS, this.#strandedAtMs - this.#ledAtMs) : Infinity;
   }
 
   noteAnswerElsewhere(): void {
@@ -83,6 +91,7 @@ export class Standing {
   async doubt(): Promise<boolean> {
     const isLed = await this.#means.isLedElsewhere();
     const nowMs = this.#means.clock.monotonicMs();
+    if (isLed && !this.isStranded) this.#strandedAtMs = nowMs;
     if (isLed) [this.isStranded, this.#ledElsewhereAtMs] = [true, nowMs];
     else if (nowMs - this.#ledElsewhereAtMs >= STRANDED_MS) this.isStranded = false;
     return isLed;

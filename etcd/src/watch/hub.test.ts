@@ -149,10 +149,10 @@ describe("watchers", function () {
     }
   });
 
-  for (const [when, storeId, end] of [
-    ["their store stops", 2, (rig: Rig) => void rig.store(2).leave()],
-    ["their store, which has no replica, stops", 4, (rig: Rig) => void rig.store(4).leave()],
-    ["their replica goes", 2, (rig: Rig) => rig.store(2).drop("a")],
+  for (const [when, storeId, code, end] of [
+    ["their store stops", 2, 14, (rig: Rig) => void rig.store(2).leave()],
+    ["their store, which has no replica, stops", 4, 14, (rig: Rig) => void rig.store(4).leave()],
+    ["their replica goes", 2, undefined, (rig: Rig) => rig.store(2).drop("a")],
   ] as const) {
     it(`hear how far they have come, if they take progress, when ${when}`, async () => {
       const rig = await Rig.start();
@@ -163,7 +163,10 @@ describe("watchers", function () {
       await rig.rest();
       end(rig);
       await rig.time.advance(50);
-      assert.deepEqual([call.responses.slice(3), call.status?.code], [[{ header: { revision: 4 }, watchId: 7n }], 14]);
+      assert.deepEqual(
+        [call.responses.slice(3), call.status?.code],
+        [[{ header: { revision: 4 }, watchId: 7n }], code],
+      );
     });
   }
 

@@ -16,7 +16,7 @@ import { Outbox, type Sender } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import { Rights } from "../state/rights.js";
-import { spanOf } from "../state/span.js";
+import { spanOf, type Span } from "../state/span.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import type { KeyspaceShare } from "../turns.js";
 import { Queue, type Work } from "../work.js";
@@ -36,6 +36,7 @@ export interface Watched extends Sender {
   header(revision: number): Reply;
   /** Ends when the replica has what the caller has written through this store, and throws unless it lets the caller in. */
   admit(call: Handed): Work<Rights>;
+  readonly standing: { catchUp(): Work<void> };
 }
 
 interface OwnWatcher extends Watcher {
@@ -51,7 +52,7 @@ interface OwnWatcher extends Watcher {
 /** Above so many unsent bytes its watchers fall behind, and its requests wait. */
 const QUEUED_BYTES = 1 << 20;
 const WAITING = { requests: 256, bytes: 1 << 20 } as const;
-const NO_WATCHER = -1n;
+export const NO_WATCHER = -1n;
 const CODE_NAMES: Readonly<Record<number, string>> = {
   [CODE.invalidArgument]: "InvalidArgument",
   [CODE.permissionDenied]: "PermissionDenied",
@@ -73,6 +74,9 @@ export class WatchStream implements CallListener, Listener {
   #asked: { readonly first: number; readonly last: number } | undefined;
   #owesPeriodic = false;
   #periodBeganMs: number;
+  /** The last bookmark's revision, and the bytes that were queued with it. Undefined: the store with the connection is too old for any. */
+  #bookmark: { readonly revision: number; readonly queuedBytes: number } | undefined;
+  #isTakenOver = false;
 
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
@@ -87,6 +91,10 @@ export class WatchStream implements CallListener, Listener {
   get hasRoom(): boolean {
     const { queuedBytes, isOver } = this.outbox;
     return !isOver && (queuedBytes === 0 || (queuedBytes < QUEUED_BYTES && this.#replica.backlog.hasRoom));
+  }
+
+  get lacksBookmark(): boolean {
+    return this.#watchers.size > 0 && (this.#bookmark?.revision ?? Infinity) < this.#replica.hub.progress;
   }
 
   onMessage(request: Uint8Array): void {
@@ -113,9 +121,10 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.cancel();
   }
 
-  /** A last word of progress: a quiet watcher would resume from its last event, find that compacted, and have to list anew. */
+  /** With a last word of progress, also for the client: it has to resume by itself if its own store stops. */
   onLeave(status: Status): void {
     const { progress } = this.#replica.hub;
+    if (this.#bookmark !== undefined) this.outbox.sendAtOnce(this.#response({ isBookmark: true }, this.#reached()));
     for (const watcher of this.#watchers.values()) {
       if (!watcher.wantsProgress || !this.#mayHear(watcher, progress)) continue;
       if (!this.outbox.sendAtOnce(this.#response({ watchId: watcher.id }, progress))) break;
@@ -170,6 +179,16 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.share.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
   }
 
+  /** Tells the store with the connection from where another replica could go on. They do not pile up for a client that reads nothing. */
+  sendBookmark(): void {
+    const [{ outbox }, last, revision] = [this, this.#bookmark, this.#reached()];
+    if (last === undefined || revision <= last.revision) return;
+    if (outbox.queuedBytes > 0 && outbox.queuedBytes === last.queuedBytes) return;
+    outbox.queue(this.#response({ isBookmark: true }, revision));
+    this.#bookmark = { revision, queuedBytes: outbox.queuedBytes };
+    outbox.pump();
+  }
+
   /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
   review(): void {
     try {
@@ -178,6 +197,13 @@ export class WatchStream implements CallListener, Listener {
     } catch {
       if (this.#watchers.size > 0) this.outbox.fail(ERRORS.accessChanged);
     }
+  }
+
+  /** All events of all its watchers up to this revision are queued or sent. */
+  #reached(): number {
+    let revision = this.#replica.hub.progress;
+    for (const { next } of this.behind) revision = Math.min(revision, next - 1);
+    return Math.max(0, revision);
   }
 
   /** A client that is told of a revision below its start, or below an event that it has, would resume from there. */
@@ -217,7 +243,7 @@ export class WatchStream implements CallListener, Listener {
       // It may have been the last that was behind.
       if (this.#asked !== undefined) this.#replica.hub.tellProgress(this);
     } else if (progressRequest !== null) {
-      yield* this.#refusal(() => undefined);
+      yield* this.#refusal(this.#replica.admit(this.outbox.call));
       const last = this.#replica.state.revision;
       this.#asked = { first: this.#asked?.first ?? last, last };
       this.#replica.hub.tellProgress(this);
@@ -225,9 +251,10 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** etcd's reason for not creating a watcher, where it is about the user. Throws what ends the whole call. */
-  *#refusal(check: (rights: Rights) => void): Work<string | undefined> {
+  *#refusal(admission: Work<Rights>, span?: Span): Work<string | undefined> {
     try {
-      check(yield* this.#replica.admit(this.outbox.call));
+      const rights = yield* admission;
+      if (span !== undefined) rights.requireRead(span);
       return undefined;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
@@ -237,21 +264,35 @@ export class WatchStream implements CallListener, Listener {
     }
   }
 
+  /** A replica that takes a call over must have all that the one before has told. */
+  *#takeOver(): Work<Rights> {
+    if (!this.#isTakenOver) yield* this.#replica.standing.catchUp();
+    this.#isTakenOver = true;
+    return new Rights(this.#replica.state, this.outbox.call.caller);
+  }
+
+  #freeId(least: bigint): bigint {
+    if (this.#nextId < least) this.#nextId = least;
+    while (this.#watchers.has(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+
   *#create(request: WatchCreateRequest): Work<void> {
     const { hub, state } = this.#replica;
-    const { startRevision, filters, watchId } = request;
+    const { startRevision, filters, watchId, keeping } = request;
+    const { resumesAt = null, nextId = 0n, lacksRoom = false } = keeping ?? {};
+    const isResumed = resumesAt !== null;
+    const hasId = isResumed || watchId !== 0n;
     const span = spanOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd: request.rangeEnd });
-    let cancelReason = yield* this.#refusal((rights) => rights.requireRead(span));
+    let cancelReason = yield* this.#refusal(isResumed ? this.#takeOver() : this.#replica.admit(this.outbox.call), span);
     if (span.start >= span.end) cancelReason ??= "mvcc: watcher range is empty";
-    if (watchId !== 0n && this.#watchers.has(watchId))
-      cancelReason ??= "mvcc: duplicate watch ID provided on the WatchStream";
-    if (!hub.takes(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
+    if (hasId && this.#watchers.has(watchId)) cancelReason ??= "mvcc: duplicate watch ID provided on the WatchStream";
+    if (lacksRoom || !hub.takes(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
     if (cancelReason !== undefined) {
       this.#say({ watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
       return;
     }
-    while (watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++;
-    const id = watchId === 0n ? this.#nextId++ : watchId;
+    const id = hasId ? watchId : this.#freeId(nextId);
     const watcher: OwnWatcher = {
       id,
       // A copy, or each watcher could keep a whole slab of Node's pool of buffers.
@@ -259,7 +300,7 @@ export class WatchStream implements CallListener, Listener {
       span,
       listener: this,
       startRevision,
-      next: startRevision === 0 ? state.revision + 1 : startRevision,
+      next: resumesAt ?? (startRevision === 0 ? state.revision + 1 : startRevision),
       wantsPuts: !filters.includes(FilterType.NOPUT),
       wantsDeletions: !filters.includes(FilterType.NODELETE),
       wantsPrevious: request.prevKv,
@@ -268,7 +309,8 @@ export class WatchStream implements CallListener, Listener {
       hadEvents: false,
       isRemoved: false,
     };
-    this.outbox.queue(this.#response({ watchId: id, created: true }));
+    this.outbox.queue(this.#response({ watchId: id, created: true, isBookmark: isResumed }));
+    if (keeping !== null) this.#bookmark = { revision: 0, queuedBytes: 0 };
     if (this.outbox.isOver) return;
     this.#watchers.set(id, watcher);
     hub.add(watcher);

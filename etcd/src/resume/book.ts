@@ -1,0 +1,179 @@
+/** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It has no effects. */
+import { fromLatin1, toLatin1 } from "@rhea/common";
+import {
+  FilterType,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchRequestInit,
+  type WatchResponse,
+} from "@rhea/proto/etcd";
+import { Loan, type Budgets } from "../budget.js";
+import { IdMap } from "../id-map.js";
+import { ERRORS } from "../status.js";
+import { NO_WATCHER } from "../watch/stream.js";
+import { Queue } from "../work.js";
+
+/** So many requests of a call may wait at its replica. */
+const UNDER_WAY = 128;
+const ENTRY_BYTES = 384;
+
+/** A watcher, or the request for one. */
+interface Creation extends Omit<WatchCreateRequest, "key" | "rangeEnd" | "keeping"> {
+  readonly kind: "create";
+  readonly key: string;
+  readonly rangeEnd: string;
+  /** The client has all its events below this revision. Undefined until the client is told that it exists. */
+  next: number | undefined;
+  isCancelled: boolean;
+}
+
+type Entry = Creation | { readonly kind: "cancel"; readonly watchId: bigint } | { readonly kind: "progress" };
+
+const weightOf = (entry: Entry): number =>
+  ENTRY_BYTES + (entry.kind === "create" ? entry.key.length + entry.rangeEnd.length : 0);
+
+function entryOf({ createRequest, cancelRequest, progressRequest }: WatchRequest): Entry | undefined {
+  if (createRequest !== null) return creationOf(createRequest);
+  if (cancelRequest !== null) return { kind: "cancel", watchId: cancelRequest.watchId };
+  return progressRequest === null ? undefined : { kind: "progress" };
+}
+
+/** It shares no memory with the request. */
+function creationOf(request: WatchCreateRequest): Creation {
+  return {
+    kind: "create",
+    key: toLatin1(request.key),
+    rangeEnd: toLatin1(request.rangeEnd),
+    // The largest would be rounded up, and encoded as the smallest.
+    startRevision: Math.max(-1, Math.min(request.startRevision, Number.MAX_SAFE_INTEGER)),
+    filters: [FilterType.NOPUT, FilterType.NODELETE].filter((filter) => request.filters.includes(filter)),
+    progressNotify: request.progressNotify,
+    prevKv: request.prevKv,
+    fragment: request.fragment,
+    watchId: request.watchId,
+    next: undefined,
+    isCancelled: false,
+  };
+}
+
+function advance(watcher: Creation | undefined, revision: number): void {
+  // 0 says nothing: a watcher from a negative revision is still to be cancelled.
+  if (revision > 0 && watcher?.next !== undefined && watcher.next <= revision) watcher.next = revision + 1;
+}
+
+/** An entry moves from `#unsent` over `#sent` to `#watchers`, and back to the start when its replica is lost. */
+export class WatchBook {
+  readonly #unsent = new Queue<Entry>();
+  /** Begins with a creation, since only those are sure to be answered. */
+  readonly #sent = new Queue<Entry>();
+  /** Those that the present replica has. */
+  readonly #watchers = new IdMap<Creation>();
+  readonly #budgets: Budgets;
+  /** A creation moves to `watchers` when it gets its `next`. */
+  readonly #loans: { readonly requests: Loan; readonly watchers: Loan };
+  /** May be too many: a replica answers several as one. */
+  #owedProgress = 0;
+  #nextId = 0n;
+  #keyspaceId: number | undefined;
+
+  constructor(budgets: Budgets) {
+    this.#budgets = budgets;
+    this.#loans = { requests: new Loan(budgets.requests), watchers: new Loan(budgets.watchers) };
+  }
+
+  get hasUnsent(): boolean {
+    return this.#unsent.length > 0;
+  }
+
+  /** By any replica. */
+  get wasAnswered(): boolean {
+    return this.#keyspaceId !== undefined;
+  }
+
+  /** Takes a request of the client. Throws `tooManyRequests`. */
+  add(request: WatchRequest): void {
+    const entry = entryOf(request);
+    if (entry === undefined) return;
+    if (!this.#loans.requests.take(weightOf(entry))) throw ERRORS.tooManyRequests;
+    this.#unsent.push(entry);
+  }
+
+  /** Undefined: there is none, or the replica has enough to answer. */
+  nextRequest(): WatchRequestInit | undefined {
+    const entry = this.#sent.length < UNDER_WAY ? this.#unsent.shift() : undefined;
+    if (entry === undefined) return undefined;
+    this.#sent.push(entry);
+    this.#settle();
+    if (entry.kind !== "create") return entry.kind === "cancel" ? { cancelRequest: entry } : { progressRequest: {} };
+    const { key, rangeEnd, next } = entry;
+    const keeping =
+      next === undefined
+        ? { nextId: this.#nextId, lacksRoom: !this.#budgets.watchers.fits(weightOf(entry)) }
+        : { resumesAt: next };
+    return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping } };
+  }
+
+  /** Takes a whole response, or its last fragment. False: it is not for the client. Throws `replicaGone` if the client has to resume by itself. */
+  hear(response: Omit<WatchResponse, "events">): boolean {
+    const { header, watchId, created, canceled, isBookmark } = response;
+    const { clusterId = 0, revision = 0 } = header ?? {};
+    if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
+    if (created) this.#onCreated(response, revision);
+    else if (canceled) this.#remove(watchId);
+    else if (isBookmark) for (const watcher of this.#watchers.values()) advance(watcher, revision);
+    else {
+      const watcher = this.#watchers.get(watchId);
+      if (watcher === undefined && watchId === NO_WATCHER) this.#owedProgress--;
+      advance(watcher, revision);
+    }
+    return !isBookmark;
+  }
+
+  /** The replica is lost. The next one gets the watchers, then what was asked of them, then the rest. */
+  rewind(): void {
+    const watchers = [...this.#watchers.values()];
+    const again = watchers.filter((one) => one.isCancelled).map(({ watchId }): Entry => ({ kind: "cancel", watchId }));
+    if (this.#owedProgress > 0) again.push({ kind: "progress" });
+    this.#loans.requests.force(ENTRY_BYTES * again.length);
+    for (const watcher of watchers) watcher.isCancelled = false;
+    this.#owedProgress = 0;
+    this.#watchers.clear();
+    for (const entries of [this.#sent.takeAll(), again, watchers]) this.#unsent.putBack(entries);
+  }
+
+  close(): void {
+    for (const entries of [this.#unsent, this.#sent, this.#watchers]) entries.clear();
+    for (const loan of Object.values(this.#loans)) loan.giveBack();
+  }
+
+  #onCreated({ watchId, canceled, isBookmark }: Omit<WatchResponse, "events">, revision: number): void {
+    const entry = this.#sent.shift();
+    // The replica has refused a watcher that the client has, or is too old to resume one.
+    if (entry?.kind !== "create" || isBookmark !== (entry.next !== undefined)) throw ERRORS.replicaGone;
+    if (!isBookmark) this.#loans.requests.giveBack(weightOf(entry));
+    if (!isBookmark && !canceled) {
+      this.#loans.watchers.force(weightOf(entry));
+      if (entry.watchId === 0n) this.#nextId = watchId + 1n;
+      entry.watchId = watchId;
+      entry.next = entry.startRevision === 0 ? revision + 1 : entry.startRevision;
+    }
+    if (!canceled) this.#watchers.set(watchId, entry);
+    this.#settle();
+  }
+
+  /** Notes the requests that wait for no creation: the replica follows them with the watchers that are known here. */
+  #settle(): void {
+    for (let entry; (entry = this.#sent.first) !== undefined && entry.kind !== "create"; this.#sent.shift()) {
+      this.#loans.requests.giveBack(weightOf(entry));
+      const watcher = entry.kind === "cancel" ? this.#watchers.get(entry.watchId) : undefined;
+      if (watcher !== undefined) watcher.isCancelled = true;
+      if (entry.kind === "progress" && this.#watchers.size > 0) this.#owedProgress++;
+    }
+  }
+
+  #remove(watchId: bigint): void {
+    const watcher = this.#watchers.get(watchId);
+    if (watcher !== undefined) this.#loans.watchers.giveBack(weightOf(watcher));
+    this.#watchers.delete(watchId);
+  }
+}

@@ -1,0 +1,179 @@
+/** A Watch call that outlives its replicas. Left to resume by itself, a client would begin at its last event, which for a quiet key is long compacted. */
+import type { TimerHandle } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { WatchRequest } from "@rhea/proto/etcd";
+import { resumable, type Call, type CallListener, type Status } from "../call.js";
+import type { Route } from "../front/own-calls.js";
+import { SUCCESS } from "../handed.js";
+import type { Host } from "../host.js";
+import { ERRORS, EtcdError, decode } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
+import { WatchBook } from "./book.js";
+import { Responses } from "./responses.js";
+
+/** The texts of the ends that say nothing about the call, only about its replica or the way there. */
+const OF_THE_REPLICA = new Set(
+  [ERRORS.replicaGone, ERRORS.misdirected, ERRORS.connectionLost, ERRORS.stopped, ERRORS.timeout].map(
+    ({ message }) => message,
+  ),
+);
+/** After a leg that no replica has taken. */
+const PAUSE_MS = 500;
+
+interface Means {
+  readonly host: Pick<Host, "clock" | "scheduler">;
+  readonly share: KeyspaceShare;
+  readonly route: Route;
+  /** Why this store takes no stream of the keyspace now. */
+  readonly refusal: () => Status | undefined;
+  /** Whether this store reaches a leader. Never rejects. */
+  readonly isLed: () => Promise<boolean>;
+  readonly onOver: () => void;
+}
+
+/** The call's time at one replica. Until its first request is answered, that may still go to another. */
+interface Leg {
+  readonly listener: CallListener;
+  isAnswered: boolean;
+  isHeld: boolean;
+}
+
+export class WatchCall implements CallListener {
+  readonly #call: Call;
+  readonly #means: Means;
+  readonly #book: WatchBook;
+  readonly #responses: Responses;
+  readonly #deadlineMs: number;
+  #leg: Leg | undefined;
+  /** `paused`: between two legs. */
+  #state: "new" | "open" | "paused" | "over" = "new";
+  #pause: TimerHandle | undefined;
+  #isSending = false;
+
+  constructor(call: Call, means: Means) {
+    const { budgets } = means.share;
+    this.#call = call;
+    this.#means = means;
+    this.#book = new WatchBook(budgets);
+    this.#responses = new Responses(call, budgets.heldBack, (head) => this.#book.hear(head));
+    this.#deadlineMs = means.host.clock.monotonicMs() + call.timeoutMs;
+  }
+
+  onMessage(request: Uint8Array): void {
+    if (this.#state === "over") return;
+    if (this.#state === "new") this.#state = "open";
+    try {
+      this.#book.add(decode(WatchRequest, request));
+    } catch (error) {
+      this.#fail(error);
+    }
+    // The port calls in the keyspace's time.
+    if (!this.#isSending) this.#sendOne();
+    if (this.#book.hasUnsent) this.#call.hold(true);
+  }
+
+  /** Its watchers go on. */
+  onEnd(): void {
+    if (this.#state === "new") this.end(ERRORS.malformed);
+  }
+
+  onDrain(): void {
+    this.#responses.onDrain();
+    this.#leg?.listener.onDrain();
+  }
+
+  onCancel(): void {
+    this.#state = "over";
+    this.#pause?.cancel();
+    this.#leg?.listener.onCancel();
+    this.#book.close();
+    this.#responses.close();
+    this.#means.onOver();
+  }
+
+  end(status: Status): void {
+    if (this.#state === "over") return;
+    this.onCancel();
+    this.#call.end(resumable(this.#call.path, status));
+  }
+
+  #fail(error: unknown): void {
+    if (!(error instanceof EtcdError)) throw error;
+    this.end(error);
+  }
+
+  /** A replica hears nothing from within its own call. */
+  #sendSoon(): void {
+    if (this.#isSending || !this.#book.hasUnsent) return;
+    this.#isSending = true;
+    const { host, share } = this.#means;
+    host.scheduler.nextTurn(() => share.run(() => (this.#isSending = this.#sendOne())));
+  }
+
+  /** False: no other can be sent now. */
+  #sendOne(): boolean {
+    if (this.#state !== "open" || (this.#leg !== undefined && (!this.#leg.isAnswered || this.#leg.isHeld)))
+      return false;
+    const request = this.#book.nextRequest();
+    if (request === undefined) return false;
+    if (!this.#book.hasUnsent) this.#call.hold(false);
+    // Without a watcher, the other requests mean nothing.
+    if (request.createRequest !== undefined) this.#leg ??= this.#beginLeg();
+    this.#leg?.listener.onMessage(toBytes(WatchRequest, request));
+    return this.#book.hasUnsent;
+  }
+
+  #beginLeg(): Leg {
+    const { path, token, requiresLeader } = this.#call;
+    const listener = this.#means.route({
+      path,
+      token,
+      requiresLeader,
+      timeoutMs: this.#deadlineMs - this.#means.host.clock.monotonicMs(),
+      write: (piece) => {
+        leg.isAnswered = true;
+        return this.#take(piece);
+      },
+      hold: (isHeld) => {
+        leg.isHeld = isHeld;
+        this.#sendSoon();
+      },
+      end: (status = SUCCESS) => this.#onLegEnd(leg, status),
+    });
+    const leg: Leg = { listener, isAnswered: false, isHeld: false };
+    return leg;
+  }
+
+  #take(piece: Uint8Array): boolean {
+    try {
+      this.#sendSoon();
+      return this.#responses.take(piece);
+    } catch (error) {
+      this.#fail(error);
+      return true;
+    }
+  }
+
+  #onLegEnd({ isAnswered }: Leg, status: Status): void {
+    const { host, refusal, isLed } = this.#means;
+    const isUnled = isAnswered && status.message === ERRORS.noLeader.message;
+    // All calls of a lost replica come to the next at once.
+    const isCrowded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
+    const canGoOn = this.#book.wasAnswered && !this.#responses.isTorn && refusal() === undefined;
+    if (!canGoOn || !(isUnled || isCrowded || OF_THE_REPLICA.has(status.message))) {
+      this.end(status);
+      return;
+    }
+    [this.#state, this.#leg] = ["paused", undefined];
+    this.#responses.drop();
+    this.#book.rewind();
+    if (isUnled) void isLed().then((isFound) => (isFound ? this.#resume() : this.end(status)));
+    else this.#pause = host.scheduler.setTimer(isAnswered ? 0 : PAUSE_MS, () => this.#resume());
+  }
+
+  #resume(): void {
+    if (this.#state !== "paused") return;
+    this.#state = "open";
+    this.#sendSoon();
+  }
+}

@@ -37,7 +37,7 @@ export async function startKeyspaceSite(stage: Stage, readMs: number): Promise<K
   const equip: StoreSetting["equip"] = (store, life) => ({
     env: readMs === 0 ? life.env : { ...life.env, clock: busyClock(store, life, readMs) },
     openEtcdPort(address, door) {
-      const port = new Port(life, door, names);
+      const port = new Port(store.node, life, door, names);
       ports.push(port);
       return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
     },

@@ -20,6 +20,7 @@ const SOMETIMES = [
   "renewed",
   "watchProgress",
   "watchCompacted",
+  "longCut",
 ];
 const given = process.env["WORLD"];
 

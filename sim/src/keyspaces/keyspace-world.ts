@@ -16,6 +16,7 @@ import { Callers } from "./callers.js";
 import { KEYSPACE_FAULTS, harmHalfway, restartInOrder } from "./faults.js";
 import { judgeKeyspace } from "./judge.js";
 import { startKeyspaceSite, type KeyspaceSite } from "./keyspace-site.js";
+import { playLongCut } from "./long-cut.js";
 import { Natives } from "./natives.js";
 import { deleteKeyspace, playRebirth } from "./rebirth.js";
 import { Watcher } from "./watchers.js";
@@ -63,6 +64,7 @@ export async function runKeyspaceWorld(seed: number, pace = PACES[seed % 2]): Pr
   await comeToRest(site, cast);
   const wrong = violations.length > 0 ? [] : [cast.clients.judge(), ...ledgers.map(judgeKeyspace)];
   for (const words of wrong) if (words !== undefined) violations.push(new InvariantError(words));
+  if (violations.length === 0) await playLongCut(site);
   await deleteOne(site);
   const sum = (of: "operations" | "completed") => cast.callers.reduce((all, callers) => all + callers[of], 0);
   const close = async (): Promise<void> => {

@@ -28,13 +28,15 @@ export interface Line {
 
 /** Of one life of a store. */
 export class Port {
+  readonly node: string;
   readonly #life: Life;
   /** Held from the start, so that no garbage collection decides when a keyspace's share of time begins anew. */
   readonly #entrances: ReadonlyMap<string, Entrance>;
   readonly #lines = new Set<Line>();
   #closing: Deferred | undefined;
 
-  constructor(life: Life, door: Door, names: readonly string[]) {
+  constructor(node: string, life: Life, door: Door, names: readonly string[]) {
+    this.node = node;
     this.#life = life;
     this.#entrances = new Map(names.map((name) => [name, door.enter(name)]));
   }

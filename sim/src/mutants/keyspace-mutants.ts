@@ -37,4 +37,20 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
     breaks: "a store sends a keyspace's write again that may have been applied",
     test: KEYSPACE_WORLDS,
   },
+  {
+    name: "keyspaceWatchStaysCutOff",
+    file: "etcd/src/resume/watch-call.ts",
+    find: "this.#book.rewind();",
+    replace: "",
+    breaks: "a watch falls silent when its replica is lost",
+    test: KEYSPACE_WORLDS,
+  },
+  {
+    name: "keyspaceForgetsBookmarks",
+    file: "etcd/src/resume/book.ts",
+    find: "else if (isBookmark) for",
+    replace: "else if (false) for",
+    breaks: "a quiet watcher goes on at another replica from its last event, which is compacted",
+    test: KEYSPACE_WORLDS,
+  },
 ];

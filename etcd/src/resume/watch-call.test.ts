@@ -28,7 +28,14 @@ describe("a watch whose replica is lost", function () {
   for (const [how, storeId, lose] of [
     ["moves away from its store", 2, () => rig.store(2).drop("a")],
     ["is replaced by a snapshot", 2, () => void rig.rebuild(2)],
-    ["is on a store that stops", 4, () => (void rig.store(1).leave(), rig.log.elect(3))],
+    [
+      "is on a store that stops",
+      4,
+      () => {
+        void rig.store(1).leave();
+        rig.log.elect(3);
+      },
+    ],
     ["is on a store that dies", 4, kill],
   ] as const) {
     it(`goes on unnoticed, though its last event is compacted, if that ${how}`, async () => {

@@ -47,6 +47,8 @@ export interface Group {
   readonly rows: Rows;
   /** False once it has left the group or failed. It may still have entries to apply. */
   readonly isServing: boolean;
+  /** It has applied its own removal, and its rows are still whole. */
+  readonly hasLeft: boolean;
   readonly isLeader: boolean;
   /** 0: none is known. */
   readonly leaderStoreId: number;

@@ -29,6 +29,8 @@ export class Outbox implements Waiting {
   readonly call: Handed;
   /** Told whenever all that was queued has left, and once when the call is over. */
   onNews: (() => void) | undefined;
+  /** No other replica could finish the call: it has proposed a write, or begun its answer. Never set for a watch. */
+  isBound = false;
   readonly #sender: Sender;
   readonly #isOfWatch: boolean;
   readonly #replies = new Queue<Reply>();
@@ -69,6 +71,7 @@ export class Outbox implements Waiting {
       this.fail(ERRORS.answerTooLarge);
       return;
     }
+    this.isBound = !this.#isOfWatch;
     this.#replies.push(reply);
     this.#bytes += reply.size;
     this.#weight += reply.weight;

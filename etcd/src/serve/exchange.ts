@@ -84,6 +84,7 @@ export class Exchange implements CallListener {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
     const line = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
+    this.outbox.isBound = true;
     const applied = line.submit({ action: numberOf(action), request, caller, secret }, surcharge);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }

@@ -140,7 +140,8 @@ export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { physical } = decode(CompactionRequest, request);
   const { replica } = exchange;
   const reply = yield* exchange.write("compact", request);
-  while (physical && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
+  // A replica that has left gets no more entries, and all its rows will go.
+  while (physical && replica.isServing && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
   return reply;
 }
 

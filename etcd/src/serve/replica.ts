@@ -66,7 +66,7 @@ export class Replica implements Watched {
   /** Undefined once the state is in memory. */
   #loading: Promise<void> | undefined;
   #isClosed = false;
-  /** Resolved when the next entry is applied, or the replica closed. */
+  /** Resolved when the next entry is applied, or none will be. */
   #nextEntry: Deferred | undefined;
   /** The first tick during the entry under way. */
   #applyingSinceMs: number | undefined;
@@ -107,6 +107,10 @@ export class Replica implements Watched {
     return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }
 
+  get owesAnswers(): boolean {
+    return [...this.calls].some(({ isBound }) => isBound);
+  }
+
   lacksLeaderFor({ requiresLeader }: Pick<Handed, "requiresLeader">): boolean {
     return requiresLeader && this.isServing && this.standing.isLeaderless && !this.standing.isStranded;
   }
@@ -137,7 +141,8 @@ export class Replica implements Watched {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    const lane = commands[0]?.proposer === undefined ? "replay" : "log";
+    // A former leader does not rest either: raft gives its proposals up after two election timeouts.
+    const lane = commands[0]?.proposer === undefined || !this.group.isLeader ? "replay" : "log";
     this.share.perform(this.#applyEntry(commands, stamp, publish, finish), fail, { lane });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
@@ -167,9 +172,8 @@ export class Replica implements Watched {
     }
   }
 
-  /** Ends when another entry has been applied. */
+  /** Ends when another entry has been applied, or the replica serves no more. */
   *nextEntry(): Work<void> {
-    if (this.#isClosed) throw ERRORS.replicaGone;
     yield (this.#nextEntry ??= deferred()).promise;
   }
 
@@ -203,7 +207,7 @@ export class Replica implements Watched {
   tick(nowMs: number): void {
     if (nowMs < this.#restsUntilMs && this.calls.size === 0) return;
     if (!this.isServing) {
-      this.endCalls(ERRORS.replicaGone);
+      this.#giveCallsBack();
       return;
     }
     if (this.isApplying && this.group.isLeader) this.#hurryIfLong(nowMs);
@@ -224,8 +228,18 @@ export class Replica implements Watched {
   close(): void {
     if (!this.#isClosed && !this.standing.hasCaughtUp) this.group.setLoading(false);
     this.#isClosed = true;
-    this.endCalls(ERRORS.replicaGone);
+    this.#giveCallsBack();
+  }
+
+  /** Other replicas are to serve them. One that was merely removed finishes those that are bound to it. */
+  #giveCallsBack(): void {
+    for (const stream of this.streams) stream.onLeave(ERRORS.replicaGone);
+    for (const call of this.calls) {
+      if (!call.isBound) call.fail(ERRORS.misdirected);
+      else if (this.#isClosed || !this.group.hasLeft) call.fail(ERRORS.replicaGone);
+    }
     this.#nextEntry?.resolve();
+    this.#nextEntry = undefined;
   }
 
   /** Watchers must not wait in silence while their keyspace goes on elsewhere. */

@@ -46,6 +46,7 @@ export class MemoryPeer implements Group, Rows {
   readonly replica: Replica;
   appliedIndex: number;
   isServing = true;
+  hasLeft = false;
   isShortOfSpace = false;
   isLearner = false;
   readBytes = 0;

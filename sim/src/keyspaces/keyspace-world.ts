@@ -1,5 +1,5 @@
 /**
- * One seed, one run: etcd's clients use keyspaces beside ordinary ones. First leaders move and stores restart in order, which must fail no write. Then
+ * One seed, one run: etcd's clients use keyspaces beside ordinary ones. First leaders and replicas move and stores restart in order, which must fail no write. Then
  * everything goes wrong. Then all heals, and what the clients were told is judged.
  */
 import { InvariantError, RheaError } from "@rhea/common";
@@ -112,10 +112,12 @@ async function playGently(site: KeyspaceSite): Promise<void> {
   const { queue, random, stores, until } = site;
   for (let round = 0; round < GENTLE_ROUNDS; round++) {
     await until("the cluster is not whole", () => isConverged(stores(), "members"));
+    KEYSPACE_FAULTS.move(site);
     for (let i = 0; i < 3; i++) {
       KEYSPACE_FAULTS.transfer(site);
       await queue.runUntil(queue.nowMs + random.between(20, 200));
     }
+    await until("the cluster is not whole", () => isConverged(stores(), "members"));
     await outlast(site, "a store did not stop", restartInOrder(site));
   }
   await until("the cluster is not whole", () => isConverged(stores(), "members"));

@@ -20,6 +20,8 @@ const REMOVED_HALFWAY = `${REMOVED} while its data was being replaced or deleted
 
 /** A member that is only behind has applied the split by then. */
 const IN_THE_WAY_MS = 500;
+/** For a removed replica of a keyspace to finish its calls. */
+const LAST_ANSWERS = { limitMs: 10_000, lookMs: 50 } as const;
 
 /** What ending a peer takes of its store. */
 interface Store {
@@ -63,7 +65,7 @@ export class PeerEnds {
   async endIfRemoved(region: Region, epoch: Epoch, stores: readonly number[]): Promise<boolean> {
     const confirmed = this.hasNothing(region) ? epoch : await this.#store.givenUp.confirmRemoval(region, stores);
     if (confirmed === undefined) return false;
-    await this.#destroy(region, confirmed);
+    await this.#destroyOnceAnswered(region, confirmed);
     return true;
   }
 
@@ -122,12 +124,20 @@ export class PeerEnds {
       ask: () => this.#store.givenUp.askOnce(region),
       onUnknown: () => this.#store.ranges.delete(region),
     });
-    if (epoch !== undefined) await this.#destroy(region, epoch);
+    if (epoch !== undefined) await this.#destroyOnceAnswered(region, epoch);
   }
 
   /** Work that nobody waits for, and that fails only if a disk does or an invariant breaks. */
   inBackground(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#store.fatal(RheaError.from(error)));
+  }
+
+  /** etcd's clients cannot repeat a write, and only the replica that has proposed it will know its outcome. A confirmed removal holds for good. */
+  async #destroyOnceAnswered(region: Region, epoch: Epoch): Promise<void> {
+    const { limitMs, lookMs } = LAST_ANSWERS;
+    for (let ms = 0; ms < limitMs && region.context.keyspaces.owesAnswers(region); ms += lookMs)
+      await sleep(this.#store.options.env.scheduler, lookMs);
+    await this.#destroy(region, epoch);
   }
 
   /** Tombstone first, then the records; what the range holds is kept for a while. */

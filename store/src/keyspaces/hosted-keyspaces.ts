@@ -75,6 +75,10 @@ export class HostedKeyspaces implements RegionKeyspaces {
     return isRunning ? state.earliestLeaseEnd : Infinity;
   }
 
+  owesAnswers(region: Region): boolean {
+    return this.#hosted.get(region)?.replica.owesAnswers ?? false;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#hosted.clear();

@@ -54,6 +54,10 @@ export class RegionGroup implements Group, Rows {
     return state === "live" && !hasLeft && fault === undefined;
   }
 
+  get hasLeft(): boolean {
+    return this.#region.hasLeft && this.#region.fault === undefined;
+  }
+
   get isLeader(): boolean {
     return this.#region.isLeader;
   }

@@ -66,6 +66,8 @@ export interface RegionKeyspaces {
   forget(region: Region): void;
   /** No lease of its keyspace ends before this region time. Infinity: there is none. */
   earliestLeaseEnd(region: Region): number;
+  /** Whether it has calls that no other replica could finish. */
+  owesAnswers(region: Region): boolean;
 }
 
 /** The store as its regions see it. The store engine provides it, and is called back through it. */

@@ -118,14 +118,13 @@ export class WatchBook {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
+    // A client may have chosen even that id.
+    const isProgress = watchId === NO_WATCHER && !this.#watchers.has(watchId);
     if (created) this.#onCreated(response, revision);
     else if (canceled) this.#remove(watchId);
-    else if (isBookmark) for (const watcher of this.#watchers.values()) advance(watcher, revision);
-    else {
-      const watcher = this.#watchers.get(watchId);
-      if (watcher === undefined && watchId === NO_WATCHER) this.#owedProgress--;
-      advance(watcher, revision);
-    }
+    else if (isBookmark || isProgress) for (const watcher of this.#watchers.values()) advance(watcher, revision);
+    else advance(this.#watchers.get(watchId), revision);
+    if (isProgress && !created && !canceled) this.#owedProgress--;
     return !isBookmark;
   }
 

@@ -48,8 +48,8 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
   {
     name: "keyspaceForgetsBookmarks",
     file: "etcd/src/resume/book.ts",
-    find: "else if (isBookmark) for",
-    replace: "else if (false) for",
+    find: "else if (isBookmark || isProgress) for",
+    replace: "else if (isProgress) for",
     breaks: "a quiet watcher goes on at another replica from its last event, which is compacted",
     test: KEYSPACE_WORLDS,
   },

@@ -68,8 +68,17 @@ export interface Page {
 /** Makes the page for a path with its query, perhaps at once. Returns what cancels that. */
 export type Pages = (target: string, onPage: (page: Page) => void) => () => void;
 
-/** A keyspace's part of the event loop's time. */
+/** The memory that a port holds for a keyspace's connections. It outlasts their calls if the answers are not read. */
+export interface PortLoad {
+  readonly bytes: number;
+  /** Ends connections, the largest first. */
+  shrinkTo(maxBytes: number): void;
+}
+
+/** A keyspace's part of the event loop's time, and of the memory. */
 export interface Share {
+  /** The port sets it. */
+  portLoad?: PortLoad;
   /** Calls `step` until it returns false: at once as long as the keyspace has time left, else in later turns. A step takes well under 0.2 ms and never throws. */
   run(step: () => boolean): void;
 }

@@ -5,3 +5,4 @@ export { Keyspaces } from "./keyspaces.js";
 export type { Replica } from "./serve/replica.js";
 export { ROW } from "./state/rows.js";
 export type { LiveMemory } from "./shedding.js";
+export { SLAB_BYTES } from "./unpooled.js";

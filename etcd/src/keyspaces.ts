@@ -29,7 +29,7 @@ import {
 } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
-import { SHED_MS, chooseShed, type LiveMemory } from "./shedding.js";
+import { SHED_MS, SHED_REST_BYTES, chooseShed, type LiveMemory } from "./shedding.js";
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
@@ -188,7 +188,7 @@ export class Keyspaces implements Door, Front {
 
   /** The keyspaces that have calls to lose, with the bytes that those count as. */
   *#weigh(): Iterable<[string, number]> {
-    const calls = new Map([...this.#replicas].map(([name, replica]) => [name, replica.calls.size]));
+    const calls = new Map(this.#turns.keyspaces.map((name) => [name, this.#replicas.get(name)?.calls.size ?? 0]));
     for (const { origin } of this.#calls) calls.set(origin.keyspace, (calls.get(origin.keyspace) ?? 0) + 1);
     for (const [name, count] of calls) {
       const { isShed, countedBytes } = this.#turns.shareOf(name);
@@ -199,7 +199,10 @@ export class Keyspaces implements Door, Front {
   #shed(keyspace: string): void {
     const share = this.#turns.shareOf(keyspace);
     share.isShed = true;
-    this.host.scheduler.setTimer(SHED_MS, () => (share.isShed = false));
+    this.host.scheduler.setTimer(SHED_MS, () => {
+      share.isShed = false;
+      share.portLoad?.shrinkTo(SHED_REST_BYTES);
+    });
     for (const call of this.#calls) if (call.origin.share === share) call.end(ERRORS.shed);
     for (const [stream, owner] of this.#streams) if (owner === share) stream.end(ERRORS.shed);
     this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);

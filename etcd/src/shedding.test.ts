@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
+import { Load } from "./http2/load.js";
 import { SHED_MS, chooseShed, type LiveMemory } from "./shedding.js";
 import { ERRORS } from "./status.js";
 import { Rig } from "./testing/rig.js";
@@ -24,6 +25,19 @@ describe("a store that measures its memory", () => {
       );
     });
   }
+
+  it("blames a keyspace for the unread answers of calls that have ended, and closes their connections", async () => {
+    const [rig, load] = [await Rig.start(), new Load("it", Infinity)];
+    const { share } = rig.store(4).enter("b");
+    const connection = { destroy: () => load.note(connection, 0) };
+    share.portLoad = load;
+    load.note(connection, 4 << 20);
+    const neighbours = Array.from({ length: 50 }, () => rig.at(4).begin("Watch", { createRequest: { key: "k" } }));
+    Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });
+    rig.store(4).onMeasured({ ...NOTHING, heapBytes: 24 << 20 });
+    await rig.time.advance(SHED_MS);
+    assert.deepEqual([share.portLoad.bytes, neighbours[0]?.status], [0, undefined]);
+  });
 
   for (const [where, storeId, through] of [
     ["its own", 1, 1],

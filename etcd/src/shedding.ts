@@ -11,6 +11,8 @@ const PAGES_RATIO = 1.15;
 
 /** For so long its new calls are refused: what it has left behind takes time to go. */
 export const SHED_MS = 5_000;
+/** What its connections may still hold by then. */
+export const SHED_REST_BYTES = 256 << 10;
 
 /** What a full garbage collection has left. */
 export interface LiveMemory {

@@ -4,7 +4,7 @@
  */
 import type { Clock, Scheduler } from "@rhea/common";
 import { CALL_BYTES, Pool, type Budgets } from "./budget.js";
-import type { Share } from "./call.js";
+import type { PortLoad, Share } from "./call.js";
 import { Queue, type Work } from "./work.js";
 
 const SLICE_MS = { alone: 4, beside: 0.5 } as const;
@@ -45,6 +45,11 @@ export class Turns {
   constructor(means: Means) {
     this.means = means;
     this.#pool = new Pool(means);
+  }
+
+  /** Those that anybody may hold a share of. */
+  get keyspaces(): string[] {
+    return [...this.#shares.keys()];
   }
 
   /** The same one for as long as anybody holds it. */
@@ -131,6 +136,7 @@ interface Manner {
 /** One keyspace's jobs, which take turns. */
 export class KeyspaceShare implements Share {
   readonly budgets: Budgets;
+  portLoad?: PortLoad;
   workedAtMs = 0;
   /** It has just lost its calls for lack of memory. */
   isShed = false;
@@ -197,7 +203,8 @@ export class KeyspaceShare implements Share {
 
   /** The memory of its calls, by estimate. */
   get countedBytes(): number {
-    return Object.values(this.budgets).reduce((sum, { lentBytes }) => sum + lentBytes, CALL_BYTES * this.jobCount);
+    const lent = Object.values(this.budgets).reduce((sum, { lentBytes }) => sum + lentBytes, 0);
+    return lent + CALL_BYTES * this.jobCount + (this.portLoad?.bytes ?? 0);
   }
 
   /** Lets the lane `log` go on during rests, or no longer. */

@@ -3,6 +3,7 @@ import { CALL_BYTES, type Loan } from "../budget.js";
 import { PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
+import { unpooled } from "../unpooled.js";
 import { Queue } from "../work.js";
 
 /** Renewals of one stream that are under way or not read yet; above it the stream is held. */
@@ -68,7 +69,7 @@ export class Renewals implements CallListener {
       return;
     }
     // A request has 22 bytes at most; the rest of a longer one would only be kept.
-    this.#waiting.push(request.length > 64 ? Uint8Array.of(0xff) : request);
+    this.#waiting.push(request.length > 64 ? Uint8Array.of(0xff) : unpooled(request));
     this.#goOn();
   }
 

@@ -93,7 +93,7 @@ export class Connection implements StreamHost {
     this.#link = link;
     this.#entrance = entrance;
     this.#pages = pages;
-    this.#load = load;
+    this.#load = entrance.share.portLoad = load;
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
     this.allowance = new Allowance(PER_CONNECTION.requestBytes, load.requests);

@@ -1,4 +1,5 @@
 /** What connections hold, summed for each keyspace and for the port. */
+import type { PortLoad } from "../call.js";
 import { Allowance } from "./allowance.js";
 import { PER_KEYSPACE } from "./limits.js";
 
@@ -6,7 +7,7 @@ import { PER_KEYSPACE } from "./limits.js";
 type Holder = Load | { destroy(why: string): void };
 
 /** Memory under one bound. Above it, whoever has the most gives some up. */
-export class Load {
+export class Load implements PortLoad {
   readonly #whose: string;
   readonly #maxBytes: number;
   readonly #above: Load | undefined;
@@ -20,6 +21,10 @@ export class Load {
     this.#above = above;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Says what one of them holds now. */
   note(holder: Holder, bytes: number): void {
     const added = bytes - (this.#holders.get(holder) ?? 0);
@@ -27,11 +32,15 @@ export class Load {
     this.#bytes += added;
     if (bytes === 0) this.#holders.delete(holder);
     else this.#holders.set(holder, bytes);
-    while (added > 0 && this.#bytes > this.#maxBytes)
+    if (added > 0) this.shrinkTo(this.#maxBytes);
+    this.#above?.note(this, this.#bytes);
+  }
+
+  shrinkTo(maxBytes: number): void {
+    while (this.#bytes > maxBytes)
       this.#endLargest(
         `${this.#whose} holds ${Math.ceil(this.#bytes / 2 ** 20)} MiB for open calls, unfinished requests and unread answers`,
       );
-    this.#above?.note(this, this.#bytes);
   }
 
   #endLargest(why: string): void {

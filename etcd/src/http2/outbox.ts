@@ -1,5 +1,6 @@
 /** The answers of a connection's calls on their way into frames. Calls that have something to send take turns, one frame each. */
 import { PREFIX_BYTES } from "../call.js";
+import { unpooled } from "../unpooled.js";
 import type { FrameWriter } from "./frame-writer.js";
 import {
   FAULT,
@@ -12,7 +13,7 @@ import {
 } from "./protocol.js";
 
 /** About what a queued piece takes beside its bytes. */
-const PIECE_BYTES = 128;
+const PIECE_BYTES = 256;
 
 /** Throws a Violation if the window would become too large. */
 export function widened(window: number, bytes: number): number {
@@ -96,7 +97,7 @@ export class Outbox {
       sender.frames.append(bytes);
       return;
     }
-    this.#pieces.push(bytes);
+    this.#pieces.push(unpooled(bytes));
     this.#bytes += bytes.length;
     sender.queuedBytes += bytes.length + PIECE_BYTES;
     this.#lineUp();

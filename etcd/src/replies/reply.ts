@@ -2,6 +2,7 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { PREFIX_BYTES } from "../call.js";
 import type { Version } from "../state/key-index.js";
+import { unpooled } from "../unpooled.js";
 import type { Work } from "../work.js";
 
 /** A number stands for its varint. */
@@ -168,5 +169,5 @@ export function* readOnce(reply: Reply, read: (version: Version) => Uint8Array):
   if (reply.isTooLarge) return reply;
   const pieces: Uint8Array[] = [];
   for (const reader = new ReplyReader(reply, read); !reader.isDone; yield) pieces.push(reader.next());
-  return new Reply().raw(Buffer.concat(pieces).subarray(PREFIX_BYTES));
+  return new Reply().raw(unpooled(Buffer.concat(pieces).subarray(PREFIX_BYTES)));
 }

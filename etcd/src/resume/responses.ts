@@ -3,6 +3,7 @@ import { WatchResponse } from "@rhea/proto/etcd";
 import { Loan, type Budget } from "../budget.js";
 import { PREFIX_BYTES, type Call } from "../call.js";
 import { decode } from "../status.js";
+import { unpooled } from "../unpooled.js";
 
 /** The first bytes of a response's fields. */
 const TAG = { watchId: 0x10, fragment: 0x38, events: 0x5a } as const;
@@ -52,7 +53,7 @@ export class Responses {
     if (this.#missingBytes <= 0) this.#head = undefined;
     if (this.#head !== undefined || head.fragment) {
       if (this.isTorn) this.#pass(piece);
-      else this.#held.push(piece);
+      else this.#held.push(unpooled(piece));
     } else if (this.#onWhole(head)) {
       this.isTorn = false;
       this.#pass(piece);

@@ -43,7 +43,7 @@ export class Accounts {
   }
 
   restore(key: string, row: Uint8Array | undefined): void {
-    const [name, own] = [nameOfKey(key), row && Buffer.from(row)];
+    const [name, own] = [nameOfKey(key), row && new Uint8Array(row)];
     this.#bytes += (own === undefined ? 0 : key.length + own.length) - (this.#sizes.get(key) ?? 0);
     this.#reach = [];
     if (own === undefined) {

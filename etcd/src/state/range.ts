@@ -4,6 +4,7 @@ import { toBytes } from "@rhea/proto";
 import { RangeResponse, SortOrder, SortTarget, type KeyValueInit, type RangeRequest } from "@rhea/proto/etcd";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
+import { unpooled } from "../unpooled.js";
 import { STEP_KEYS, keyCounter, sortInSteps, type Work } from "../work.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
@@ -81,7 +82,7 @@ export function* range(
     const some = found.slice(from, to);
     from = to;
     // A buffer for each key would take several times its bytes.
-    if (request.keysOnly) reply.raw(toBytes(RangeResponse, { kvs: some.map(withoutValue) }));
+    if (request.keysOnly) reply.raw(unpooled(toBytes(RangeResponse, { kvs: some.map(withoutValue) })));
     else for (const { version } of some) reply.field(FIELD.kvs, version);
     if (isStepOver) yield;
   }

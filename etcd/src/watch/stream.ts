@@ -19,6 +19,7 @@ import { Rights } from "../state/rights.js";
 import { spanOf, type Span } from "../state/span.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import type { KeyspaceShare } from "../turns.js";
+import { unpooled } from "../unpooled.js";
 import { Queue, type Work } from "../work.js";
 import type { Page } from "./events.js";
 import type { Listener, WatchHub, Watcher } from "./hub.js";
@@ -102,7 +103,7 @@ export class WatchStream implements CallListener, Listener {
       this.outbox.fail(ERRORS.tooManyRequests);
       return;
     }
-    this.#requests.push(request);
+    this.#requests.push(unpooled(request));
     this.#requestBytes += request.length;
     if (this.#requests.length > WAITING.requests || this.#requestBytes > WAITING.bytes) this.outbox.call.hold(true);
     this.#goOn();
@@ -295,8 +296,7 @@ export class WatchStream implements CallListener, Listener {
     const id = hasId ? watchId : this.#freeId(nextId);
     const watcher: OwnWatcher = {
       id,
-      // A copy, or each watcher could keep a whole slab of Node's pool of buffers.
-      label: new Uint8Array(toBytes(WatchResponse, { watchId: id })),
+      label: unpooled(toBytes(WatchResponse, { watchId: id })),
       span,
       listener: this,
       startRevision,
@@ -330,7 +330,7 @@ export class WatchStream implements CallListener, Listener {
 
   #response(response: WatchResponseInit, revision = this.#replica.state.revision): Reply {
     const header = this.#replica.header(revision);
-    return new Reply().field(1, header).raw(toBytes(WatchResponse, response));
+    return new Reply().field(1, header).raw(unpooled(toBytes(WatchResponse, response)));
   }
 
   #close(): void {

@@ -13,6 +13,7 @@ import {
   startStatusServer,
   type MainContext,
 } from "@rhea/common/env-node";
+import { SLAB_BYTES } from "@rhea/etcd";
 import { openEtcdPort } from "@rhea/etcd/env-node";
 import type { Procedure } from "../procedures/compile.js";
 import { Ballast } from "../process/ballast.js";
@@ -48,6 +49,7 @@ function tendV8(config: StoreConfig, storeNow: () => RunningStore | undefined): 
   keepHeapSmall({ servesKeyspaces });
   if (servesKeyspaces) optimizeSooner(nodeScheduler, () => storeNow()?.engine.counters.entriesApplied);
   // Also without a port: other stores hand calls over.
+  Buffer.poolSize = SLAB_BYTES;
   watchLiveMemory((live) => storeNow()?.engine.keyspaces.all.onMeasured(live));
 }
 

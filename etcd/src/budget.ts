@@ -1,7 +1,7 @@
 /** Memory that keyspaces' calls take on a store after the port has handed them on. A bound for each call is none, nor is one for each keyspace: there are hundreds. */
 
 /** For one keyspace. That is a hundred thousand watchers with short keys. */
-const MAX_BYTES = { requests: 256 << 20, answers: 256 << 20, watchers: 120 << 20, heldBack: 16 << 20 } as const;
+const MAX_BYTES = { requests: 256 << 20, answers: 256 << 20, watchers: 120 << 20 } as const;
 /** The part of the heap's limit for all keyspaces together. */
 const HEAP_RATIO = 1 / 3;
 /** A budget may have so much of the room that is left. So the largest stops first. */
@@ -34,7 +34,7 @@ export class Pool {
   /** For one keyspace. */
   open(): Budgets {
     const of = (kind: keyof Budgets) => new Budget(this, MAX_BYTES[kind]);
-    return { requests: of("requests"), answers: of("answers"), watchers: of("watchers"), heldBack: of("heldBack") };
+    return { requests: of("requests"), answers: of("answers"), watchers: of("watchers") };
   }
 }
 

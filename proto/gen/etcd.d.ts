@@ -261,11 +261,13 @@ export interface WatchKeeping {
   resumesAt: number | null;
   nextId: bigint;
   lacksRoom: boolean;
+  mendsTo: number;
 }
 export interface WatchKeepingInit {
   readonly resumesAt?: number | null | undefined;
   readonly nextId?: bigint | undefined;
   readonly lacksRoom?: boolean | undefined;
+  readonly mendsTo?: number | undefined;
 }
 export declare const WatchKeeping: MessageCodec<WatchKeeping, WatchKeepingInit>;
 export interface WatchCancelRequest {

@@ -467,21 +467,24 @@ function readWatchKeeping(r) {
   let $resumesAt = null;
   let $nextId = 0n;
   let $lacksRoom = false;
+  let $mendsTo = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $resumesAt = r.int64(); break;
       case 16: $nextId = r.bigInt64(); break;
       case 24: $lacksRoom = r.bool(); break;
+      case 32: $mendsTo = r.int64(); break;
       default: r.skipField(tag);
     }
   }
-  return { resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom };
+  return { resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom, mendsTo: $mendsTo };
 }
-function writeWatchKeeping({ resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom }, w = new Writer()) {
+function writeWatchKeeping({ resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom, mendsTo: $mendsTo }, w = new Writer()) {
   if ($resumesAt != null) w.uint32(8).int64($resumesAt);
   if ($nextId != null && $nextId !== 0n) w.uint32(16).bigInt64($nextId);
   if ($lacksRoom != null && $lacksRoom !== false) w.uint32(24).bool($lacksRoom);
+  if ($mendsTo != null && $mendsTo !== 0) w.uint32(32).int64($mendsTo);
   return w;
 }
 export const WatchKeeping = { encode: writeWatchKeeping, decode: (bytes) => readWatchKeeping(readerOf(bytes)) };

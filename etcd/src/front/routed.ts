@@ -141,6 +141,9 @@ export class Routed implements CallListener {
 
   answer(bytes: Uint8Array): boolean {
     this.#request = undefined;
+    // Other calls say so at their end.
+    if (this.method.service === undefined && this.#attempt?.storeId !== this.#front.host.storeId)
+      this.#front.replicaOf(this.origin.keyspace)?.standing.noteAnswerElsewhere();
     return this.call.write(bytes);
   }
 

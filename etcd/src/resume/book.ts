@@ -1,17 +1,12 @@
 /** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It has no effects. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
-import {
-  FilterType,
-  type WatchCreateRequest,
-  type WatchRequest,
-  type WatchRequestInit,
-  type WatchResponse,
-} from "@rhea/proto/etcd";
+import { FilterType, type WatchCreateRequest, type WatchRequest, type WatchRequestInit } from "@rhea/proto/etcd";
 import { Loan, type Budgets } from "../budget.js";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { NO_WATCHER } from "../watch/stream.js";
 import { Queue } from "../work.js";
+import type { Head } from "./responses.js";
 
 /** So many requests of a call may wait at its replica. */
 const UNDER_WAY = 128;
@@ -99,7 +94,7 @@ export class WatchBook {
   }
 
   /** Undefined: there is none, or the replica has enough to answer. */
-  nextRequest(): WatchRequestInit | undefined {
+  nextRequest(torn: Head | undefined): WatchRequestInit | undefined {
     const entry = this.#sent.length < UNDER_WAY ? this.#unsent.shift() : undefined;
     if (entry === undefined) return undefined;
     this.#sent.push(entry);
@@ -109,12 +104,12 @@ export class WatchBook {
     const keeping =
       next === undefined
         ? { nextId: this.#nextId, lacksRoom: !this.#budgets.watchers.fits(weightOf(entry)) }
-        : { resumesAt: next };
+        : { resumesAt: next, mendsTo: torn?.header?.revision };
     return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping } };
   }
 
-  /** Takes a whole response, or its last fragment. False: it is not for the client. Throws `replicaGone` if the client has to resume by itself. */
-  hear(response: Omit<WatchResponse, "events">): boolean {
+  /** Takes a whole response, or its last fragment. Throws `replicaGone` if the client has to resume by itself. */
+  hear(response: Head): void {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
@@ -125,12 +120,13 @@ export class WatchBook {
     else if (isBookmark || isProgress) for (const watcher of this.#watchers.values()) advance(watcher, revision);
     else advance(this.#watchers.get(watchId), revision);
     if (isProgress && !created && !canceled) this.#owedProgress--;
-    return !isBookmark;
   }
 
-  /** The replica is lost. The next one gets the watchers, then what was asked of them, then the rest. */
-  rewind(): void {
-    const watchers = [...this.#watchers.values()];
+  /** The replica is lost. The next one gets the watchers, first that of a torn response, then what was asked of them, then the rest. */
+  rewind(torn: Head | undefined): void {
+    const first = torn && this.#watchers.get(torn.watchId);
+    const watchers = [...this.#watchers.values()].filter((one) => one !== first);
+    if (first !== undefined) watchers.unshift(first);
     const again = watchers.filter((one) => one.isCancelled).map(({ watchId }): Entry => ({ kind: "cancel", watchId }));
     if (this.#owedProgress > 0) again.push({ kind: "progress" });
     this.#loans.requests.force(ENTRY_BYTES * again.length);
@@ -145,7 +141,7 @@ export class WatchBook {
     for (const loan of Object.values(this.#loans)) loan.giveBack();
   }
 
-  #onCreated({ watchId, canceled, isBookmark }: Omit<WatchResponse, "events">, revision: number): void {
+  #onCreated({ watchId, canceled, isBookmark }: Head, revision: number): void {
     const entry = this.#sent.shift();
     // The replica has refused a watcher that the client has, or is too old to resume one.
     if (entry?.kind !== "create" || isBookmark !== (entry.next !== undefined)) throw ERRORS.replicaGone;

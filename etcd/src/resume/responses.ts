@@ -1,99 +1,121 @@
-/** Passes a Watch call's responses on whole, with all their fragments: no other replica could finish one that the client has a part of. */
+/**
+ * Passes a Watch call's responses on as they come, and mends one that a lost replica has left torn. A watcher's events are the same bytes on every
+ * replica, however they are divided into responses. So the next replica sends them again, and what the client has is skipped.
+ */
+import { EMPTY_BYTES } from "@rhea/common";
 import { WatchResponse } from "@rhea/proto/etcd";
-import { Loan, type Budget } from "../budget.js";
 import { PREFIX_BYTES, type Call } from "../call.js";
-import { decode } from "../status.js";
-import { unpooled } from "../unpooled.js";
+import { ERRORS, decode } from "../status.js";
 
 /** The first bytes of a response's fields. */
 const TAG = { watchId: 0x10, fragment: 0x38, events: 0x5a } as const;
 
-/** A response without its events. A replica sends those last, after a header of under 128 bytes and two numbers at most. */
-function headOf(piece: Uint8Array): WatchResponse {
+/** A response without its events. */
+export type Head = Omit<WatchResponse, "events">;
+
+/** A response under way. */
+interface Message {
+  readonly head: Head;
+  /** With gRPC's prefix. */
+  readonly headBytes: number;
+  /** Of its events. */
+  missingBytes: number;
+}
+
+/** Of its first piece. A replica sends events last, after a header of under 128 bytes and two numbers at most. */
+function messageOf(piece: Uint8Array): Message {
+  let length = 0;
+  for (let at = 1; at < PREFIX_BYTES; at++) length = 256 * length + (piece[at] ?? 0);
   let at = PREFIX_BYTES + 2 + (piece[PREFIX_BYTES + 1] ?? 0);
   while (piece[at] === TAG.watchId || piece[at] === TAG.fragment) {
     do at++;
     while ((piece[at] ?? 0) >= 128);
     at++;
   }
-  return decode(WatchResponse, piece.subarray(PREFIX_BYTES, piece[at] === TAG.events ? at : piece.length));
+  const headBytes = piece[at] === TAG.events ? at : piece.length;
+  const head = decode(WatchResponse, piece.subarray(PREFIX_BYTES, headBytes));
+  return { head, headBytes, missingBytes: PREFIX_BYTES + length - headBytes };
 }
 
-function lengthOf(piece: Uint8Array): number {
-  let length = 0;
-  for (let at = 1; at < PREFIX_BYTES; at++) length = 256 * length + (piece[at] ?? 0);
-  return PREFIX_BYTES + length;
+/** What the next replica sends while a response is torn. */
+interface Mending {
+  skipBytes: number;
+  /** Of its response under way: the bytes before the events, and how many are still to come. */
+  start: Uint8Array;
+  missingBytes: number;
 }
 
 export class Responses {
-  /** The client has a part of a response, which there was no room to hold back. */
-  isTorn = false;
   readonly #call: Pick<Call, "write">;
-  readonly #onWhole: (head: WatchResponse) => boolean;
-  /** For what is held back, and afterwards until the client has read it. */
-  readonly #loan: Loan;
-  #held: Uint8Array[] = [];
-  /** Of the loan, for the response under way. */
-  #reservedBytes = 0;
-  #head: WatchResponse | undefined;
-  #missingBytes = 0;
-  #isBlocked = false;
+  readonly #onWhole: (head: Head) => void;
+  /** The last that the client has begun to get, unless that is whole and no fragment. */
+  #open: Message | undefined;
+  /** Of the events in it and in the fragments before it. */
+  #passedBytes = 0;
+  #mending: Mending | undefined;
 
-  /** `onWhole` says whether the client is to get the response. */
-  constructor(call: Pick<Call, "write">, budget: Budget, onWhole: (head: WatchResponse) => boolean) {
+  /** `onWhole` hears of each response, or its last fragment, before the client has all of it. */
+  constructor(call: Pick<Call, "write">, onWhole: (head: Head) => void) {
     this.#call = call;
-    this.#loan = new Loan(budget);
     this.#onWhole = onWhole;
   }
 
-  /** No piece has bytes of two messages. False: wait for the client to read. Throws what `onWhole` throws. */
+  /** Until it is mended, the replica must have no other watcher than this response's. */
+  get torn(): Head | undefined {
+    return this.#mending && this.#open?.head;
+  }
+
+  /** No piece has bytes of two messages. False: wait for the client to read. Throws `replicaGone` if there is no mending, and what `onWhole` throws. */
   take(piece: Uint8Array): boolean {
-    const head = (this.#head ??= this.#begin(piece));
-    this.#missingBytes -= piece.length;
-    if (this.#missingBytes <= 0) this.#head = undefined;
-    if (this.#head !== undefined || head.fragment) {
-      if (this.isTorn) this.#pass(piece);
-      else this.#held.push(unpooled(piece));
-    } else if (this.#onWhole(head)) {
-      this.isTorn = false;
-      this.#pass(piece);
-    } else return true;
-    return !this.#isBlocked;
+    return this.#mending === undefined ? this.#pass(piece) : this.#mend(piece, this.#mending);
   }
 
-  onDrain(): void {
-    this.#isBlocked = false;
-    this.#loan.giveBack(this.#loan.bytes - this.#reservedBytes);
+  /** The replica is lost. */
+  rewind(): void {
+    this.#mending = this.#open && { skipBytes: this.#passedBytes, start: EMPTY_BYTES, missingBytes: 0 };
   }
 
-  /** The rest of the response under way will not come. */
-  drop(): void {
-    this.#loan.giveBack(this.#reservedBytes);
-    [this.#held, this.#reservedBytes, this.#head] = [[], 0, undefined];
+  #pass(piece: Uint8Array): boolean {
+    const begun = this.#open?.missingBytes === 0 ? undefined : this.#open;
+    const message = (this.#open = begun ?? messageOf(piece));
+    const eventBytes = piece.length - (begun === undefined ? message.headBytes : 0);
+    message.missingBytes -= eventBytes;
+    this.#passedBytes += eventBytes;
+    if (message.missingBytes === 0 && !message.head.fragment) {
+      this.#open = undefined;
+      this.#passedBytes = 0;
+      this.#onWhole(message.head);
+    }
+    return message.head.isBookmark || this.#call.write(piece);
   }
 
-  close(): void {
-    this.drop();
-    this.#loan.giveBack();
+  #mend(piece: Uint8Array, mending: Mending): boolean {
+    let events = mending.missingBytes === 0 ? this.#takeStart(piece, mending) : piece;
+    const cut = (bytes: number): Uint8Array => {
+      const first = events.subarray(0, bytes);
+      events = events.subarray(first.length);
+      mending.missingBytes -= first.length;
+      return first;
+    };
+    mending.skipBytes -= cut(mending.skipBytes).length;
+    const owed = cut(this.#open?.missingBytes ?? 0);
+    const hasRoom = owed.length === 0 || this.#pass(owed);
+    if (mending.skipBytes > 0 || (this.#open?.missingBytes ?? 0) > 0) return hasRoom;
+    this.#mending = undefined;
+    if (mending.missingBytes === 0) return hasRoom;
+    // The replica's response has more events than the torn one had: they become one of their own.
+    const rest = Buffer.concat([mending.start, events]);
+    rest.writeUInt32BE(mending.start.length - PREFIX_BYTES + mending.missingBytes, 1);
+    return this.#pass(rest);
   }
 
-  #begin(piece: Uint8Array): WatchResponse {
-    const head = headOf(piece);
-    const length = (this.#missingBytes = lengthOf(piece));
-    if (this.isTorn || (length === piece.length && !head.fragment)) return head;
-    if (this.#loan.take(length)) this.#reservedBytes += length;
-    else this.isTorn = true;
-    return head;
-  }
-
-  #pass(piece: Uint8Array): void {
-    this.#reservedBytes = 0;
-    if (this.#held.length > 0) for (const held of this.#held.splice(0)) this.#write(held);
-    this.#write(piece);
-    if (!this.#isBlocked) this.#loan.giveBack();
-  }
-
-  #write(piece: Uint8Array): void {
-    if (!this.#call.write(piece)) this.#isBlocked = true;
+  /** Returns the events in a response's first piece. */
+  #takeStart(piece: Uint8Array, mending: Mending): Uint8Array {
+    const { head, headBytes, missingBytes } = messageOf(piece);
+    if (head.created) this.#onWhole(head);
+    else if (head.canceled) throw ERRORS.replicaGone;
+    mending.start = new Uint8Array(piece.subarray(0, headBytes));
+    mending.missingBytes = missingBytes;
+    return piece.subarray(headBytes);
   }
 }

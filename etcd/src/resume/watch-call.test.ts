@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
 import { KeyspaceAction, toBytes } from "@rhea/proto";
 import { FilterType, WatchRequest } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
@@ -124,13 +125,15 @@ describe("a watch whose replica is lost", function () {
   });
 
   it("waits out a long time without a leader, unless it requires one or has a deadline", async () => {
-    const calls = [];
+    const calls: TestCall<"Watch">[] = [];
     for (const manner of [{}, { requiresLeader: true }, { timeoutMs: 20_000 }])
       calls.push(await rig.at(4).watch(ALL, manner));
     rig.log.elect(0);
     await rig.time.advance(4_500);
     assert.equal(calls[1]?.status?.message, "etcdserver: no leader");
     await rig.time.advance(60_000);
+    calls[0]?.send({ createRequest: { key: "other" } });
+    await rig.time.until("a new watcher", () => calls[0]?.responses.length === 2, 3_000);
     rig.log.elect(3);
     await put("k");
     await rig.time.advance(2_000);
@@ -183,26 +186,133 @@ describe("a watch whose replica is lost", function () {
     };
   }
 
-  for (const [count, fragment, code] of [
-    [4, false, undefined],
-    [4, true, undefined],
-    [20, false, 14],
-    [20, true, 14],
-  ] as const) {
-    const what = `${count} MB${fragment ? " in fragments" : ""}`;
-    it(`in the middle of ${what} ${code === undefined ? "sends them once" : "is left to its client"}`, async () => {
-      for (const key of keysUpTo(count)) await put(key, "v".repeat(1_000_000));
-      const call = await rig.at(4).watch({ ...ALL, prevKv: true, fragment });
-      rig.at(1).begin("DeleteRange", ALL);
-      await rig.time.until("most of it", () => rig.peer(1).readBytes > (count - 1) * 1_000_000);
-      kill();
-      await rig.time.advance(3_000);
-      assert.equal(call.status?.code, code);
-      if (code === undefined) assert.deepEqual(keysOf(call), keysUpTo(count));
-      call.cancel();
-      assert.equal(lentAt(4), 0);
+  for (const fragment of [false, true]) {
+    it(`gets the rest of a torn response${fragment ? " in fragments" : ""}, however often it tears`, async () => {
+      const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
+      const request = { ...ALL, prevKv: true, fragment, watchId: 300n };
+      const [whole, torn] = [await rig.at(3).watch(request), [] as TestCall<"Watch">[]];
+      for (const storeId of [2, 4, 4, 4, 4]) {
+        const call = await rig.at(storeId).watch({ key: "k00001" }, { readMs: random.pick([0.5, 3]) });
+        torn.push(call.send({ createRequest: request }));
+      }
+      await rig.time.advance(100);
+      for (let round = 0; round < 30; round++) {
+        const value = `${round}-`.repeat(random.pick([1, 300, 10_000]));
+        if (random.chance(0.2)) await rig.at(1).must("DeleteRange", ALL);
+        else await rig.at(1).fill(keysUpTo(random.pick([1, 2, 40])), value);
+        await rig.time.advance(random.pick([0, 3, 10, 100]));
+        for (const storeId of [1, 2]) rig.peer(storeId).replica.endCalls(ERRORS.replicaGone);
+      }
+      await rig.time.advance(20_000);
+      for (const { responses, status } of torn) {
+        const own = responses.filter(({ watchId, events }) => watchId === 300n && events !== undefined);
+        assert.equal(status, undefined);
+        assert.ok(
+          isDeepStrictEqual(
+            own.flatMap(({ events = [] }) => events),
+            eventsOf(whole),
+          ),
+        );
+        for (const [at, { header, events, fragment: goesOn = false }] of own.entries()) {
+          assert.equal(header?.revision, events?.at(-1)?.kv?.modRevision);
+          assert.equal(goesOn, own[at + 1]?.events?.[0]?.kv?.modRevision === header?.revision);
+        }
+      }
     });
   }
+
+  it("gets no other bytes for a torn response whose previous values are compacted", async () => {
+    await rig.at(1).fill(keysUpTo(100), "old".repeat(1_000));
+    const call = await rig.at(2).watch({ ...ALL, prevKv: true }, { readMs: 100 });
+    for (const value of ["new", "end"]) await rig.at(1).fill(keysUpTo(100), value.repeat(1_000));
+    await rig.time.until("a piece", () => call.receivedBytes > 1_000);
+    await rig.at(1).must("Compact", { revision: 3 });
+    rig.store(2).drop("a");
+    assert.match((await call.answer()).error ?? "", /^14 .* has gone/);
+    assert.deepEqual(eventsOf(call), []);
+  });
+
+  it("goes on from a watcher that is behind, not from the others' progress", async () => {
+    const call = await rig.at(2).watch(ALL, { readMs: 2_000 });
+    for (const key of keysUpTo(6)) await put(key, "v".repeat(600_000));
+    await rig.time.until(
+      "a bookmark, and a piece of the third",
+      () => call.receivedBytes > 1_200_000 && eventsOf(call).length === 2,
+      60_000,
+    );
+    await rig.time.advance(2_500);
+    rig.store(2).drop("a");
+    call.readOn();
+    await rig.time.advance(1_000);
+    assert.deepEqual(keysOf(call), keysUpTo(6));
+  });
+
+  for (const [how, tell] of [
+    ["progress that it has asked for", (call: TestCall<"Watch">) => void call.send({ progressRequest: {} })],
+    ["its replica's last word", () => rig.peer(1).replica.endCalls(ERRORS.replicaGone)],
+  ] as const) {
+    it(`goes on from ${how}`, async () => {
+      const call = await rig.at(4).watch({ key: "quiet" });
+      for (const key of ["a", "b", "c"]) await put(key);
+      tell(call);
+      await rig.time.advance(10);
+      const { length } = call.responses;
+      rig.net.isolate("s4", ["s1", "s2", "s3"]);
+      await compact();
+      rig.net.heal();
+      await rig.time.advance(3_000);
+      assert.deepEqual([call.responses.slice(length), call.status], [[], undefined]);
+    });
+  }
+
+  it("keeps up without events while its client reads nothing, and piles no bookmarks up behind one", async () => {
+    const call = await rig.at(2).watch({ key: "quiet" }, { readMs: Infinity });
+    const lentAfter = async (keys: string[]) => {
+      for (const key of keys) await put(key).then(() => rig.time.advance(1_000));
+      return lentAt(2);
+    };
+    await lentAfter(["a", "b", "c"]);
+    await compact();
+    assert.equal(await lentAfter(["quiet", "a"]), await lentAfter(["b", "c"]));
+    rig.store(2).drop("a");
+    call.readOn();
+    await rig.time.advance(1_000);
+    assert.deepEqual(keysOf(call), ["quiet"]);
+  });
+
+  it("gets no event from before its start, and gives a cancelled watcher's room back", async () => {
+    const call = await rig.at(4).watch({ key: "k", startRevision: 4 });
+    await put("k");
+    await rig.time.advance(1_500);
+    kill();
+    for (const value of ["early", "due"]) await put("k", value);
+    await rig.time.advance(1_000);
+    call.send({ cancelRequest: {} });
+    await rig.time.advance(10);
+    assert.deepEqual([eventsOf(call).map(({ kv }) => kv?.value), lentAt(4)], [["due"], 0]);
+  });
+
+  it("waits for a replica that has too many calls", async () => {
+    const call = await rig.at(4).watch(ALL);
+    const { share } = rig.peer(3).replica;
+    share.isShed = true;
+    kill();
+    await rig.time.advance(1_000);
+    share.isShed = false;
+    await put("k");
+    await rig.time.until("the event", () => eventsOf(call).length === 1);
+  });
+
+  it("is not ahead of the serializable reads at its store", async () => {
+    const call = await rig.at(2).watch(ALL);
+    rig.store(2).drop("a");
+    await rig.time.advance(500);
+    rig.rebuild(2).isStalled = true;
+    await rig.time.advance(500);
+    await put("k");
+    await rig.time.until("the event", () => eventsOf(call).length === 1);
+    assert.equal((await rig.at(2).must("Range", { key: "k", serializable: true })).count, 1);
+  });
 
   it("has no more watchers than its own store has room to remember", async () => {
     Object.assign(rig.store(4).host, { heapLimitBytes: 12 << 20 });

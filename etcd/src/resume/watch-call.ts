@@ -51,11 +51,10 @@ export class WatchCall implements CallListener {
   #isSending = false;
 
   constructor(call: Call, means: Means) {
-    const { budgets } = means.share;
     this.#call = call;
     this.#means = means;
-    this.#book = new WatchBook(budgets);
-    this.#responses = new Responses(call, budgets.heldBack, (head) => this.#book.hear(head));
+    this.#book = new WatchBook(means.share.budgets);
+    this.#responses = new Responses(call, (head) => this.#book.hear(head));
     this.#deadlineMs = means.host.clock.monotonicMs() + call.timeoutMs;
   }
 
@@ -78,7 +77,6 @@ export class WatchCall implements CallListener {
   }
 
   onDrain(): void {
-    this.#responses.onDrain();
     this.#leg?.listener.onDrain();
   }
 
@@ -87,7 +85,6 @@ export class WatchCall implements CallListener {
     this.#pause?.cancel();
     this.#leg?.listener.onCancel();
     this.#book.close();
-    this.#responses.close();
     this.#means.onOver();
   }
 
@@ -112,9 +109,9 @@ export class WatchCall implements CallListener {
 
   /** False: no other can be sent now. */
   #sendOne(): boolean {
-    if (this.#state !== "open" || (this.#leg !== undefined && (!this.#leg.isAnswered || this.#leg.isHeld)))
-      return false;
-    const request = this.#book.nextRequest();
+    const [leg, { torn }] = [this.#leg, this.#responses];
+    const isWaiting = leg !== undefined && (!leg.isAnswered || leg.isHeld || torn !== undefined);
+    const request = this.#state !== "open" || isWaiting ? undefined : this.#book.nextRequest(torn);
     if (request === undefined) return false;
     if (!this.#book.hasUnsent) this.#call.hold(false);
     // Without a watcher, the other requests mean nothing.
@@ -159,14 +156,14 @@ export class WatchCall implements CallListener {
     const isUnled = isAnswered && status.message === ERRORS.noLeader.message;
     // All calls of a lost replica come to the next at once.
     const isCrowded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
-    const canGoOn = this.#book.wasAnswered && !this.#responses.isTorn && refusal() === undefined;
+    const canGoOn = this.#book.wasAnswered && refusal() === undefined;
     if (!canGoOn || !(isUnled || isCrowded || OF_THE_REPLICA.has(status.message))) {
       this.end(status);
       return;
     }
     [this.#state, this.#leg] = ["paused", undefined];
-    this.#responses.drop();
-    this.#book.rewind();
+    this.#responses.rewind();
+    this.#book.rewind(this.#responses.torn);
     if (isUnled) void isLed().then((isFound) => (isFound ? this.#resume() : this.end(status)));
     else this.#pause = host.scheduler.setTimer(isAnswered ? 0 : PAUSE_MS, () => this.#resume());
   }

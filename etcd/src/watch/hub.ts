@@ -32,6 +32,8 @@ export interface Watcher extends Taste {
   readonly listener: Listener;
   /** It gets no more events below this revision, and has had none from it on. While it is behind, it has had all below. */
   next: number;
+  /** Its client has a part of the events up to this revision, so none of them may lack what a compaction takes. */
+  readonly mendsTo: number;
   isRemoved: boolean;
 }
 
@@ -288,7 +290,8 @@ export class WatchHub {
     const { state } = this.#means;
     const { listener, next } = watcher;
     const { compactedRevision } = state.record;
-    if (next < Math.max(1, compactedRevision)) {
+    const lacksPrevious = watcher.wantsPrevious && next === compactedRevision;
+    if (next < Math.max(1, compactedRevision) || (lacksPrevious && next <= watcher.mendsTo)) {
       listener.onCompacted(watcher);
       return;
     }

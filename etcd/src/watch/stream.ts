@@ -37,7 +37,7 @@ export interface Watched extends Sender {
   header(revision: number): Reply;
   /** Ends when the replica has what the caller has written through this store, and throws unless it lets the caller in. */
   admit(call: Handed): Work<Rights>;
-  readonly standing: { catchUp(): Work<void> };
+  readonly standing: { catchUp(): Work<void>; noteAnswerElsewhere(): void };
 }
 
 interface OwnWatcher extends Watcher {
@@ -185,7 +185,10 @@ export class WatchStream implements CallListener, Listener {
     const [{ outbox }, last, revision] = [this, this.#bookmark, this.#reached()];
     if (last === undefined || revision <= last.revision) return;
     if (outbox.queuedBytes > 0 && outbox.queuedBytes === last.queuedBytes) return;
-    outbox.queue(this.#response({ isBookmark: true }, revision));
+    const bookmark = this.#response({ isBookmark: true }, revision);
+    // The client need not read for it.
+    if (outbox.queuedBytes === 0) outbox.sendAtOnce(bookmark);
+    else outbox.queue(bookmark);
     this.#bookmark = { revision, queuedBytes: outbox.queuedBytes };
     outbox.pump();
   }
@@ -265,9 +268,14 @@ export class WatchStream implements CallListener, Listener {
     }
   }
 
-  /** A replica that takes a call over must have all that the one before has told. */
-  *#takeOver(): Work<Rights> {
-    if (!this.#isTakenOver) yield* this.#replica.standing.catchUp();
+  /** Catches up with what the replica before has told. Without a leader it may serve all the same, but not mend: it could have missed a compaction. */
+  *#takeOver(isMending: boolean): Work<Rights> {
+    const { standing } = this.#replica;
+    if (isMending) yield* standing.catchUp();
+    else if (!this.#isTakenOver) {
+      standing.noteAnswerElsewhere();
+      yield* this.#replica.admit(this.outbox.call);
+    }
     this.#isTakenOver = true;
     return new Rights(this.#replica.state, this.outbox.call.caller);
   }
@@ -281,11 +289,14 @@ export class WatchStream implements CallListener, Listener {
   *#create(request: WatchCreateRequest): Work<void> {
     const { hub, state } = this.#replica;
     const { startRevision, filters, watchId, keeping } = request;
-    const { resumesAt = null, nextId = 0n, lacksRoom = false } = keeping ?? {};
+    const { resumesAt = null, nextId = 0n, lacksRoom = false, mendsTo = 0 } = keeping ?? {};
     const isResumed = resumesAt !== null;
     const hasId = isResumed || watchId !== 0n;
     const span = spanOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd: request.rangeEnd });
-    let cancelReason = yield* this.#refusal(isResumed ? this.#takeOver() : this.#replica.admit(this.outbox.call), span);
+    let cancelReason = yield* this.#refusal(
+      isResumed ? this.#takeOver(mendsTo > 0) : this.#replica.admit(this.outbox.call),
+      span,
+    );
     if (span.start >= span.end) cancelReason ??= "mvcc: watcher range is empty";
     if (hasId && this.#watchers.has(watchId)) cancelReason ??= "mvcc: duplicate watch ID provided on the WatchStream";
     if (lacksRoom || !hub.takes(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
@@ -301,6 +312,7 @@ export class WatchStream implements CallListener, Listener {
       listener: this,
       startRevision,
       next: resumesAt ?? (startRevision === 0 ? state.revision + 1 : startRevision),
+      mendsTo,
       wantsPuts: !filters.includes(FilterType.NOPUT),
       wantsDeletions: !filters.includes(FilterType.NODELETE),
       wantsPrevious: request.prevKv,

@@ -1,4 +1,4 @@
-/** The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the letter. */
+/** The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the letter. Stores of other versions compare some of ours too. */
 import { DISTRUSTED, type Status } from "./call.js";
 
 /** gRPC's codes. */

@@ -95,9 +95,13 @@ export class Routed implements CallListener {
     this.method = method;
   }
 
+  get #isWatch(): boolean {
+    return this.method.service === undefined;
+  }
+
   /** A watch sends its second request only after an answer. */
   onMessage(request: Uint8Array): void {
-    if (this.method.service === undefined) this.#attempt?.listener?.onMessage(request);
+    if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;
     this.#request = request;
     this.#beganMs = this.#front.host.clock.monotonicMs();
@@ -142,7 +146,7 @@ export class Routed implements CallListener {
   answer(bytes: Uint8Array): boolean {
     this.#request = undefined;
     // Other calls say so at their end.
-    if (this.method.service === undefined && this.#attempt?.storeId !== this.#front.host.storeId)
+    if (this.#isWatch && this.#attempt?.storeId !== this.#front.host.storeId)
       this.#front.replicaOf(this.origin.keyspace)?.standing.noteAnswerElsewhere();
     return this.call.write(bytes);
   }
@@ -189,7 +193,7 @@ export class Routed implements CallListener {
 
   /** Go's client gives its watchers up on "no leader", which only those have asked for who require one. */
   #withoutLeader(): Status {
-    return this.method.service === undefined && !this.call.requiresLeader ? ERRORS.timeout : ERRORS.noLeader;
+    return this.#isWatch && !this.call.requiresLeader ? ERRORS.timeout : ERRORS.noLeader;
   }
 
   /** Every other attempt distrusts the replica here: it may be cut off, or no member any more. */
@@ -215,7 +219,7 @@ export class Routed implements CallListener {
   #tryLater(): void {
     if (this.#isOver) return;
     const nowMs = this.#front.host.clock.monotonicMs();
-    const mostMs = this.method.service === undefined ? PAUSE_MS.mostOfWatch : PAUSE_MS.most;
+    const mostMs = this.#isWatch ? PAUSE_MS.mostOfWatch : PAUSE_MS.most;
     if (nowMs - (this.#beganMs ?? nowMs) >= LIMIT_MS) this.end(this.#withoutLeader());
     else this.#front.host.scheduler.setTimer(Math.min(mostMs, PAUSE_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }

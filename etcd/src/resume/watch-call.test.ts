@@ -223,7 +223,7 @@ describe("a watch whose replica is lost", function () {
 
   it("gets no other bytes for a torn response whose previous values are compacted", async () => {
     await rig.at(1).fill(keysUpTo(100), "old".repeat(1_000));
-    const call = await rig.at(2).watch({ ...ALL, prevKv: true }, { readMs: 100 });
+    const call = await rig.at(2).watch({ ...ALL, prevKv: true, startRevision: 3 }, { readMs: 100 });
     for (const value of ["new", "end"]) await rig.at(1).fill(keysUpTo(100), value.repeat(1_000));
     await rig.time.until("a piece", () => call.receivedBytes > 1_000);
     await rig.at(1).must("Compact", { revision: 3 });
@@ -278,6 +278,21 @@ describe("a watch whose replica is lost", function () {
     call.readOn();
     await rig.time.advance(1_000);
     assert.deepEqual(keysOf(call), ["quiet"]);
+  });
+
+  it("gets the events of a round that its replica has not finished", async () => {
+    const calls = [];
+    for (let count = 0; count < 2; count++) calls.push(await rig.at(2).watch(ALL));
+    const { replica } = rig.peer(2);
+    const [first] = replica.streams;
+    const deliver = first!.deliver.bind(first);
+    first!.deliver = (...given) => {
+      deliver(...given);
+      replica.endCalls(ERRORS.replicaGone);
+    };
+    await put("k");
+    await rig.time.advance(5_000);
+    for (const call of calls) assert.deepEqual(keysOf(call), ["k"]);
   });
 
   it("gets no event from before its start, and gives a cancelled watcher's room back", async () => {

@@ -49,7 +49,7 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
     name: "keyspaceForgetsBookmarks",
     file: "etcd/src/resume/book.ts",
     find: "else if (isBookmark || isProgress) for",
-    replace: "else if (isProgress) for",
+    replace: "else if (isBookmark) return; else if (isProgress) for",
     breaks: "a quiet watcher goes on at another replica from its last event, which is compacted",
     test: KEYSPACE_WORLDS,
   },

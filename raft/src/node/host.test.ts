@@ -117,6 +117,21 @@ describe("raft host: proposals, failures and restarts", () => {
     ok(old.machine().happened.includes("stops leading"));
   });
 
+  it("gives no committed proposal up, however long its former leader takes to apply it", async () => {
+    await world.write("one");
+    const old = world.leader() as TestStore;
+    const release = old.machine().holdApplying();
+    for (const text of ["two", "three"]) {
+      old.node().apply({ data: Buffer.from(text), context: text });
+      await world.time.advance(100);
+    }
+    await world.time.finish(old.node().transferLeadershipTo("any"));
+    await world.time.advance(10_000);
+    release();
+    await world.time.until("applied", () => old.texts().includes("three"));
+    deepEqual([old.machine().dropped, old.machine().contexts.at(-1)], [[], "three"]);
+  });
+
   it("holds back a group whose state machine waits, and no other", async () => {
     const [first] = world.stores as [TestStore];
     world.addGroup(8, [voter(1, 21), voter(2, 22), voter(3, 23)]);

@@ -126,10 +126,10 @@ export class ClientRequests {
       );
       if (host.tick % Math.ceil(electionTicks / 2) === 0) this.#repeatReads(raw, false);
     }
-    if (this.#dropProposalsAt !== 0 && host.tick >= this.#dropProposalsAt) this.#giveUpProposals();
+    if (this.#dropProposalsAt !== 0 && host.tick >= this.#dropProposalsAt) this.#giveUpProposals(raw);
   }
 
-  /** This peer has stopped leading: the outcome of what it proposed is awaited for two election timeouts. */
+  /** This peer has stopped leading: the outcome of what it proposed is awaited for two election timeouts, or until it is applied if it is committed. */
   onDeposed(): void {
     const { groupId, host } = this.#group;
     this.#dropProposalsAt = host.tick + 2 * host.limits.electionTicks;
@@ -151,10 +151,10 @@ export class ClientRequests {
     if (this.#reads.repeat(raw, isNewLeader)) this.#group.wake();
   }
 
-  #giveUpProposals(): void {
+  #giveUpProposals(raw: RawNode): void {
     this.#dropProposalsAt = 0;
     const { isLeader, term } = this.#group;
-    this.proposals.drop(() => this.#lost(), isLeader ? term : 0);
+    this.proposals.drop(() => this.#lost(), isLeader ? term : 0, raw.basicStatus().commit);
     this.#group.onGivenUp();
   }
 

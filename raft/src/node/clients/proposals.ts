@@ -167,10 +167,11 @@ export class ProposalQueue {
     return undefined;
   }
 
-  /** Drops everything of other terms than `term` (all: pass 0), as nobody here will learn its outcome soon. */
-  drop(why: () => RheaError, exceptTerm: number): void {
-    const gone = this.#tracked.slice(this.#head).filter((tracked) => tracked.term !== exceptTerm);
-    this.#tracked = this.#tracked.slice(this.#head).filter((tracked) => tracked.term === exceptTerm);
+  /** Drops everything above `committed` of other terms than `exceptTerm`, as nobody here will learn its outcome soon. */
+  drop(why: () => RheaError, exceptTerm: number, committed = 0): void {
+    const stays = ({ term, index }: Tracked): boolean => term === exceptTerm || index <= committed;
+    const gone = this.#tracked.slice(this.#head).filter((tracked) => !stays(tracked));
+    this.#tracked = this.#tracked.slice(this.#head).filter(stays);
     this.#head = 0;
     for (const { task } of gone) {
       this.#release(task);

@@ -61,7 +61,7 @@ describe("a busy keyspace whose leading replica moves", function () {
     }
     await Promise.all(writers);
     assert.deepEqual([...new Set(failures)], []);
-    await until("all events have come", () => seen.every(({ length }) => length >= state.written), 30_000);
+    await until("all events have come", async () => seen.every(({ length }) => length >= state.written), 30_000);
     for (const versions of seen)
       assert.deepEqual(
         versions,

@@ -262,12 +262,14 @@ export interface WatchKeeping {
   nextId: bigint;
   lacksRoom: boolean;
   mendsTo: number;
+  toldRevision: number;
 }
 export interface WatchKeepingInit {
   readonly resumesAt?: number | null | undefined;
   readonly nextId?: bigint | undefined;
   readonly lacksRoom?: boolean | undefined;
   readonly mendsTo?: number | undefined;
+  readonly toldRevision?: number | undefined;
 }
 export declare const WatchKeeping: MessageCodec<WatchKeeping, WatchKeepingInit>;
 export interface WatchCancelRequest {

@@ -468,6 +468,7 @@ function readWatchKeeping(r) {
   let $nextId = 0n;
   let $lacksRoom = false;
   let $mendsTo = 0;
+  let $toldRevision = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -475,16 +476,18 @@ function readWatchKeeping(r) {
       case 16: $nextId = r.bigInt64(); break;
       case 24: $lacksRoom = r.bool(); break;
       case 32: $mendsTo = r.int64(); break;
+      case 40: $toldRevision = r.int64(); break;
       default: r.skipField(tag);
     }
   }
-  return { resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom, mendsTo: $mendsTo };
+  return { resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom, mendsTo: $mendsTo, toldRevision: $toldRevision };
 }
-function writeWatchKeeping({ resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom, mendsTo: $mendsTo }, w = new Writer()) {
+function writeWatchKeeping({ resumesAt: $resumesAt, nextId: $nextId, lacksRoom: $lacksRoom, mendsTo: $mendsTo, toldRevision: $toldRevision }, w = new Writer()) {
   if ($resumesAt != null) w.uint32(8).int64($resumesAt);
   if ($nextId != null && $nextId !== 0n) w.uint32(16).bigInt64($nextId);
   if ($lacksRoom != null && $lacksRoom !== false) w.uint32(24).bool($lacksRoom);
   if ($mendsTo != null && $mendsTo !== 0) w.uint32(32).int64($mendsTo);
+  if ($toldRevision != null && $toldRevision !== 0) w.uint32(40).int64($toldRevision);
   return w;
 }
 export const WatchKeeping = { encode: writeWatchKeeping, decode: (bytes) => readWatchKeeping(readerOf(bytes)) };

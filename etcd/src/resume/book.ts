@@ -69,6 +69,7 @@ export class WatchBook {
   /** May be too many: a replica answers several as one. */
   #owedProgress = 0;
   #nextId = 0n;
+  #toldRevision = 0;
   #keyspaceId: number | undefined;
 
   constructor(budgets: Budgets) {
@@ -103,7 +104,11 @@ export class WatchBook {
     const { key, rangeEnd, next } = entry;
     const keeping =
       next === undefined
-        ? { nextId: this.#nextId, lacksRoom: !this.#budgets.watchers.fits(weightOf(entry)) }
+        ? {
+            nextId: this.#nextId,
+            toldRevision: this.#toldRevision,
+            lacksRoom: !this.#budgets.watchers.fits(weightOf(entry)),
+          }
         : { resumesAt: next, mendsTo: torn?.header?.revision };
     return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping } };
   }
@@ -113,6 +118,7 @@ export class WatchBook {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
+    this.#toldRevision = Math.max(this.#toldRevision, revision);
     // A client may have chosen even that id.
     const isProgress = watchId === NO_WATCHER && !this.#watchers.has(watchId);
     if (created) this.#onCreated(response, revision);

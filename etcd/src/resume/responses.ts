@@ -65,7 +65,7 @@ export class Responses {
     return this.#mending && this.#open?.head;
   }
 
-  /** No piece has bytes of two messages. False: wait for the client to read. Throws `replicaGone` if there is no mending, and what `onWhole` throws. */
+  /** No piece has bytes of two messages. False: wait for the client to read. Throws `overtaken` if a torn response is compacted, and what `onWhole` throws. */
   take(piece: Uint8Array): boolean {
     return this.#mending === undefined ? this.#pass(piece) : this.#mend(piece, this.#mending);
   }
@@ -113,7 +113,7 @@ export class Responses {
   #takeStart(piece: Uint8Array, mending: Mending): Uint8Array {
     const { head, headBytes, missingBytes } = messageOf(piece);
     if (head.created) this.#onWhole(head);
-    else if (head.canceled) throw ERRORS.replicaGone;
+    else if (head.canceled) throw ERRORS.overtaken;
     mending.start = new Uint8Array(piece.subarray(0, headBytes));
     mending.missingBytes = missingBytes;
     return piece.subarray(headBytes);

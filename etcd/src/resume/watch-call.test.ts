@@ -228,7 +228,7 @@ describe("a watch whose replica is lost", function () {
     await rig.time.until("a piece", () => call.receivedBytes > 1_000);
     await rig.at(1).must("Compact", { revision: 3 });
     rig.store(2).drop("a");
-    assert.match((await call.answer()).error ?? "", /^14 .* has gone/);
+    assert.match((await call.answer()).error ?? "", /^14 .* compaction has overtaken/);
     assert.deepEqual(eventsOf(call), []);
   });
 
@@ -293,6 +293,32 @@ describe("a watch whose replica is lost", function () {
     await put("k");
     await rig.time.advance(5_000);
     for (const call of calls) assert.deepEqual(keysOf(call), ["k"]);
+  });
+
+  it("has all its watchers resumed, though the first stays behind", async () => {
+    const call = await rig.at(2).watch({ key: "busy" }, { readMs: 200 });
+    for (let count = 0; count < 5; count++) call.send({ createRequest: { key: "quiet" } });
+    await rig.time.advance(2_000);
+    for (let count = 0; count < 120; count++) {
+      await put("busy", "v".repeat(200_000));
+      if (count === 20) rig.store(2).drop("a");
+      if (count === 25) await put("quiet");
+      if (count > 20) await rig.time.advance(200);
+    }
+    assert.deepEqual([keysOf(call).length < 115, keysOf(call, 5n)], [true, ["quiet"]]);
+  });
+
+  it("begins no new watcher below what it has heard, though its next replica lags without a leader", async () => {
+    const call = await rig.at(4).watch(ALL);
+    await rig.time.advance(500);
+    for (const storeId of [2, 3]) rig.peer(storeId).isStalled = true;
+    await put("k");
+    await rig.time.until("the event", () => eventsOf(call).length === 1);
+    kill();
+    rig.log.elect(0);
+    call.send({ createRequest: ALL });
+    await rig.time.advance(10_000);
+    assert.deepEqual(call.responses.slice(2), [{ header: { revision: 2 }, watchId: 1n, created: true }]);
   });
 
   it("gets no event from before its start, and gives a cancelled watcher's room back", async () => {

@@ -50,7 +50,7 @@ interface OwnWatcher extends Watcher {
   hadEvents: boolean;
 }
 
-/** Above so many unsent bytes its watchers fall behind, and its requests wait. */
+/** Above so many unsent bytes its watchers fall behind. */
 const QUEUED_BYTES = 1 << 20;
 const WAITING = { requests: 256, bytes: 1 << 20 } as const;
 export const NO_WATCHER = -1n;
@@ -88,10 +88,13 @@ export class WatchStream implements CallListener, Listener {
     replica.streams.add(this);
   }
 
-  /** A short answer takes many times its bytes while it waits, so with a full backlog there is room for one only. */
   get hasRoom(): boolean {
-    const { queuedBytes, isOver } = this.outbox;
-    return !isOver && (queuedBytes === 0 || (queuedBytes < QUEUED_BYTES && this.#replica.backlog.hasRoom));
+    return this.#mayAnswer && this.outbox.queuedBytes < QUEUED_BYTES;
+  }
+
+  /** A short answer takes many times its bytes while it waits, so with a full backlog there is room for one only. */
+  get #mayAnswer(): boolean {
+    return !this.outbox.isOver && (this.outbox.queuedBytes === 0 || this.#replica.backlog.hasRoom);
   }
 
   get lacksBookmark(): boolean {
@@ -215,16 +218,20 @@ export class WatchStream implements CallListener, Listener {
     return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.behind.has(watcher);
   }
 
+  /** Requests come first: a watcher that is behind would take all room each time. */
   #goOn(): void {
+    if (!this.#isReading && this.#requests.length > 0) this.#beginReading();
     this.#replica.hub.wake(this);
-    if (this.#isReading || this.#requests.length === 0) return;
+  }
+
+  #beginReading(): void {
     this.#isReading = true;
     const fail = (error: unknown) => this.outbox.fail(this.#replica.statusOf(error));
     this.#replica.share.perform(this.#readRequests(), fail, { isWanted: () => !this.outbox.isOver });
   }
 
   *#readRequests(): Work<void> {
-    for (let bytes; this.hasRoom && (bytes = this.#requests.shift()) !== undefined; yield) {
+    for (let bytes; this.#mayAnswer && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
       this.#loan.giveBack(weightOfRequest(bytes));
       // It may wait for the leader, also after the call has ended.
@@ -289,7 +296,7 @@ export class WatchStream implements CallListener, Listener {
   *#create(request: WatchCreateRequest): Work<void> {
     const { hub, state } = this.#replica;
     const { startRevision, filters, watchId, keeping } = request;
-    const { resumesAt = null, nextId = 0n, lacksRoom = false, mendsTo = 0 } = keeping ?? {};
+    const { resumesAt = null, nextId = 0n, lacksRoom = false, mendsTo = 0, toldRevision = 0 } = keeping ?? {};
     const isResumed = resumesAt !== null;
     const hasId = isResumed || watchId !== 0n;
     const span = spanOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd: request.rangeEnd });
@@ -305,13 +312,14 @@ export class WatchStream implements CallListener, Listener {
       return;
     }
     const id = hasId ? watchId : this.#freeId(nextId);
+    const revision = Math.max(state.revision, toldRevision);
     const watcher: OwnWatcher = {
       id,
       label: unpooled(toBytes(WatchResponse, { watchId: id })),
       span,
       listener: this,
       startRevision,
-      next: resumesAt ?? (startRevision === 0 ? state.revision + 1 : startRevision),
+      next: resumesAt ?? (startRevision === 0 ? revision + 1 : startRevision),
       mendsTo,
       wantsPuts: !filters.includes(FilterType.NOPUT),
       wantsDeletions: !filters.includes(FilterType.NODELETE),
@@ -321,7 +329,7 @@ export class WatchStream implements CallListener, Listener {
       hadEvents: false,
       isRemoved: false,
     };
-    this.outbox.queue(this.#response({ watchId: id, created: true, isBookmark: isResumed }));
+    this.outbox.queue(this.#response({ watchId: id, created: true, isBookmark: isResumed }, revision));
     if (keeping !== null) this.#bookmark = { revision: 0, queuedBytes: 0 };
     if (this.outbox.isOver) return;
     this.#watchers.set(id, watcher);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { queryObjects } from "node:v8";
 import type { Page } from "../call.js";
 import { Rig } from "../testing/rig.js";
 import { pagesOf } from "./pages.js";
@@ -63,3 +64,15 @@ for (const [where, storeId] of [
     });
   });
 }
+
+describe("a page that waits", () => {
+  it("does not keep its parsed query", async function () {
+    this.timeout(60_000);
+    const pages = pagesOf((await Rig.start()).store(4).enter("a"), () => 0);
+    const count = () => queryObjects(URLSearchParams, { format: "count" });
+    const before = count();
+    const cancels = Array.from({ length: 100 }, () => pages("/readyz?exclude=+++", () => assert.fail("too early")));
+    assert.ok(count() - before < 10);
+    for (const cancel of cancels) cancel();
+  });
+});

@@ -22,27 +22,43 @@ type Probing<T> = Generator<string, T, Finding>;
 
 const text = (httpStatus: number, body: string): Page => ({ httpStatus, type: "text/plain; charset=utf-8", body });
 
+interface Query {
+  readonly isSerializable: boolean;
+  readonly isVerbose: boolean;
+  readonly excluded: readonly string[];
+}
+
+/** It keeps nothing of the caller's text: parsed, that can take 32 times its length. */
+function readQuery(search: string): Query {
+  const given = new URLSearchParams(search);
+  return {
+    isSerializable: given.get("serializable") === "true",
+    isVerbose: given.has("verbose"),
+    excluded: ["NOSPACE", ...READY_CHECKS].filter((name) => given.getAll("exclude").includes(name)),
+  };
+}
+
 /** Empty if the keyspace is healthy. */
-function* ailment(query: URLSearchParams): Probing<string> {
-  const isSerializable = query.get("serializable") === "true";
+function* ailment(query: Query): Probing<string> {
+  const { isSerializable, excluded } = query;
   // The first tells of an alarm or a missing leader at once.
   for (const probe of [PROBE.member, isSerializable ? PROBE.serializable : PROBE.linearizable]) {
     const found = yield probe;
     if (typeof found === "string") return `RANGE ERROR:${found}`;
     const isFull = found.errors.some((error) => error.includes("alarm:NOSPACE"));
-    if (isFull && !query.getAll("exclude").includes("NOSPACE")) return "ALARM NOSPACE";
+    if (isFull && !excluded.includes("NOSPACE")) return "ALARM NOSPACE";
     if (found.leader === 0 && !isSerializable) return "RAFT NO LEADER";
   }
   return "";
 }
 
-function* health(query: URLSearchParams): Probing<Page> {
+function* health(query: Query): Probing<Page> {
   const reason = yield* ailment(query);
   const body = JSON.stringify({ health: String(reason === ""), reason });
   return reason === "" ? text(200, body) : text(503, `${body}\n`);
 }
 
-function* check(names: readonly string[], query: URLSearchParams, storeId: number): Probing<Page> {
+function* check(names: readonly string[], query: Query, storeId: number): Probing<Page> {
   let local: Finding | undefined;
   let lines = "";
   let isWell = true;
@@ -56,7 +72,7 @@ function* check(names: readonly string[], query: URLSearchParams, storeId: numbe
     isWell &&= typeof found !== "string";
     lines += typeof found === "string" ? `[-]${name} failed: ${found}\n` : `[+]${name} ok\n`;
   }
-  return isWell ? text(200, `${query.has("verbose") ? lines : ""}ok\n`) : text(503, `${lines}\n`);
+  return isWell ? text(200, `${query.isVerbose ? lines : ""}ok\n`) : text(503, `${lines}\n`);
 }
 
 function* metrics(storeId: number, residentBytes: () => number): Probing<Page> {
@@ -82,16 +98,15 @@ function* metrics(storeId: number, residentBytes: () => number): Probing<Page> {
 
 function* pageAt(target: string, storeId: number, residentBytes: () => number): Probing<Page> {
   const [path = ""] = target.split("?", 1);
-  const query = new URLSearchParams(target.slice(path.length));
+  const query = readQuery(target.slice(path.length));
   if (path === "/health") return yield* health(query);
   if (path === "/metrics") return yield* metrics(storeId, residentBytes);
   if (path === "/version") {
     const body = JSON.stringify({ etcdserver: VERSION, etcdcluster: VERSION, storage: VERSION });
     return { httpStatus: 200, type: "application/json", body };
   }
-  const excluded = query.getAll("exclude");
   for (const [root, all] of CHECKS) {
-    const names = all.filter((name) => (path === root ? !excluded.includes(name) : path === `${root}/${name}`));
+    const names = all.filter((name) => (path === root ? !query.excluded.includes(name) : path === `${root}/${name}`));
     if (path === root || names.length > 0) return yield* check(names, query, storeId);
   }
   return text(404, NOT_FOUND);

@@ -77,6 +77,8 @@ export class Stream implements Call {
 
   end(status = SUCCESS): void {
     this.#isServed = false;
+    // Its answers may stay unread for long.
+    this.#listener = undefined;
     this.#endWith(status);
   }
 

@@ -80,7 +80,7 @@ export interface Share {
   /** The port sets it. */
   portLoad?: PortLoad;
   /** Calls `step` until it returns false: at once as long as the keyspace has time left, else in later turns. A step takes well under 0.2 ms and never throws. */
-  run(step: () => boolean): void;
+  run(step: () => boolean, lane?: "port"): void;
 }
 
 /** A client's certificate. The client has proven that it has the key; nothing else was checked but that it is valid at this time. */

@@ -132,6 +132,7 @@ export class Keyspaces implements Door, Front {
   /** Ends the streams, whose clients go on elsewhere, and has other stores send no more calls. A promise stands for those that they still have. */
   leave(): Promise<void> | undefined {
     this.#left ??= deferred();
+    this.#turns.isLeaving = true;
     this.links.leave();
     // Those that their replicas have not ended by then.
     this.host.scheduler.setTimer(TICK_MS, () => {
@@ -186,23 +187,27 @@ export class Keyspaces implements Door, Front {
     this.#calls.delete(call);
   }
 
-  /** The keyspaces that have calls to lose, with the bytes that those count as. */
+  /** What each keyspace has to lose, in bytes: its calls, and once those are shed, its connections. */
   *#weigh(): Iterable<[string, number]> {
     const calls = new Map(this.#turns.keyspaces.map((name) => [name, this.#replicas.get(name)?.calls.size ?? 0]));
     for (const { origin } of this.#calls) calls.set(origin.keyspace, (calls.get(origin.keyspace) ?? 0) + 1);
     for (const [name, count] of calls) {
-      const { isShed, countedBytes } = this.#turns.shareOf(name);
-      if (!isShed) yield [name, countedBytes + CALL_BYTES * count];
+      const { isShed, countedBytes, portLoad } = this.#turns.shareOf(name);
+      yield [name, isShed ? (portLoad?.bytes ?? 0) : countedBytes + CALL_BYTES * count];
     }
   }
 
   #shed(keyspace: string): void {
     const share = this.#turns.shareOf(keyspace);
+    if (share.isShed) {
+      share.portLoad?.shrinkTo(0);
+      return;
+    }
     share.isShed = true;
-    this.host.scheduler.setTimer(SHED_MS, () => {
-      share.isShed = false;
-      share.portLoad?.shrinkTo(SHED_REST_BYTES);
-    });
+    const { scheduler } = this.host;
+    scheduler.setTimer(SHED_MS, () => (share.isShed = false));
+    for (let ms = TICK_MS; ms < SHED_MS; ms += TICK_MS)
+      scheduler.setTimer(ms, () => share.portLoad?.shrinkTo(SHED_REST_BYTES));
     for (const call of this.#calls) if (call.origin.share === share) call.end(ERRORS.shed);
     for (const [stream, owner] of this.#streams) if (owner === share) stream.end(ERRORS.shed);
     this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);

@@ -34,8 +34,10 @@ describe("a store that measures its memory", () => {
     load.note(connection, 4 << 20);
     const neighbours = Array.from({ length: 50 }, () => rig.at(4).begin("Watch", { createRequest: { key: "k" } }));
     Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });
-    rig.store(4).onMeasured({ ...NOTHING, heapBytes: 24 << 20 });
-    await rig.time.advance(SHED_MS);
+    for (let twice = 0; twice < 2; twice++) rig.store(4).onMeasured({ ...NOTHING, heapBytes: 24 << 20 });
+    assert.equal(load.bytes, 0);
+    load.note(connection, 4 << 20);
+    await rig.time.advance(500);
     assert.deepEqual([share.portLoad.bytes, neighbours[0]?.status], [0, undefined]);
   });
 

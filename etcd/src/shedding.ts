@@ -11,7 +11,7 @@ const PAGES_RATIO = 1.15;
 
 /** For so long its new calls are refused: what it has left behind takes time to go. */
 export const SHED_MS = 5_000;
-/** What its connections may still hold by then. */
+/** What its connections may hold meanwhile, once they have had a moment to hear why their calls end. */
 export const SHED_REST_BYTES = 256 << 10;
 
 /** What a full garbage collection has left. */

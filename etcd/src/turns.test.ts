@@ -62,6 +62,13 @@ describe("turns", () => {
     assert.ok((await part()) > 0.99);
   });
 
+  it("let nobody rest on a store that stops", async () => {
+    const [part, light] = [heavy("a"), turns.shareOf("b")];
+    for (let afterMs = 0; afterMs < 2_000; afterMs += 7) time.plan(afterMs, () => light.run(() => false));
+    turns.isLeaving = true;
+    assert.ok((await part()) > 0.9);
+  });
+
   it("let a keyspace replay during its rests, and do nothing else in them", async () => {
     const [replay, calls, light] = [heavy("a", "replay"), heavy("a"), turns.shareOf("b")];
     for (let afterMs = 0; afterMs < 6_000; afterMs += 7) time.plan(afterMs, () => light.run(() => false));

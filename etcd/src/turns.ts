@@ -30,6 +30,8 @@ interface Means {
 /** The shares of one store. */
 export class Turns {
   readonly means: Means;
+  /** The store stops, and has only seconds to finish the calls that it has. */
+  isLeaving = false;
   readonly #pool: Pool;
   readonly #shares = new Map<string, WeakRef<KeyspaceShare>>();
   readonly #unused = new FinalizationRegistry<{ name: string; budgets: Budgets }>(({ name, budgets }) => {
@@ -75,7 +77,7 @@ export class Turns {
 
   /** Whether a share has to rest after its slice. */
   holdsBack(share: KeyspaceShare, nowMs: number): boolean {
-    return this.#active.size > 1 && share.useAt(nowMs) >= Math.max(FREE_USE, 2 * this.#leastUse);
+    return !this.isLeaving && this.#active.size > 1 && share.useAt(nowMs) >= Math.max(FREE_USE, 2 * this.#leastUse);
   }
 
   #survey(working: KeyspaceShare, nowMs: number): void {
@@ -109,11 +111,11 @@ export class Turns {
 }
 
 /**
- * The kinds of a keyspace's work: proposing and applying; taking and serving calls; serving long requests; events and long answers. Those that have jobs get equal time, however many
+ * The kinds of a keyspace's work: proposing and applying; reading and writing connections; serving calls; serving long requests; events and long answers. Those that have jobs get equal time, however many
  * each has. `replay` applies what another leader has taken, and loads the index. It goes on during a rest: holding it back would slow no
  * caller, and leave the replica ever further behind.
  */
-export type LaneName = "log" | "calls" | "long" | "bulk" | "replay";
+export type LaneName = "log" | "port" | "calls" | "long" | "bulk" | "replay";
 
 class Lane {
   readonly jobs = new Queue<() => boolean>();
@@ -141,7 +143,14 @@ export class KeyspaceShare implements Share {
   /** It has just lost its calls for lack of memory. */
   isShed = false;
   readonly #turns: Turns;
-  readonly #lanes = { log: new Lane(), calls: new Lane(), long: new Lane(), bulk: new Lane(), replay: new Lane(true) };
+  readonly #lanes = {
+    log: new Lane(),
+    port: new Lane(),
+    calls: new Lane(),
+    long: new Lane(),
+    bulk: new Lane(),
+    replay: new Lane(true),
+  };
   readonly #allLanes = Object.values(this.#lanes);
   /** Of the job that works, or has worked last. */
   #lane = this.#lanes.calls;

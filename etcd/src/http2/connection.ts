@@ -254,7 +254,7 @@ export class Connection implements StreamHost {
   #run(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#entrance.share.run(this.#step);
+    this.#entrance.share.run(this.#step, "port");
   }
 
   readonly #step = (): boolean => {

@@ -141,7 +141,7 @@ export class Replica implements Watched {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    // A former leader does not rest either: raft gives its proposals up after two election timeouts.
+    // A former leader does not rest either: it may be about to go, and only it can answer these writes.
     const lane = commands[0]?.proposer === undefined || !this.group.isLeader ? "replay" : "log";
     this.share.perform(this.#applyEntry(commands, stamp, publish, finish), fail, { lane });
     if (outcome.failure !== undefined) throw outcome.failure;

@@ -12,7 +12,7 @@ export type OpenEtcdPort = (
 export interface ServedEtcd {
   /** Empty without a port. */
   readonly url: string;
-  /** `isOrderly`: lets calls finish for a moment, also those that other stores have handed over. */
+  /** `isOrderly`: lets calls finish, also those that other stores have handed over. */
   close(isOrderly: boolean): Promise<void>;
 }
 
@@ -22,7 +22,8 @@ interface Means {
   readonly open: OpenEtcdPort | undefined;
 }
 
-const GRACE_MS = 2_000;
+/** As long as a write may take: that of a keyspace which is held back can need seconds. */
+const GRACE_MS = 7_000;
 
 /** `advertised`: where the store's own clients reach it. */
 export async function serveEtcd(config: StoreConfig, advertised: string, means: Means): Promise<ServedEtcd> {

@@ -31,6 +31,8 @@ const TOO_MANY = new EtcdError(
   CODE.resourceExhausted,
   `rhea: the roles of a keyspace may have ${MAX_PERMISSIONS} permissions in all: grant prefixes, or revoke some`,
 );
+/** A name is the key of its row, and the engine keeps keys in memory that nothing counts. */
+const MAX_NAME_BYTES = 1_024;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
 export const enable: Service = (exchange) =>
@@ -64,8 +66,24 @@ function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: 
   return given.password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(exchange.outbox, given.password));
 }
 
+/** Before it is proposed: the log may have longer ones. */
+function requireShort(name: string): void {
+  const bytes = Buffer.byteLength(name);
+  if (bytes > MAX_NAME_BYTES)
+    throw new EtcdError(
+      CODE.invalidArgument,
+      `rhea: this name has ${bytes} bytes: choose one of up to ${MAX_NAME_BYTES}`,
+    );
+}
+
+export const addRole: Service = (exchange, request) => {
+  requireShort(decode(AuthNameRequest, request).name);
+  return growing("addRole")(exchange, request);
+};
+
 export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { name, options, ...given } = decode(AuthUserAddRequest, request);
+  requireShort(name);
   const hash = yield* hashOf(exchange, given);
   return yield* growing("addUser", hash)(exchange, toBytes(AuthUserAddRequest, { name, options }));
 }

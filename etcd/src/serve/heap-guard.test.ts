@@ -36,7 +36,7 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
   });
 
   it("lets no other reserve more than the room that is left", async () => {
-    assert.equal((await rig.at(1, "b").ask("RoleAdd", { name: "r".repeat(10_000) })).error, NO_SPACE);
+    assert.equal((await rig.at(1, "b").ask("UserGrantRole", { role: "r".repeat(10_000) })).error, NO_SPACE);
   });
 
   it("leaves a small one its room when it deletes all keys", async () => {

@@ -73,7 +73,7 @@ const OF_ETCD: Readonly<Record<string, Method>> = {
   "Auth/UserChangePassword": writes(auth.changePassword),
   "Auth/UserGrantRole": writes(auth.growing("grantRole")),
   "Auth/UserRevokeRole": logs("revokeRole"),
-  "Auth/RoleAdd": writes(auth.growing("addRole")),
+  "Auth/RoleAdd": writes(auth.addRole),
   "Auth/RoleGet": reads(auth.getRole),
   "Auth/RoleList": reads(auth.list("roles")),
   "Auth/RoleDelete": logs("deleteRole"),

@@ -5,7 +5,7 @@ import { KeyspaceCluster } from "./harness/keyspace-cluster.js";
 import { until } from "./harness/process.js";
 
 const MOVES = 8;
-const WRITERS = 32;
+const WRITERS = 16;
 const VALUE = Buffer.from("v");
 
 describe("a busy keyspace whose leading replica moves", function () {

@@ -136,9 +136,9 @@ export class Keyspaces implements Door, Front {
     this.links.leave();
     // Those that their replicas have not ended by then.
     this.host.scheduler.setTimer(TICK_MS, () => {
-      for (const stream of this.#streams.keys()) stream.end(ERRORS.stopped);
+      for (const stream of this.#streams.keys()) if (stream instanceof WatchCall) stream.end(ERRORS.stopped);
     });
-    for (const stream of this.#streams.keys()) if (stream instanceof Renewals) stream.end(ERRORS.stopped);
+    for (const stream of this.#streams.keys()) if (stream instanceof Renewals) stream.leave();
     for (const relay of this.#relays) relay.leave();
     for (const { streams } of this.#replicas.values()) for (const stream of streams) stream.onLeave(ERRORS.stopped);
     return this.#relays.size === 0 ? undefined : this.#left.promise;

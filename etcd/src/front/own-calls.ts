@@ -54,7 +54,7 @@ export class Renewals implements CallListener {
   #answered: Promise<void> = Promise.resolve();
   #underWay = 0;
   #isBlocked = false;
-  #state: "open" | "ending" | "over" = "open";
+  #state: "open" | "ending" | "leaving" | "over" = "open";
 
   constructor(call: Call, route: Route, loan: Loan, onOver: () => void) {
     this.#call = call;
@@ -64,6 +64,7 @@ export class Renewals implements CallListener {
   }
 
   onMessage(request: Uint8Array): void {
+    if (this.#state === "leaving") return;
     if (this.#state === "over" || !this.#loan.take(WAITING_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
@@ -91,6 +92,12 @@ export class Renewals implements CallListener {
     this.#onOver();
   }
 
+  /** The store stops. What it has been asked so far is still answered. */
+  leave(): void {
+    if (this.#state === "open") this.#state = "leaving";
+    this.#goOn();
+  }
+
   end(status: Status): void {
     if (this.#state === "over") return;
     this.onCancel();
@@ -102,7 +109,8 @@ export class Renewals implements CallListener {
     for (let request; !this.#isBlocked && this.#underWay < RENEWALS && (request = this.#waiting.shift());)
       this.#renew(request);
     this.#call.hold(this.#waiting.length > 0);
-    if (this.#state === "ending" && this.#underWay + this.#waiting.length === 0) this.end(SUCCESS);
+    if (this.#state !== "open" && this.#underWay + this.#waiting.length === 0)
+      this.end(this.#state === "ending" ? SUCCESS : ERRORS.stopped);
   }
 
   #renew(request: Uint8Array): void {

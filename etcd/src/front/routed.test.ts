@@ -182,6 +182,18 @@ describe("a call at a store that does not lead", () => {
 });
 
 describe("a store that leaves", () => {
+  it("answers the renewals that it has", async () => {
+    const rig = await Rig.start();
+    await rig.at(2).must("LeaseGrant", { id: 1n, ttl: 60 });
+    const renewals = rig.at(2).begin("LeaseKeepAlive", { id: 1n });
+    void rig.store(2).leave();
+    assert.equal((await renewals.send({ id: 1n }).answer()).error, "14 etcdserver: server stopped");
+    assert.deepEqual(
+      renewals.responses.map(({ ttl }) => ttl),
+      [60],
+    );
+  });
+
   it("ends its streams, finishes the writes that it has, and is sent no more", async () => {
     const rig = await Rig.start();
     const relayed = await rig.at(4).watch(ALL);

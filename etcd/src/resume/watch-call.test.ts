@@ -321,6 +321,15 @@ describe("a watch whose replica is lost", function () {
     assert.deepEqual(call.responses.slice(2), [{ header: { revision: 2 }, watchId: 1n, created: true }]);
   });
 
+  it("gets all of a long response from a replica without a leader", async () => {
+    await rig.at(1).fill(keysUpTo(500), "v".repeat(3_000));
+    const call = await rig.at(4).watch({ ...ALL, startRevision: 1 }, { readMs: Infinity });
+    rig.log.elect(0);
+    await rig.time.advance(5_000);
+    call.readOn();
+    await rig.time.until("the events", () => eventsOf(call).length === 500);
+  });
+
   it("gets no event from before its start, and gives a cancelled watcher's room back", async () => {
     const call = await rig.at(4).watch({ key: "k", startRevision: 4 });
     await put("k");

@@ -249,7 +249,9 @@ export class Replica implements Watched {
     for (const stream of streams) {
       const { requiresLeader, isRelayed = false } = stream.outbox.call;
       // The store with the connection may reach a leader that this one does not.
-      const mayDoBetter = isRelayed && !requiresLeader && nowMs - stream.beganMs >= LEADERLESS_MS;
+      // Not in the middle of a response: without a leader, nobody could mend it.
+      const isIdle = stream.outbox.queuedBytes === 0 && nowMs - stream.beganMs >= LEADERLESS_MS;
+      const mayDoBetter = isRelayed && !requiresLeader && isIdle;
       if (isUnled && (nowMs >= standing.givesUpAtMs || mayDoBetter)) stream.onLeave(ERRORS.replicaGone);
       else if (isUnled && requiresLeader && !standing.isStranded) stream.outbox.fail(ERRORS.noLeader);
       else stream.tick(nowMs);

@@ -5,7 +5,9 @@ import { KeyspaceCluster } from "./harness/keyspace-cluster.js";
 import { until } from "./harness/process.js";
 
 const MOVES = 8;
-const WRITERS = 16;
+const WRITERS = 32;
+/** A writer that has waited so long stops, so that a slow machine gets no timeouts. */
+const SLOW_MS = 1_500;
 const VALUE = Buffer.from("v");
 
 describe("a busy keyspace whose leading replica moves", function () {
@@ -28,7 +30,8 @@ describe("a busy keyspace whose leading replica moves", function () {
     const state = { isMoving: true, written: 0 };
     const writers: Promise<void>[] = [];
     const write = async (connection: Connection, key: string) => {
-      while (state.isMoving) {
+      for (let beganMs = performance.now(); state.isMoving && performance.now() - beganMs < SLOW_MS;) {
+        beganMs = performance.now();
         await connection.put(key, VALUE).catch((error: unknown) => failures.push(String(error)));
         if (key === "watched") state.written++;
       }

@@ -6,6 +6,7 @@ import { createRandom } from "@rhea/testkit";
 import { ERRORS } from "../status.js";
 import { eventsOf, type TestCall } from "../testing/caller.js";
 import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { WatchBook } from "./book.js";
 
 const keysOf = (call: TestCall<"Watch">, id = 0n) =>
   call.responses.flatMap(({ watchId = 0n, events = [] }) => (watchId === id ? events.map(({ kv }) => kv?.key) : []));
@@ -328,6 +329,28 @@ describe("a watch whose replica is lost", function () {
     await rig.time.advance(5_000);
     call.readOn();
     await rig.time.until("the events", () => eventsOf(call).length === 500);
+  });
+
+  it("has a follower elsewhere ask its leader once for many new watchers", async () => {
+    const [call, peer] = [await rig.at(4).watch(ALL), rig.peer(1)];
+    const readIndex = peer.readIndex.bind(peer);
+    let rounds = 0;
+    peer.readIndex = () => (rounds++, readIndex());
+    rig.log.elect(3);
+    for (const key of keysUpTo(100)) call.send({ createRequest: { key } });
+    await rig.time.until("the watchers", () => call.responses.length === 101);
+    assert.ok(rounds < 5, `${rounds} rounds`);
+  });
+
+  it("keeps neither repeated filters nor unknown fields of a request", () => {
+    const book = new WatchBook(rig.peer(1).replica.share.budgets);
+    const filters = new Array<FilterType>(200_000).fill(FilterType.NOPUT);
+    const request = toBytes(WatchRequest, { createRequest: { key: Buffer.from("k"), filters } });
+    const padded = Buffer.concat([request, Buffer.of(0x7a, 0x80, 0x80, 0x70), Buffer.alloc(0x70 << 14)]);
+    book.add(WatchRequest.decode(padded));
+    padded.fill(0);
+    const kept = book.nextRequest(undefined)?.createRequest;
+    assert.deepEqual([kept?.key, kept?.filters], [Buffer.from("k"), [FilterType.NOPUT]]);
   });
 
   it("gets no event from before its start, and gives a cancelled watcher's room back", async () => {

@@ -69,7 +69,10 @@ export class Exchange implements CallListener {
 
   /** The caller's rights, in a state that has all that was acknowledged before the call; or, if `isLocal`, in what this replica has. */
   *begin(isLocal = false): Work<Rights> {
-    if (isLocal) return yield* this.replica.admit(this.outbox.call);
+    if (isLocal) {
+      this.replica.noteRequest(this.outbox.call);
+      return yield* this.replica.admit(this.outbox.call);
+    }
     yield* this.replica.standing.catchUp();
     return new Rights(this.replica.state, this.outbox.call.caller);
   }

@@ -148,12 +148,15 @@ export class Replica implements Watched {
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
 
+  /** Before {@link Replica.admit}: what another store has answered is not known here. */
+  noteRequest({ isRelayed }: Handed): void {
+    if (isRelayed === true && !this.group.isLeader && !this.standing.isLeaderless) this.standing.noteAnswerElsewhere();
+  }
+
   /** For keys and events that etcd gives from what a member has: a member has all that was written through it, also before its restart. */
   *admit(call: Handed): Work<Rights> {
     if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
     if (this.standing.isLeaderless) this.standing.doubtSeldom();
-    // What the caller's store has answered is not known here.
-    else if (call.isRelayed === true && !this.group.isLeader) this.standing.noteAnswerElsewhere();
     const rights = yield* this.admitAsMember(call);
     if (this.standing.isStranded) throw ERRORS.misdirected;
     return rights;

@@ -35,6 +35,7 @@ export interface Watched extends Sender {
   readonly hub: WatchHub;
   readonly streams: Set<WatchStream>;
   header(revision: number): Reply;
+  noteRequest(call: Handed): void;
   /** Ends when the replica has what the caller has written through this store, and throws unless it lets the caller in. */
   admit(call: Handed): Work<Rights>;
   readonly standing: { catchUp(): Work<void>; noteAnswerElsewhere(): void };
@@ -106,6 +107,7 @@ export class WatchStream implements CallListener, Listener {
       this.outbox.fail(ERRORS.tooManyRequests);
       return;
     }
+    this.#replica.noteRequest(this.outbox.call);
     this.#requests.push(unpooled(request));
     this.#requestBytes += request.length;
     if (this.#requests.length > WAITING.requests || this.#requestBytes > WAITING.bytes) this.outbox.call.hold(true);

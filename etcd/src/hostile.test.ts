@@ -292,13 +292,13 @@ describe("a hostile tenant", function () {
   }
 
   it("cannot give the engine long keys", async () => {
-    const [rig, name] = [await Rig.start(), "é".repeat(513)];
+    const [rig, name] = [await Rig.start(), "é".repeat(129)];
     for (const call of ["RoleAdd", "UserAdd"] as const) {
-      assert.match((await rig.at(1).ask(call, { name })).error ?? "", /^3 rhea: this name has 1026 bytes/);
+      assert.match((await rig.at(1).ask(call, { name })).error ?? "", /^3 rhea: this name has 258 bytes/);
       await rig.at(1).must(call, { name: name.slice(1) });
     }
     await rig.at(1).must("Put", { key: MEBIBYTE });
-    assert.equal(Math.max(...[...rig.peer(1).published.keys()].map(({ length }) => length)), 1_025);
+    assert.equal(Math.max(...[...rig.peer(1).published.keys()].map(({ length }) => length)), 257);
   });
 
   it("cannot pile up renewals on many streams", async () => {

@@ -32,7 +32,7 @@ const TOO_MANY = new EtcdError(
   `rhea: the roles of a keyspace may have ${MAX_PERMISSIONS} permissions in all: grant prefixes, or revoke some`,
 );
 /** A name is the key of its row, and the engine keeps keys in memory that nothing counts. */
-const MAX_NAME_BYTES = 1_024;
+const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
 export const enable: Service = (exchange) =>

@@ -134,11 +134,7 @@ export class Keyspaces implements Door, Front {
     this.#left ??= deferred();
     this.#turns.isLeaving = true;
     this.links.leave();
-    // Those that their replicas have not ended by then.
-    this.host.scheduler.setTimer(TICK_MS, () => {
-      for (const stream of this.#streams.keys()) if (stream instanceof WatchCall) stream.end(ERRORS.stopped);
-    });
-    for (const stream of this.#streams.keys()) if (stream instanceof Renewals) stream.leave();
+    for (const stream of this.#streams.keys()) this.#endSoon(stream);
     for (const relay of this.#relays) relay.leave();
     for (const { streams } of this.#replicas.values()) for (const stream of streams) stream.onLeave(ERRORS.stopped);
     return this.#relays.size === 0 ? undefined : this.#left.promise;
@@ -226,7 +222,7 @@ export class Keyspaces implements Door, Front {
       const { path, token } = call;
       const method = METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
-      const refusal = this.#refusal(share, isStream);
+      const refusal = this.#refusal(share, path === WATCH_PATH);
       if (method === undefined || refusal !== undefined) {
         call.end(method === undefined ? unknownMethod(path) : refusal);
         return DEAF;
@@ -237,8 +233,8 @@ export class Keyspaces implements Door, Front {
     return { keyspace, storeId: this.host.storeId, share, serve };
   }
 
-  #refusal(share: KeyspaceShare, isStream: boolean): Status | undefined {
-    if (isStream && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
+  #refusal(share: KeyspaceShare, isWatch: boolean): Status | undefined {
+    if (isWatch && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
     return share.isShed ? ERRORS.shed : undefined;
   }
 
@@ -253,7 +249,15 @@ export class Keyspaces implements Door, Front {
         ? new WatchCall(call, { host: this.host, share, route, refusal, isLed, onOver })
         : new Renewals(call, route, new Loan(share.budgets.requests), onOver);
     this.#streams.set(stream, share);
+    if (this.#left !== undefined) this.#endSoon(stream);
     return stream;
+  }
+
+  /** A watch's last word may be on its way, or the only renewal of a stream, which Go's client would not repeat. */
+  #endSoon(stream: Renewals | WatchCall): void {
+    this.host.scheduler.setTimer(TICK_MS, () =>
+      stream instanceof Renewals ? stream.leave() : stream.end(ERRORS.stopped),
+    );
   }
 
   #serveRelayed(call: Handed): CallListener {

@@ -182,11 +182,14 @@ describe("a call at a store that does not lead", () => {
 });
 
 describe("a store that leaves", () => {
-  it("answers the renewals that it has", async () => {
+  it("answers a renewal that was on its way, and no later one", async () => {
     const rig = await Rig.start();
     await rig.at(2).must("LeaseGrant", { id: 1n, ttl: 60 });
-    const renewals = rig.at(2).begin("LeaseKeepAlive", { id: 1n });
     void rig.store(2).leave();
+    rig.log.isHeld = true;
+    const renewals = rig.at(2).begin("LeaseKeepAlive", { id: 1n });
+    await rig.time.advance(400);
+    rig.log.commit();
     assert.equal((await renewals.send({ id: 1n }).answer()).error, "14 etcdserver: server stopped");
     assert.deepEqual(
       renewals.responses.map(({ ttl }) => ttl),

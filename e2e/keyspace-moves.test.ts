@@ -6,7 +6,7 @@ import { until } from "./harness/process.js";
 
 const MOVES = 8;
 const WRITERS = 32;
-/** A writer that has waited so long stops, so that a slow machine gets no timeouts. */
+/** A writer that has waited so long rests until the next move, so that a slow machine gets no timeouts. */
 const SLOW_MS = 1_500;
 const VALUE = Buffer.from("v");
 
@@ -27,13 +27,16 @@ describe("a busy keyspace whose leading replica moves", function () {
 
   it("fails no write, and gives the watches at all stores each event once", async () => {
     const failures: string[] = [];
-    const state = { isMoving: true, written: 0 };
+    const state = { isMoving: true, moves: 0, written: 0 };
     const writers: Promise<void>[] = [];
     const write = async (connection: Connection, key: string) => {
-      for (let beganMs = performance.now(); state.isMoving && performance.now() - beganMs < SLOW_MS;) {
-        beganMs = performance.now();
+      while (state.isMoving) {
+        const beganMs = performance.now();
         await connection.put(key, VALUE).catch((error: unknown) => failures.push(String(error)));
+        const { moves } = state;
         if (key === "watched") state.written++;
+        else if (performance.now() - beganMs > SLOW_MS)
+          await until("the next move", async () => state.moves > moves || !state.isMoving, 180_000);
       }
     };
     // Beside a neighbour it has to rest, so calls wait at the replica that goes.
@@ -51,7 +54,9 @@ describe("a busy keyspace whose leading replica moves", function () {
       for (let at = 0; at < WRITERS; at++) writers.push(write(busy, "k"));
     }
     try {
-      for (let move = 0; move < MOVES; move++) {
+      for (; state.moves < MOVES; state.moves++) {
+        const { written } = state;
+        await until("another write", async () => state.written > written, 30_000);
         const { leader, voters } = await cluster.placementOf("busy");
         await cluster.movePeer(
           "busy",

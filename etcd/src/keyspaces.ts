@@ -36,6 +36,8 @@ import { ERRORS } from "./status.js";
 import { Turns, type KeyspaceShare } from "./turns.js";
 
 const TICK_MS = 250;
+/** How long the streams of a store that stops may wait for these. */
+const LEAVING_MS = { lastWord: 250, firstRenewal: 1_000 } as const;
 
 export class Keyspaces implements Door, Front {
   readonly host: Host;
@@ -253,11 +255,10 @@ export class Keyspaces implements Door, Front {
     return stream;
   }
 
-  /** A watch's last word may be on its way, or the only renewal of a stream, which Go's client would not repeat. */
   #endSoon(stream: Renewals | WatchCall): void {
-    this.host.scheduler.setTimer(TICK_MS, () =>
-      stream instanceof Renewals ? stream.leave() : stream.end(ERRORS.stopped),
-    );
+    const limitMs = stream instanceof Renewals ? LEAVING_MS.firstRenewal : LEAVING_MS.lastWord;
+    this.host.scheduler.setTimer(limitMs, () => stream.end(ERRORS.stopped));
+    if (stream instanceof Renewals) stream.leave();
   }
 
   #serveRelayed(call: Handed): CallListener {

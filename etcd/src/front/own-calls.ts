@@ -54,7 +54,9 @@ export class Renewals implements CallListener {
   #answered: Promise<void> = Promise.resolve();
   #underWay = 0;
   #isBlocked = false;
-  #state: "open" | "ending" | "leaving" | "over" = "open";
+  #hasAnswered = false;
+  #isLeaving = false;
+  #state: "open" | "ending" | "over" = "open";
 
   constructor(call: Call, route: Route, loan: Loan, onOver: () => void) {
     this.#call = call;
@@ -64,7 +66,6 @@ export class Renewals implements CallListener {
   }
 
   onMessage(request: Uint8Array): void {
-    if (this.#state === "leaving") return;
     if (this.#state === "over" || !this.#loan.take(WAITING_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
@@ -92,9 +93,9 @@ export class Renewals implements CallListener {
     this.#onOver();
   }
 
-  /** The store stops. What it has been asked so far is still answered. */
+  /** The store stops. The stream ends once it has had an answer: Go's client goes on elsewhere, but does not repeat a single renewal. */
   leave(): void {
-    if (this.#state === "open") this.#state = "leaving";
+    this.#isLeaving = true;
     this.#goOn();
   }
 
@@ -105,12 +106,12 @@ export class Renewals implements CallListener {
   }
 
   #goOn(): void {
+    if (this.#isLeaving && this.#hasAnswered) this.end(ERRORS.stopped);
     if (this.#state === "over") return;
     for (let request; !this.#isBlocked && this.#underWay < RENEWALS && (request = this.#waiting.shift());)
       this.#renew(request);
     this.#call.hold(this.#waiting.length > 0);
-    if (this.#state !== "open" && this.#underWay + this.#waiting.length === 0)
-      this.end(this.#state === "ending" ? SUCCESS : ERRORS.stopped);
+    if (this.#state === "ending" && this.#underWay + this.#waiting.length === 0) this.end(SUCCESS);
   }
 
   #renew(request: Uint8Array): void {
@@ -124,6 +125,7 @@ export class Renewals implements CallListener {
     this.#answered = Promise.all([answer, this.#answered]).then(
       ([response]) => {
         this.#underWay--;
+        this.#hasAnswered = true;
         if (!this.#call.write(response)) this.#isBlocked = true;
         this.#goOn();
       },

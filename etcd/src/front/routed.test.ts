@@ -197,6 +197,21 @@ describe("a store that leaves", () => {
     );
   });
 
+  it("sends those who renew elsewhere at once, or after a second if they have had no answer", async () => {
+    const rig = await Rig.start();
+    const served = rig.at(2).begin("LeaseKeepAlive", { id: 1n });
+    await rig.time.until("an answer", () => served.responses.length > 0);
+    rig.log.elect(0);
+    const calls = [served.send({ id: 1n }), rig.at(2).begin("LeaseKeepAlive", { id: 1n })];
+    void rig.store(2).leave();
+    assert.deepEqual(
+      calls.map(({ status }) => status?.code),
+      [14, undefined],
+    );
+    await rig.time.advance(1_001);
+    assert.equal(calls[1]?.status?.message, "etcdserver: server stopped");
+  });
+
   it("ends its streams, finishes the writes that it has, and is sent no more", async () => {
     const rig = await Rig.start();
     const relayed = await rig.at(4).watch(ALL);

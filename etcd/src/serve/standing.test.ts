@@ -128,3 +128,14 @@ describe("a replica whose cut has healed", () => {
     await rig.time.until("the events", () => eventsOf(call).length === 3);
   });
 });
+
+describe("a follower that another store asks", () => {
+  it("gives nothing older than that store has written", async () => {
+    const rig = await Rig.start();
+    await rig.at(2).must("Range", LOCAL);
+    rig.peer(2).isStalled = true;
+    await rig.at(4).must("Put", { key: "k" });
+    rig.store(4).locator.note("a", 2);
+    assert.equal((await rig.at(4).must("Range", LOCAL)).count, 1);
+  });
+});

@@ -21,12 +21,12 @@ export interface Version {
 /** Invariant: at least one version; by revision, then sub. */
 export interface History {
   readonly key: string;
-  readonly versions: Version[];
+  versions: Version[];
 }
 
 /** Neighbouring keys. Invariant: at least one. */
 interface Leaf {
-  readonly histories: History[];
+  histories: History[];
   /** Those whose newest version is a put. */
   live: number;
   /** No version in it is of a later revision. */
@@ -91,15 +91,16 @@ export class KeyIndex {
     return history;
   }
 
-  /** Takes a key's oldest versions out, and the key with the last. */
+  /** Takes a key's oldest versions out, and the key with the last. Arrays are made anew: one that is cut in place keeps its memory. */
   removeOldest(history: History, count: number): Version[] {
     const wasLive = isLive(history);
-    const removed = history.versions.splice(0, count);
+    const removed = history.versions.slice(0, count);
+    history.versions = history.versions.slice(count);
     if (history.versions.length > 0) return removed;
     const at = this.#leafAt(history.key);
     const leaf = this.#leaves[at];
     if (leaf === undefined) return removed;
-    leaf.histories.splice(placeIn(leaf.histories, history.key), 1);
+    leaf.histories = leaf.histories.toSpliced(placeIn(leaf.histories, history.key), 1);
     this.#countLive(leaf, -Number(wasLive));
     if (leaf.histories.length === 0) this.#leaves.splice(at, 1);
     return removed;

@@ -1,5 +1,5 @@
 /** The first place in `items` from which on `isReached` holds; their length if nowhere. */
-export function firstWhere<T>(items: readonly T[], isReached: (item: T) => boolean): number {
+export function firstWhere<T>(items: ArrayLike<T>, isReached: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;

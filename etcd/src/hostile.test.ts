@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { queryObjects } from "node:v8";
 import { KeyspaceAction, KeyspaceState as Phase, toBytes } from "@rhea/proto";
 import { RangeRequest, SortTarget, TxnRequest } from "@rhea/proto/etcd";
 import { Reply } from "./replies/reply.js";
@@ -290,6 +291,23 @@ describe("a hostile tenant", function () {
       assert.equal(await flood(), await flood());
     });
   }
+
+  it("cannot keep revoked leases alive with a snapshot that it does not read", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
+    const { leases } = rig.peer(1).replica.state;
+    class Mark {
+      readonly isKept = true;
+    }
+    for (let id = 1n; id <= 50n; id++) {
+      await rig.at(1).must("LeaseGrant", { id, ttl: 600 });
+      Object.assign(leases.get(id)!, { mark: new Mark() });
+    }
+    const snapshot = rig.at(1).begin("Snapshot", {}, { readMs: Infinity });
+    await rig.time.until("a piece", () => snapshot.receivedBytes > 0);
+    for (let id = 1n; id <= 50n; id++) await rig.at(1).must("LeaseRevoke", { id });
+    assert.ok(queryObjects(Mark, { format: "count" }) < 5 && snapshot.status === undefined);
+  });
 
   it("cannot give the engine long keys", async () => {
     const [rig, name] = [await Rig.start(), "é".repeat(129)];

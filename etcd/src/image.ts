@@ -19,7 +19,8 @@ export interface Image {
   readonly revision: number;
   /** 0: nothing was ever compacted. Versions that this has made obsolete may still be among `versions`. */
   readonly compactedRevision: number;
-  readonly leases: readonly ImageLease[];
+  /** May give them only once. */
+  readonly leases: Iterable<ImageLease>;
   /** In slices, by revision and sub. May be called twice, and gives the same both times. */
   versions(): AsyncIterable<readonly ImageVersion[]>;
 }

@@ -1,9 +1,8 @@
 /** A keyspace as the file that `etcdctl snapshot save` stores and `etcdutl snapshot restore` reads. */
 import { createHash } from "node:crypto";
-import { EMPTY_BYTES, invariant } from "@rhea/common";
+import { EMPTY_BYTES, firstWhere, invariant } from "@rhea/common";
 import { StoredLease } from "@rhea/proto/etcd";
-import { IdMap } from "../id-map.js";
-import type { Image, ImageLease } from "../image.js";
+import type { Image } from "../image.js";
 import { BoltWriter, PAGE_BYTES, firstPages } from "./bolt-writer.js";
 import { revisionKey } from "./revision-key.js";
 
@@ -21,7 +20,7 @@ export async function* snapshotFile(
   image: Image,
   pause?: () => Promise<void>,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
-  const leases = await inKeyOrder(image.leases, pause);
+  const leases = await inKeyOrder(image, pause);
   const counter = new BoltWriter();
   for await (const _ of build(counter, image, leases)) await pause?.();
 
@@ -49,21 +48,27 @@ export async function* snapshotFile(
   yield { blob: hash.digest(), remainingBytes };
 }
 
+/** No objects: a slow reader keeps these long after the leases have ended. */
 interface SortedLeases {
   /** Unsigned, as their keys compare. */
   readonly ids: BigUint64Array;
-  readonly ttls: IdMap<number>;
+  readonly ttls: Float64Array;
 }
 
-async function inKeyOrder(leases: readonly ImageLease[], pause?: () => Promise<void>): Promise<SortedLeases> {
-  const ids = new BigUint64Array(leases.length);
-  const ttls = new IdMap<number>();
-  for (const [index, { id, ttlSeconds }] of leases.entries()) {
+async function inKeyOrder(image: Image, pause?: () => Promise<void>): Promise<SortedLeases> {
+  const leases = [...image.leases];
+  const [ids, ttls] = [new BigUint64Array(leases.length), new Float64Array(leases.length)];
+  for (const [index, { id }] of leases.entries()) {
     ids[index] = id;
-    ttls.set(id, ttlSeconds);
     if ((index + 1) % LEASES_PER_STEP === 0) await pause?.();
   }
-  return { ids: ids.sort(), ttls };
+  ids.sort();
+  for (const [index, { id, ttlSeconds }] of leases.entries()) {
+    const unsigned = BigInt.asUintN(64, id);
+    ttls[firstWhere(ids, (other) => other >= unsigned)] = ttlSeconds;
+    if ((index + 1) % LEASES_PER_STEP === 0) await pause?.();
+  }
+  return { ids, ttls };
 }
 
 /** Gives the writer etcd's buckets, and stops after each slice and at the end. No storage version is named, so every etcd from 3.4 on takes the file. */
@@ -85,7 +90,7 @@ async function* build(writer: BoltWriter, image: Image, { ids, ttls }: SortedLea
     const id = BigInt.asIntN(64, unsigned);
     const key = Buffer.allocUnsafe(8);
     key.writeBigInt64BE(id);
-    writer.add({ key, value: StoredLease.encode({ id, ttl: ttls.get(id) }).finish() });
+    writer.add({ key, value: StoredLease.encode({ id, ttl: ttls[index] }).finish() });
     if ((index + 1) % LEASES_PER_STEP === 0) yield;
   }
   for (const name of ["lease", "members", "members_removed"]) writer.endBucket(name);

@@ -31,7 +31,7 @@ import type { Replica } from "./replica.js";
 /** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
 export const VERSION = "3.6.0";
 /** While one is sent, the engine can give back no space of any keyspace. So they are few, and must flow. */
-const SNAPSHOT = { atOnce: 2, leastMs: 60_000, bytesPerMs: 1_000 } as const;
+const SNAPSHOT = { atOnce: 2, leastMs: 60_000, bytesPerMs: 1_000, bytesPerLease: 16 } as const;
 const SLOW_SNAPSHOT = new EtcdError(
   CODE.unavailable,
   "rhea: the snapshot was read at under 1 MB/s: save it nearer to the cluster",
@@ -154,6 +154,7 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
   // Between two entries, the rows are what the state says.
   while (replica.isApplying) yield;
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
+  exchange.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
   const walks = [replica.group.rows.walk(ROW.version), replica.group.rows.walk(ROW.version)];
   const limitMs = SNAPSHOT.leastMs + replica.state.bytes / SNAPSHOT.bytesPerMs;
   const timer = replica.host.scheduler.setTimer(limitMs, () => outbox.fail(SLOW_SNAPSHOT));
@@ -178,10 +179,11 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
 
 function imageOf(replica: Replica, walks: RowWalk[]): Image {
   const { revision, record, leases } = replica.state;
+  const unread = [...leases.values()];
   return {
     revision,
     compactedRevision: record.compactedRevision,
-    leases: [...leases.values()],
+    leases: { [Symbol.iterator]: () => unread.splice(0).values() },
     async *versions() {
       const walk = walks.pop();
       if (walk === undefined) throw new RangeError("an image is read twice at most");

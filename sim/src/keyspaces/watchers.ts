@@ -10,8 +10,8 @@ import { CODE, type Line, type Port } from "./ports.js";
 import { keysOf, kvOf } from "./wire.js";
 
 const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
-/** By its client, by its store's stop, as it has asked for, or for reading too slowly. */
-const FAIR_ENDS = /the connection is lost|server stopped|no leader|compaction has overtaken/;
+/** By its client, or for reading too slowly. */
+const FAIR_ENDS = /the connection is lost|compaction has overtaken/;
 
 /** It begins at once. */
 export class Watcher {
@@ -60,10 +60,11 @@ export class Watcher {
     const { random, scheduler, count } = this.#site;
     const restRatio = this.#isChronicler ? 0 : random.pick([0, 0.02, 0.2]);
     const isHealed = (): boolean => this.#site.phase === "healed";
+    const requiresLeader = random.chance(0.5);
     let isCreated = false;
     return new Promise((resolve) => {
       const line = port.call(this.#ledger.name, "Watch/Watch", {
-        requiresLeader: random.chance(0.5),
+        requiresLeader,
         restMs: () => (!isHealed() && random.chance(restRatio) ? random.between(1, random.pick([20, 2_000])) : 0),
         onMessage: (bytes) => {
           const response = WatchResponse.decode(bytes);
@@ -75,7 +76,8 @@ export class Watcher {
           asking.cancel();
           const isGone = code === CODE.notFound && this.#ledger.absence.fromMs < Infinity;
           if (code !== CODE.unavailable && !isGone) this.#fail(`ends with ${code}: ${message}`);
-          if (isCreated && port.isOpen && this.#ledger.absence.fromMs === Infinity && !FAIR_ENDS.test(message))
+          const isFair = FAIR_ENDS.test(message) || (requiresLeader && message === "etcdserver: no leader");
+          if (isCreated && port.isOpen && this.#ledger.absence.fromMs === Infinity && !isFair)
             this.#fail(`ends though its connection is up: ${message}`);
           count("watchResumed");
           resolve();

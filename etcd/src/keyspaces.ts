@@ -244,11 +244,11 @@ export class Keyspaces implements Door, Front {
     const { keyspace, share } = origin;
     const route = (one: Call) => new Routed(this, one, origin, method);
     const onOver = (): void => void this.#streams.delete(stream);
-    const refusal = () => this.#refusal(share, true);
+    const isWelcome = () => this.#refusal(share, true) === undefined;
     const isLed = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
     const stream =
       call.path === WATCH_PATH
-        ? new WatchCall(call, { host: this.host, share, route, refusal, isLed, onOver })
+        ? new WatchCall(call, { host: this.host, share, route, isWelcome, isLed, onOver })
         : new Renewals(call, route, new Loan(share.budgets.requests), onOver);
     this.#streams.set(stream, share);
     if (this.#left !== undefined) this.#endSoon(stream);

@@ -1,4 +1,4 @@
-/** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It has no effects. */
+/** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It sends nothing itself. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { FilterType, type WatchCreateRequest, type WatchRequest, type WatchRequestInit } from "@rhea/proto/etcd";
 import { Loan, type Budgets } from "../budget.js";

@@ -342,6 +342,13 @@ describe("a watch whose replica is lost", function () {
     assert.ok(rounds < 5, `${rounds} rounds`);
   });
 
+  it("has 128 requests at its replica at most", () => {
+    const book = new WatchBook(rig.peer(1).replica.share.budgets);
+    const request = WatchRequest.decode(toBytes(WatchRequest, { createRequest: {} }));
+    for (let count = 0; count < 200; count++) book.add(request);
+    assert.equal(Array.from({ length: 200 }, () => book.nextRequest(undefined)).filter(Boolean).length, 128);
+  });
+
   it("keeps neither repeated filters nor unknown fields of a request", () => {
     const book = new WatchBook(rig.peer(1).replica.share.budgets);
     const filters = new Array<FilterType>(200_000).fill(FilterType.NOPUT);

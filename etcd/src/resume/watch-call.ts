@@ -24,8 +24,8 @@ interface Means {
   readonly host: Pick<Host, "clock" | "scheduler">;
   readonly share: KeyspaceShare;
   readonly route: Route;
-  /** Why this store takes no stream of the keyspace now. */
-  readonly refusal: () => Status | undefined;
+  /** Whether this store still takes the keyspace's watches. */
+  readonly isWelcome: () => boolean;
   /** Whether this store reaches a leader. Never rejects. */
   readonly isLed: () => Promise<boolean>;
   readonly onOver: () => void;
@@ -152,11 +152,11 @@ export class WatchCall implements CallListener {
   }
 
   #onLegEnd({ isAnswered }: Leg, status: Status): void {
-    const { host, refusal, isLed } = this.#means;
+    const { host, isWelcome, isLed } = this.#means;
     const isUnled = isAnswered && status.message === ERRORS.noLeader.message;
     // All calls of a lost replica come to the next at once.
     const isCrowded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
-    const canGoOn = this.#book.wasAnswered && refusal() === undefined;
+    const canGoOn = this.#book.wasAnswered && isWelcome();
     if (!canGoOn || !(isUnled || isCrowded || OF_THE_REPLICA.has(status.message))) {
       this.end(status);
       return;

@@ -1,4 +1,5 @@
 /** What a client's certificate says, and who has signed it. The handshake has judged nothing but its shape and that the client has its key. */
+import { createHash } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import { RheaError, asBuffer, type Clock } from "@rhea/common";
 import { isSignedBy, readPlainCertificate } from "@rhea/common/env-node";
@@ -6,13 +7,16 @@ import type { ClientCertificate } from "../call.js";
 
 /** Extended key usages: client authentication, and any. */
 const CLIENT_USAGES = ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
+const KEPT_SIGNATURES = 256;
+
+type Validity = Readonly<Record<"validFrom" | "validTo", string>>;
 
 export interface ShownCertificate extends ClientCertificate {
   /** Unix time. */
   readonly expiresMs: number;
 }
 
-function isValidAt({ validFrom, validTo }: Readonly<Record<"validFrom" | "validTo", string>>, nowMs: number): boolean {
+function isValidAt({ validFrom, validTo }: Validity, nowMs: number): boolean {
   return Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
 }
 
@@ -21,17 +25,42 @@ function commonNameOf(name: { readonly CN?: string | string[] | undefined } | un
   return [name?.CN ?? []].flat().at(-1) ?? "";
 }
 
-function hasSigned(authority: Uint8Array, leaf: Buffer, nowMs: number): boolean {
+/** Signatures that were found good. Checking one takes a fifth of a new connection's time, and a kube-apiserver opens a hundred connections with one certificate. */
+export class Signatures {
+  /** When the signer is valid, by the digests of both certificates. Oldest first. */
+  readonly #good = new Map<string, Validity>();
+
+  get count(): number {
+    return this.#good.size;
+  }
+
+  hasSigned(authority: Uint8Array, leaf: Buffer, nowMs: number): boolean {
+    const key = [authority, leaf].map((der) => createHash("sha256").update(der).digest("base64")).join();
+    const validity = this.#good.get(key) ?? validityOfSigner(authority, leaf);
+    if (validity === undefined) return false;
+    const [oldest = ""] = this.#good.set(key, validity).keys();
+    if (this.#good.size > KEPT_SIGNATURES) this.#good.delete(oldest);
+    return isValidAt(validity, nowMs);
+  }
+}
+
+/** Undefined: it has not signed the leaf. */
+function validityOfSigner(authority: Uint8Array, leaf: Buffer): Validity | undefined {
   try {
     const signer = readPlainCertificate(asBuffer(authority));
-    return signer.ca && isValidAt(signer, nowMs) && isSignedBy(leaf, signer);
+    const { ca, validFrom, validTo } = signer;
+    return ca && isSignedBy(leaf, signer) ? { validFrom, validTo } : undefined;
   } catch {
-    return false; // what cannot be read as a CA has signed nothing
+    return undefined; // what cannot be read as a CA has signed nothing
   }
 }
 
 /** Throws PERMISSION_DENIED if there is none, or if no CA's signature could make it good. */
-export function readClientCertificate(leaf: Partial<PeerCertificate>, clock: Clock): ShownCertificate {
+export function readClientCertificate(
+  leaf: Partial<PeerCertificate>,
+  clock: Clock,
+  signatures: Signatures,
+): ShownCertificate {
   const refusal = (why: string) => new RheaError("PERMISSION_DENIED", why);
   const { raw, subject, issuer, valid_from: validFrom = "", valid_to: validTo = "", ext_key_usage: usages } = leaf;
   if (raw === undefined) throw refusal("the client has shown no certificate: give it one of its keyspace");
@@ -43,6 +72,6 @@ export function readClientCertificate(leaf: Partial<PeerCertificate>, clock: Clo
     issuer: commonNameOf(issuer),
     commonName: commonNameOf(subject),
     expiresMs: Date.parse(validTo),
-    isSignedBy: (authority) => hasSigned(authority, raw, clock.wallMs()),
+    isSignedBy: (authority) => signatures.hasSigned(authority, raw, clock.wallMs()),
   };
 }

@@ -13,7 +13,7 @@ import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
 import { VirtualTime, folderPerTest } from "@rhea/testkit";
 import type { Call, CertifiedEntrance, Door } from "../call.js";
 import { message } from "../http2/testing/peer.js";
-import { readClientCertificate } from "./client-certificate.js";
+import { Signatures, readClientCertificate } from "./client-certificate.js";
 import { openEtcdPort, type EtcdPort } from "./port.js";
 
 const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
@@ -213,10 +213,22 @@ describe("the etcd port", () => {
     if (!hasOpenssl) this.skip();
     const [ca, time] = [new X509Certificate(selfSigned("a").own.cert), new VirtualTime()];
     time.wallOffsetMs = Date.parse(ca.validTo) - 30_000;
-    const shown = readClientCertificate(ca.toLegacyObject(), time.clock);
+    const shown = readClientCertificate(ca.toLegacyObject(), time.clock, new Signatures());
     assert.ok(shown.isSignedBy(ca.raw));
     time.wallOffsetMs += 60_000;
     assert.ok(!shown.isSignedBy(ca.raw));
+  });
+
+  it("remembers a signature only for the very same two certificates, and few of them (needs openssl)", function () {
+    if (!hasOpenssl) this.skip();
+    const make = () => new X509Certificate(selfSigned("a").own.cert).raw;
+    const [ca, namesake, signatures] = [make(), make(), new Signatures()];
+    const hasSigned = (authority: Buffer, leaf: Buffer) => signatures.hasSigned(authority, leaf, Date.now());
+    assert.deepEqual([hasSigned(ca, ca), hasSigned(namesake, ca), hasSigned(ca, namesake)], [true, false, false]);
+    assert.equal(signatures.count, 1);
+    // A CA's own signature, at its end, is not checked.
+    for (let n = 0; n < 300; n++) assert.ok(hasSigned(Buffer.concat([ca.subarray(0, -2), Buffer.of(n >> 8, n)]), ca));
+    assert.equal(signatures.count, 256);
   });
 
   it("keeps few records of a connection that is not being read (needs openssl)", async function () {

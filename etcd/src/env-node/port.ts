@@ -15,7 +15,7 @@ import { KeyspaceLoad, Load } from "../http2/load.js";
 import { LOOK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-answers.js";
 import { GRPC } from "../http2/protocol.js";
-import { readClientCertificate } from "./client-certificate.js";
+import { Signatures, readClientCertificate } from "./client-certificate.js";
 import { SocketLink } from "./socket-link.js";
 import { createTlsListener, type TlsListener } from "./tls-listener.js";
 
@@ -71,6 +71,7 @@ class Port {
   readonly #connections = new Map<Connection, Pass | undefined>();
   readonly #keyspaces = new Map<string, KeyspaceLoad>();
   readonly #load = new Load("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
+  readonly #signatures = new Signatures();
   #lookTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
@@ -133,7 +134,7 @@ class Port {
     const tcp = this.#limit.socketOf(socket);
     if (tcp === undefined || socket.destroyed) return;
     try {
-      const certificate = readClientCertificate(socket.getPeerCertificate(), this.#time.clock);
+      const certificate = readClientCertificate(socket.getPeerCertificate(), this.#time.clock, this.#signatures);
       const entrance = await this.#door.admit(certificate);
       if (!isOpen(socket) || !isOpen(tcp)) return;
       this.#tls?.charge(socket, entrance.keyspace);

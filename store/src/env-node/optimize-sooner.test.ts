@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 
 describe("optimizing sooner", () => {
-  it("gets a function optimized within 1,000 calls only while there are writes, and V8 knows the flags (needs Node 20, 22 or 24)", function () {
+  it("gets a function optimized within 1,000 calls only while writes go on, and V8 knows the flags (needs Node 20, 22 or 24)", function () {
     this.timeout(60_000);
     if (![20, 22, 24].includes(Number.parseInt(process.versions.node))) this.skip();
     const run = (call: string) => {
@@ -24,7 +24,8 @@ describe("optimizing sooner", () => {
       return [/JSFunction round .*TURBOFAN/.test(stdout), stderr];
     };
     assert.deepEqual(run("look()"), [false, ""]);
-    assert.deepEqual(run("writes++; look(); look()"), [true, ""]);
-    assert.deepEqual(run("writes++; for (let i = 0; i < 9; i++) look()"), [false, ""]);
+    const [busy, idle] = ["writes++; look();", "look();"];
+    assert.deepEqual(run(busy.repeat(4) + idle), [true, ""]);
+    assert.deepEqual(run(busy.repeat(4) + idle.repeat(6) + busy.repeat(3)), [false, ""]);
   });
 });

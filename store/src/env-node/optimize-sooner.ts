@@ -15,18 +15,21 @@ const FLAGS: Readonly<Record<number, typeof BY_CALLS>> = {
 const LOOK_MS = 500;
 /** Looks without a write after which V8 is left alone again: an idle store would spend a quarter of its time compiling. */
 const IDLE_LOOKS = 6;
+/** And looks with writes before it is urged: as a load begins its clients still connect, and the compiler would take their cores. */
+const BUSY_LOOKS = 4;
 
 /** Has V8 optimize sooner for as long as the count of writes changes. */
 export function optimizeSooner(scheduler: Scheduler, countWrites: () => number | undefined): void {
   const flags = FLAGS[Number.parseInt(process.versions.node)];
   if (flags === undefined) return;
-  let [writes, idleLooks] = [countWrites(), IDLE_LOOKS];
+  let [writes, idleLooks, busyLooks] = [countWrites(), 0, 0];
   const look = (): void => {
-    const [before, wasIdle] = [writes, idleLooks >= IDLE_LOOKS];
+    const before = writes;
     writes = countWrites();
     idleLooks = writes === before ? idleLooks + 1 : 0;
-    if (idleLooks === 0 && wasIdle) setFlagsFromString(flags.eager);
-    if (idleLooks === IDLE_LOOKS) setFlagsFromString(flags.usual);
+    if (idleLooks === 0 && ++busyLooks === BUSY_LOOKS) setFlagsFromString(flags.eager);
+    if (idleLooks === IDLE_LOOKS && busyLooks >= BUSY_LOOKS) setFlagsFromString(flags.usual);
+    if (idleLooks === IDLE_LOOKS) busyLooks = 0;
     scheduler.setTimer(LOOK_MS, look);
   };
   look();

@@ -7,6 +7,7 @@ import {
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
 import { CALL_BYTES, Loan } from "./budget.js";
+import { KEEP_ALIVE_PATH, WATCH_PATH } from "./call.js";
 import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
@@ -18,15 +19,7 @@ import { DEAF, outcomeOf, type Handed } from "./handed.js";
 import type { Group, Host } from "./host.js";
 import { WatchCall } from "./resume/watch-call.js";
 import { HeapGuard } from "./serve/heap-guard.js";
-import {
-  KEEP_ALIVE_PATH,
-  MANAGE,
-  METHODS,
-  WATCH_PATH,
-  serveHere,
-  unknownMethod,
-  type Method,
-} from "./serve/methods.js";
+import { MANAGE, METHODS, serveHere, unknownMethod, type Method } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
 import { SHED_MS, SHED_REST_BYTES, chooseShed, type LiveMemory } from "./shedding.js";

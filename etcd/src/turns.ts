@@ -4,7 +4,7 @@
  */
 import type { Clock, Scheduler } from "@rhea/common";
 import { CALL_BYTES, Pool, type Budgets } from "./budget.js";
-import type { PortLoad, Share } from "./call.js";
+import { KEEP_ALIVE_PATH, type Call, type PortLoad, type Share } from "./call.js";
 import { Queue, type Work } from "./work.js";
 
 const SLICE_MS = { alone: 4, beside: 0.5 } as const;
@@ -111,11 +111,14 @@ export class Turns {
 }
 
 /**
- * The kinds of a keyspace's work: proposing and applying; reading and writing connections; serving calls; serving long requests; events and long answers. Those that have jobs get equal time, however many
+ * The kinds of a keyspace's work: proposing and applying; reading and writing connections; serving calls; renewing leases; serving long requests; events and long answers. Those that have jobs get equal time, however many
  * each has. `replay` applies what another leader has taken, and loads the index. It goes on during a rest: holding it back would slow no
  * caller, and leave the replica ever further behind.
  */
-export type LaneName = "log" | "port" | "calls" | "long" | "bulk" | "replay";
+export type LaneName = "log" | "port" | "calls" | "leases" | "long" | "bulk" | "replay";
+
+/** For a call's short steps. */
+export const laneOf = ({ path }: Pick<Call, "path">): LaneName => (path === KEEP_ALIVE_PATH ? "leases" : "calls");
 
 class Lane {
   readonly jobs = new Queue<() => boolean>();
@@ -147,6 +150,7 @@ export class KeyspaceShare implements Share {
     log: new Lane(),
     port: new Lane(),
     calls: new Lane(),
+    leases: new Lane(),
     long: new Lane(),
     bulk: new Lane(),
     replay: new Lane(true),
@@ -162,6 +166,7 @@ export class KeyspaceShare implements Share {
   #untilMs: number | undefined;
   #isAside = false;
   #isResting = false;
+  #restedAtMs = -Infinity;
 
   constructor(turns: Turns, budgets: Budgets) {
     this.budgets = budgets;
@@ -204,6 +209,11 @@ export class KeyspaceShare implements Share {
   /** Jobs that wait for their turn. */
   get jobCount(): number {
     return this.#allLanes.reduce((sum, { jobs }) => sum + jobs.length, 0);
+  }
+
+  /** It has had to rest lately. */
+  get isHeldBack(): boolean {
+    return this.workedAtMs - this.#restedAtMs < MEMORY_MS;
   }
 
   get takesCalls(): boolean {
@@ -287,6 +297,7 @@ export class KeyspaceShare implements Share {
     this.#turns.enqueue(this);
     if (this.#isResting || !this.#turns.holdsBack(this, nowMs)) return;
     this.#isResting = true;
+    this.#restedAtMs = nowMs;
     this.#turns.means.scheduler.setTimer(Math.min(MAX_REST_MS, REST_PER_WORK * this.#spentMs), () => {
       this.#isResting = false;
       if (this.#isAside) return;

@@ -2,10 +2,9 @@
 import type { RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
 import { weightOfRequest } from "../budget.js";
-import type { CallListener } from "../call.js";
+import { WATCH_PATH, type CallListener } from "../call.js";
 import { DEAF, outcomeOf, type Handed } from "../handed.js";
 import type { Host } from "../host.js";
-import { WATCH_PATH } from "../serve/methods.js";
 import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
 

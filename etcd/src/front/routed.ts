@@ -3,13 +3,13 @@
  * that says that it has done nothing; once anything was answered, no call goes on.
  */
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
-import { DISTRUSTED, resumable, type Call, type CallListener, type Status } from "../call.js";
+import { DISTRUSTED, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
 import type { Handed, Outcome } from "../handed.js";
 import type { Host } from "../host.js";
-import { KEEP_ALIVE_PATH, type Method } from "../serve/methods.js";
+import type { Method } from "../serve/methods.js";
 import type { Replica } from "../serve/replica.js";
 import { CODE, ERRORS } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
+import { laneOf, type KeyspaceShare } from "../turns.js";
 import type { Links } from "./link.js";
 import type { Locator } from "./locator.js";
 import { bytesToOpen } from "./pipe.js";
@@ -228,7 +228,7 @@ export class Routed implements CallListener {
   #handTo(storeId: number): void {
     const { share } = this.origin;
     if (share === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
-    else share.run(() => (this.#begin(storeId), false));
+    else share.run(() => (this.#begin(storeId), false), laneOf(this.call));
   }
 
   #begin(storeId: number): void {

@@ -3,7 +3,7 @@ import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type Handed } from "../handed.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
+import { laneOf, type KeyspaceShare } from "../turns.js";
 import { Queue } from "../work.js";
 import type { Backlog, Waiting } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
@@ -126,7 +126,7 @@ export class Outbox implements Waiting {
   pump(): void {
     if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
     this.#isPumping = true;
-    this.#sender.share.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : "calls");
+    this.#sender.share.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : laneOf(this.call));
   }
 
   readonly #step = (): boolean => {

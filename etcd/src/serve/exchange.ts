@@ -10,13 +10,14 @@ import { Reply } from "../replies/reply.js";
 import { numberOf, type Action } from "../state/commands.js";
 import { Rights } from "../state/rights.js";
 import { ERRORS } from "../status.js";
+import { laneOf } from "../turns.js";
 import { waitFor, type Work } from "../work.js";
 import type { Replica } from "./replica.js";
 
 /** etcd's limit for what enters the log. */
 const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
 
-/** Longer requests have a lane of their own, so that hundreds of them hold no renewal up. */
+/** Longer requests have a lane of their own, so that hundreds of them hold no short one up. */
 const SHORT_BYTES = 1 << 10;
 
 /** Returns the last response. */
@@ -48,7 +49,7 @@ export class Exchange implements CallListener {
       fail(error);
       return;
     }
-    const lane = request.length > SHORT_BYTES ? "long" : "calls";
+    const lane = request.length > SHORT_BYTES ? "long" : laneOf(outbox.call);
     replica.share.perform(work, fail, {
       lane,
       isWanted: () => !outbox.isOver,

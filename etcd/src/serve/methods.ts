@@ -31,10 +31,6 @@ const writes = (service: Service): Method => ({ needsLeader: true, isRepeatable:
 const repeats = (service: Service): Method => ({ ...writes(service), isRepeatable: true });
 const logs = (action: Action): Method => writes((exchange, request) => exchange.write(action, request));
 
-export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
-/** The store that has the connection makes a call of each of its requests. */
-export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
-
 /** The paths of the calls that pages are made of. */
 export const PROBE = {
   member: "/rhea.Probe/Member",

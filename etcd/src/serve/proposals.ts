@@ -7,6 +7,8 @@ import type { KeyspaceShare } from "../turns.js";
 import { Queue } from "../work.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
+/** A keyspace that has a tenth of the time gets a tenth of that: its renewals wait in the log for all that is under way. */
+const HELD_BACK_RATIO = 0.1;
 /** As a surcharge, it makes an operation of a transaction count as a command. */
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
@@ -52,9 +54,11 @@ export class Proposals {
 
   /** From 0 to 1: how much is under way of what may be. */
   get fullness(): number {
-    if (this.#waiting.length > 0) return 1;
-    const [commands, bytes] = [this.#underWay, this.#underWayBytes];
-    return Math.min(1, Math.max(commands / UNDER_WAY.commands, bytes / UNDER_WAY.bytes));
+    return this.#waiting.length > 0 ? 1 : Math.min(1, this.#underWayRatio);
+  }
+
+  get #underWayRatio(): number {
+    return Math.max(this.#underWay / UNDER_WAY.commands, this.#underWayBytes / UNDER_WAY.bytes);
   }
 
   /** Resolves to the command's response. Rejects with an EtcdError. `surcharge`: bytes that stand for work which its length does not show. */
@@ -84,7 +88,7 @@ export class Proposals {
   }
 
   readonly #step = (): boolean => {
-    const hasRoom = this.#underWay < UNDER_WAY.commands && this.#underWayBytes < UNDER_WAY.bytes;
+    const hasRoom = this.#underWayRatio < (this.#share.isHeldBack ? HELD_BACK_RATIO : 1);
     const proposal = hasRoom ? this.#waiting.shift() : undefined;
     if (proposal !== undefined) {
       const { length } = proposal.command;

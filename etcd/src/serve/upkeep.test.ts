@@ -141,6 +141,34 @@ describe("a keyspace under a flood of its own calls", () => {
     assert.ok(rig.time.nowMs - beganMs < 100, `${rig.time.nowMs - beganMs} ms`);
   });
 
+  for (const storeId of [1, 2])
+    it(`renews at store ${storeId} ahead of thousands of short calls`, async () => {
+      const rig = await Rig.start();
+      await rig.at(storeId).must("LeaseGrant", { id: 1n, ttl: 60 });
+      rig.tickMs = 0.2;
+      const puts = keysUpTo(3_000).map((key) => rig.at(storeId).begin("Put", { key }));
+      const renewals = rig.at(storeId).begin("LeaseKeepAlive", { id: 1n });
+      await rig.time.until("its answer", () => renewals.responses.length > 0);
+      const { revision } = rig.peer(1).replica.state;
+      assert.ok(revision < puts.length / 10, `after ${revision} puts`);
+    });
+
+  it("has few writes in the log ahead of a renewal while it is held back", async () => {
+    const rig = await Rig.start();
+    const { share, state } = rig.peer(1).replica;
+    rig.log.isHeld = true;
+    rig
+      .store(1)
+      .enter("neighbour")
+      .share.run(() => false);
+    share.charge(500);
+    for (const key of keysUpTo(1_000)) rig.at(1).begin("Put", { key });
+    await rig.time.advance(500);
+    rig.log.commit();
+    await rig.time.advance(500);
+    assert.equal(state.revision, 1 + 103);
+  });
+
   it("renews and sweeps ahead of those that wait", async () => {
     const rig = await Rig.start();
     const { state } = rig.peer(1).replica;

@@ -112,11 +112,13 @@ export interface LocateKeyspaceResponse {
   hasReplica: boolean;
   leaderStoreId: number;
   isAbsent: boolean;
+  indexLimitBytes: number;
 }
 export interface LocateKeyspaceResponseInit {
   readonly hasReplica?: boolean | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly isAbsent?: boolean | undefined;
+  readonly indexLimitBytes?: number | undefined;
 }
 export declare const LocateKeyspaceResponse: MessageCodec<LocateKeyspaceResponse, LocateKeyspaceResponseInit>;
 export interface KeyspaceCaller {

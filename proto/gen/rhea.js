@@ -172,21 +172,24 @@ function readLocateKeyspaceResponse(r) {
   let $hasReplica = false;
   let $leaderStoreId = 0;
   let $isAbsent = false;
+  let $indexLimitBytes = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $hasReplica = r.bool(); break;
       case 16: $leaderStoreId = r.uint64(); break;
       case 24: $isAbsent = r.bool(); break;
+      case 32: $indexLimitBytes = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent };
+  return { hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, indexLimitBytes: $indexLimitBytes };
 }
-function writeLocateKeyspaceResponse({ hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent }, w = new Writer()) {
+function writeLocateKeyspaceResponse({ hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, indexLimitBytes: $indexLimitBytes }, w = new Writer()) {
   if ($hasReplica != null && $hasReplica !== false) w.uint32(8).bool($hasReplica);
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(16).uint64($leaderStoreId);
   if ($isAbsent != null && $isAbsent !== false) w.uint32(24).bool($isAbsent);
+  if ($indexLimitBytes != null && $indexLimitBytes !== 0) w.uint32(32).uint64($indexLimitBytes);
   return w;
 }
 export const LocateKeyspaceResponse = { encode: writeLocateKeyspaceResponse, decode: (bytes) => readLocateKeyspaceResponse(readerOf(bytes)) };

@@ -46,6 +46,11 @@ export class Locator {
     return this.#join(keyspace, true);
   }
 
+  /** How large that store lets the keyspace's index grow; 0 if it does not say. */
+  async indexLimitAt(storeId: number, keyspace: string): Promise<number> {
+    return (await this.#ask(storeId, keyspace).catch(() => undefined))?.indexLimitBytes ?? 0;
+  }
+
   #join(keyspace: string, needsLeader: boolean): Promise<Whereabouts> {
     const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
     const search = searches.get(name) ?? this.#askAll(keyspace, needsLeader).finally(() => searches.delete(name));

@@ -113,3 +113,49 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.deepEqual(rig.peer(1).published, rig.peer(2).published);
   });
 });
+
+describe("a keyspace whose follower has less room than its leader", () => {
+  const MIB = 1 << 20;
+  let rig: Rig;
+  beforeEach(async () => {
+    rig = await Rig.start();
+    Object.assign(rig.store(3).host, { heapLimitBytes: 15 * MIB });
+  });
+
+  /** Puts until one is refused, and gives the index's size in MiB. */
+  async function grow(): Promise<number> {
+    const { state } = rig.peer(1).replica;
+    const put = () => rig.at(4).ask("Put", { key: String(state.revision).padEnd(50_000) });
+    while (state.heapBytes < 10 * MIB && (await put()).error !== NO_SPACE) await rig.time.advance(100);
+    return Math.round(state.heapBytes / MIB);
+  }
+
+  it("stops where that would, under each leader, and goes on when it has more", async () => {
+    assert.equal(await grow(), 4);
+    assert.equal(rig.warnings[0]?.["heapLimitBytes"], 15 * MIB);
+    for (const leader of [1, 2, 1]) {
+      rig.log.elect(leader);
+      await rig.time.advance(30_000);
+      assert.equal(await grow(), 4);
+    }
+    Object.assign(rig.store(3).host, { heapLimitBytes: 30 * MIB });
+    await rig.time.advance(2_500);
+    assert.equal(await grow(), 8);
+  });
+
+  it("goes on when that has said nothing for ten seconds", async () => {
+    await grow();
+    rig.store(3).drop("a");
+    await rig.time.advance(5_000);
+    assert.equal(await grow(), 4);
+    await rig.time.advance(7_000);
+    assert.equal(await grow(), 10);
+  });
+
+  it("is not stopped by a store that others have filled while it is small", async () => {
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
+    Object.assign(rig.store(3).host, { heapLimitBytes: 192 * MIB });
+    Object.defineProperty(rig.store(3).replicaOf("b")?.state, "heapBytes", { value: 100 * MIB });
+    assert.equal(await grow(), 2);
+  });
+});

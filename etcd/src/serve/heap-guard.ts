@@ -5,13 +5,18 @@ import type { Work } from "../work.js";
 
 /** The indexes' part of the heap's limit. Calls have another (budget.ts). */
 const HEAP_RATIO = 1 / 3;
-/** An index may grow to so many times the room that is left. So the largest stops first, and leaves room for the others. */
-const SIZE_PER_ROOM = 4;
+/** An index may take so much of the room that the others leave. So the largest stops first, and leaves room for the others. */
+const ROOM_RATIO = 0.8;
+/** A follower stops no index below this part of its heap: one full store would stop all keyspaces with a replica there. */
+const SMALL_RATIO = HEAP_RATIO / 32;
+/** Of its limit. An index that is refused stays a little below that. */
+const WARN_RATIO = 0.9;
 const WARN_EVERY_MS = 60_000;
 
 interface Indexed {
   readonly name: string;
   readonly state: KeyspaceState;
+  readonly followerRoom: { readonly limitBytes: number };
 }
 
 export class HeapGuard {
@@ -27,9 +32,14 @@ export class HeapGuard {
     this.#host = host;
   }
 
-  mayGrow(state: KeyspaceState, bytes = 0): boolean {
-    const own = this.#count(state);
-    return own + bytes < SIZE_PER_ROOM * (HEAP_RATIO * this.#host.heapLimitBytes - this.#bytes - bytes);
+  mayGrow({ state, followerRoom }: Indexed, bytes = 0): boolean {
+    return this.#count(state) + bytes < Math.min(this.#limitOf(state), followerRoom.limitBytes);
+  }
+
+  /** What a leader on another store is told. */
+  limitAsFollower(state: KeyspaceState): number {
+    const bytes = Math.max(this.#limitOf(state), SMALL_RATIO * this.#host.heapLimitBytes);
+    return Math.min(Math.floor(bytes), Number.MAX_SAFE_INTEGER);
   }
 
   promisedTo(state: KeyspaceState): number {
@@ -54,14 +64,20 @@ export class HeapGuard {
       this.#count(replica.state);
       if (replica.state.heapBytes > (largest?.state.heapBytes ?? 0)) largest = replica;
     }
-    if (largest === undefined || this.mayGrow(largest.state) || nowMs - this.#warnedMs < WARN_EVERY_MS) return;
+    if (largest === undefined || nowMs - this.#warnedMs < WARN_EVERY_MS) return;
+    if (largest.state.heapBytes < WARN_RATIO * this.#limitOf(largest.state)) return;
     this.#warnedMs = nowMs;
     const { logger, heapLimitBytes } = this.#host;
     logger.log(
       "warn",
-      "keyspaces' indexes fill their part of the heap, so the largest take no puts while this store leads them: delete keys and compact, or give all stores more memory and a larger --max-old-space-size in NODE_OPTIONS",
+      "keyspaces' indexes are filling their part of the heap, and then the largest take no puts: delete keys and compact, or give all stores more memory and a larger --max-old-space-size in NODE_OPTIONS",
       { largest: largest.name, largestBytes: largest.state.heapBytes, allBytes: this.#bytes, heapLimitBytes },
     );
+  }
+
+  #limitOf(state: KeyspaceState): number {
+    const own = this.#count(state);
+    return ROOM_RATIO * (HEAP_RATIO * this.#host.heapLimitBytes - (this.#bytes - own));
   }
 
   #count(state: KeyspaceState): number {

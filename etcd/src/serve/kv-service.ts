@@ -93,17 +93,13 @@ const indexedBy = (one: Operation): number =>
   one.kind === "put" ? HEAP_BYTES.key + 2 * HEAP_BYTES.version + one.request.key.length : 0;
 
 /** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
-export function withRoom(
-  { replica: { group, heap, state } }: Exchange,
-  bytes: number,
-  write: () => Work<Reply>,
-  isPut = true,
-): Work<Reply> {
+export function withRoom({ replica }: Exchange, bytes: number, write: () => Work<Reply>, isPut = true): Work<Reply> {
+  const { group, heap, state } = replica;
   const { compactedRevision, sweepFrom } = state.record;
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
   // Deleted keys leave the index only with a compaction at a later revision, and without keys only a put makes one.
   const needsRevision = isPut && state.index.liveKeys === 0 && isSettled;
-  if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(state, bytes))) throw ERRORS.noSpace;
+  if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(replica, bytes))) throw ERRORS.noSpace;
   return heap.during(state, bytes, write());
 }
 

@@ -206,10 +206,10 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
   checkManagement(request);
   if (request.action === KeyspaceAction.KEYSPACE_LOAD && group.isShortOfSpace)
     throw new EtcdError(CODE.failedPrecondition, `keyspace ${name}: its stores have too little free disk space`);
-  if (request.action === KeyspaceAction.KEYSPACE_LOAD && !replica.heap.mayGrow(state))
+  if (request.action === KeyspaceAction.KEYSPACE_LOAD && !replica.heap.mayGrow(replica))
     throw new EtcdError(
       CODE.failedPrecondition,
-      `keyspace ${name}: store ${replica.host.storeId} has too little memory for more keys: see its log`,
+      `keyspace ${name}: one of its stores has too little memory for more keys: see their logs`,
     );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.standing.catchUp();
   else yield* exchange.write("manage", bytes);

@@ -17,6 +17,7 @@ import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
 import type { Work } from "../work.js";
+import { FollowerRoom } from "./follower-room.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
 import { Proposal, Proposals } from "./proposals.js";
@@ -35,6 +36,7 @@ const LONG_LOAD_SLICES = 16;
 
 interface Means extends Pick<Replica, "host" | "share" | "passwords" | "heap"> {
   readonly isLedElsewhere: () => Promise<boolean>;
+  readonly askIndexLimit: (storeId: number) => Promise<number>;
 }
 
 export class Replica implements Watched {
@@ -46,6 +48,7 @@ export class Replica implements Watched {
   readonly share: KeyspaceShare;
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
+  readonly followerRoom: FollowerRoom;
   readonly state: KeyspaceState;
   readonly standing: Standing;
   readonly backlog: Backlog;
@@ -80,6 +83,7 @@ export class Replica implements Watched {
     ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.backlog = new Backlog(this.share.budgets.answers);
+    this.followerRoom = new FollowerRoom(group, means.askIndexLimit);
     this.state = new KeyspaceState(group.rows);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
@@ -219,6 +223,7 @@ export class Replica implements Watched {
     this.state.forgetFresh();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
+    this.followerRoom.tick(nowMs, this.state.heapBytes);
     if (this.calls.size + this.state.leases.size === 0 && this.standing.rest(nowMs, REST_MS))
       this.#restsUntilMs = nowMs + REST_MS;
   }

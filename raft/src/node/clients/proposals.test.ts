@@ -1,4 +1,5 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
+import { queryObjects } from "node:v8";
 import { RheaError } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
@@ -42,6 +43,19 @@ describe("proposal queue", () => {
     dropped = [];
     wakes = 0;
     queue = make(new ProposalBudget(1_000, 1_000));
+  });
+
+  it("keeps no proposal that is settled while a later one is open", function () {
+    this.timeout(60_000);
+    class Marked {
+      readonly data = Buffer.alloc(1);
+    }
+    for (let index = 1; index <= 100; index++) {
+      queue.add(new Marked(), undefined);
+      flush(queue, 1, index);
+      take(index, 1);
+    }
+    equal(queryObjects(Marked, { format: "count" }) < 5, true);
   });
 
   it("gives each entry the context it was proposed with", () => {

@@ -18,6 +18,9 @@ interface Tracked {
   readonly sinceMs: number;
 }
 
+/** Stands in the slots before the head, which would keep their data. */
+const SETTLED: Tracked = { index: 0, term: 0, task: { data: new Uint8Array() }, sinceMs: 0 };
+
 /** A proposal that waits for room. */
 interface Parked {
   readonly task: Task;
@@ -292,7 +295,7 @@ export class ProposalQueue {
   }
 
   #advance(): void {
-    this.#head++;
+    this.#tracked[this.#head++] = SETTLED;
     if (this.#head === this.#tracked.length) {
       this.#tracked = [];
       this.#head = 0;

@@ -6,7 +6,9 @@ import { Reply } from "./replies/reply.js";
 import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
 import { range } from "./state/range.js";
-import { rangeOperation } from "./state/requests.js";
+import { rangeOperation, readTransaction } from "./state/requests.js";
+import { Rights } from "./state/rights.js";
+import { beginRun, execute } from "./state/transaction.js";
 import { encodeRequest } from "./testing/api.js";
 import { ALL, Rig, keysUpTo } from "./testing/rig.js";
 
@@ -319,12 +321,42 @@ describe("a hostile tenant", function () {
     assert.equal(Math.max(...[...rig.peer(1).published.keys()].map(({ length }) => length)), 257);
   });
 
+  it("cannot fill the disk behind a snapshot that it does not read", async () => {
+    const rig = await Rig.start();
+    const { state } = rig.peer(1).replica;
+    await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
+    const snapshot = rig.at(1).begin("Snapshot", {}, { readMs: Infinity });
+    await rig.time.until("a piece", () => snapshot.receivedBytes > 0);
+    state.writtenBytes += state.quotaBytes;
+    await rig.time.advance(2_000);
+    const before = snapshot.status;
+    await rig.at(1).must("RoleAdd", { name: "r" });
+    await rig.time.advance(2_000);
+    assert.equal(before, undefined);
+    assert.match(snapshot.status?.message ?? "", /more than its quota/);
+  });
+
+  for (const [what, compare] of [
+    ["a value", { key: "k", target: 3, value: "another" }],
+    ["a range", { ...ALL, version: 7 }],
+  ] as const)
+    it(`steps aside after each comparison of ${what}, also one that fails`, async () => {
+      const rig = await Rig.start();
+      await rig.at(1).must("Put", { key: "k" });
+      const { state } = rig.peer(1).replica;
+      const stepsWith = (compares: (typeof compare)[]) => {
+        const request = encodeRequest("Txn", { success: times(50, () => ({ requestTxn: { compare: compares } })) });
+        return [...execute(beginRun(state, new Rights(state, null)), readTransaction(request), undefined)].length;
+      };
+      assert.ok(stepsWith([compare]) >= stepsWith([]) + 50);
+    });
+
   it("cannot pile up renewals on many streams", async () => {
     const rig = await Rig.start();
     const calls = times(540, () => rig.at(1).begin("LeaseKeepAlive", {}, { readMs: Infinity }));
     await rig.time.advance(100);
-    const request = encodeRequest("LeaseKeepAlive", {});
-    for (const call of calls) times(1_000, () => call.sendBytes(request));
+    const requests = times(1_000, (at) => encodeRequest("LeaseKeepAlive", { id: BigInt(at) }));
+    for (const call of calls) for (const request of requests) call.sendBytes(request);
     assert.equal(calls.at(-1)?.status?.message, TOO_MANY);
     for (const call of calls) call.cancel();
     await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });

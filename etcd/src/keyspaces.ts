@@ -6,7 +6,7 @@ import {
   type KeyspaceInfoInit,
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
-import { CALL_BYTES, Loan } from "./budget.js";
+import { CALL_BYTES } from "./budget.js";
 import { KEEP_ALIVE_PATH, WATCH_PATH } from "./call.js";
 import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
 import { Links } from "./front/link.js";
@@ -29,7 +29,7 @@ import { ERRORS } from "./status.js";
 import { Turns, type KeyspaceShare } from "./turns.js";
 
 const TICK_MS = 250;
-/** How long the streams of a store that stops may wait for these. */
+/** When a store stops: how long a watch waits for its last word of progress, and a stream of renewals for its first answer. */
 const LEAVING_MS = { lastWord: 250, firstRenewal: 1_000 } as const;
 
 export class Keyspaces implements Door, Front {
@@ -243,7 +243,7 @@ export class Keyspaces implements Door, Front {
     const stream =
       call.path === WATCH_PATH
         ? new WatchCall(call, { host: this.host, share, route, isWelcome, isLed, onOver })
-        : new Renewals(call, route, new Loan(share.budgets.requests), onOver);
+        : new Renewals(call, route, share, onOver);
     this.#streams.set(stream, share);
     if (this.#left !== undefined) this.#endSoon(stream);
     return stream;

@@ -3,6 +3,7 @@
  * also rests between its slices, so that the neighbour's calls find the loop, and the machine, free.
  */
 import type { Clock, Scheduler } from "@rhea/common";
+import { KeyspaceMethods } from "@rhea/proto";
 import { CALL_BYTES, Pool, type Budgets } from "./budget.js";
 import { KEEP_ALIVE_PATH, type Call, type PortLoad, type Share } from "./call.js";
 import { Queue, type Work } from "./work.js";
@@ -115,10 +116,13 @@ export class Turns {
  * each has. `replay` applies what another leader has taken, and loads the index. It goes on during a rest: holding it back would slow no
  * caller, and leave the replica ever further behind.
  */
-export type LaneName = "log" | "port" | "calls" | "leases" | "long" | "bulk" | "replay";
+export type LaneName = "log" | "port" | "calls" | "leases" | "long" | "bulk" | "replay" | "none";
 
-/** For a call's short steps. */
-export const laneOf = ({ path }: Pick<Call, "path">): LaneName => (path === KEEP_ALIVE_PATH ? "leases" : "calls");
+/** For a call's short steps. Asking about a keyspace is none of its work: a stranger can cause that, and it must not become a neighbour for whom others rest. */
+export function laneOf({ path }: Pick<Call, "path">): LaneName {
+  if (path === KeyspaceMethods.Manage.path) return "none";
+  return path === KEEP_ALIVE_PATH ? "leases" : "calls";
+}
 
 class Lane {
   readonly jobs = new Queue<() => boolean>();
@@ -174,6 +178,7 @@ export class KeyspaceShare implements Share {
   }
 
   run(step: () => boolean, name: LaneName = "calls"): void {
+    if (name === "none") for (;;) if (!step()) return;
     const [untilMs, lane] = [this.#untilMs, this.#lanes[name]];
     const mayWork = !this.#isResting || lane.isRestless;
     // Bulk must not take the time of the job that has caused it.

@@ -1,15 +1,23 @@
 /** Calls that a store makes itself: for administrators, for pages, and for each request of a stream of lease renewals. */
-import { CALL_BYTES, type Loan } from "../budget.js";
+import { fromLatin1, toLatin1 } from "@rhea/common";
+import { CALL_BYTES, Loan } from "../budget.js";
 import { PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
+import type { KeyspaceShare } from "../turns.js";
 import { unpooled } from "../unpooled.js";
 import { Queue } from "../work.js";
 
-/** Renewals of one stream that are under way or not read yet; above it the stream is held. */
-const RENEWALS = 1_024;
-/** Memory of a renewal that has not begun. It may have come as 5 bytes. */
-const WAITING_BYTES = 512;
+/** For one stream. With so many unanswered requests it is held. */
+const MOST = { underWay: 64, unanswered: 8_192 } as const;
+/** Memory of a request, which may have come as 5 bytes. */
+const BYTES = { renewal: 512, repeat: 32 } as const;
+
+/** Answers all equal requests that came before it began. Go's client repeats an unanswered one every 500 ms, so one delay would multiply the load for good. */
+interface Renewal {
+  requests: number;
+  response?: Uint8Array;
+}
 
 /** Begins a call. */
 export type Route = (call: Call) => CallListener;
@@ -47,31 +55,37 @@ export async function askOnce(route: Route, path: string, request: Uint8Array): 
 export class Renewals implements CallListener {
   readonly #call: Call;
   readonly #route: Route;
+  readonly #share: KeyspaceShare;
   readonly #loan: Loan;
   readonly #onOver: () => void;
-  readonly #waiting = new Queue<Uint8Array>();
-  /** Resolves when all that were begun are answered. */
-  #answered: Promise<void> = Promise.resolve();
-  #underWay = 0;
+  /** One place for each unanswered request. */
+  readonly #line = new Queue<Renewal>();
+  /** Those that have not begun, by their request. */
+  readonly #waiting = new Map<string, Renewal>();
+  readonly #underWay = new Set<string>();
   #isBlocked = false;
   #hasAnswered = false;
   #isLeaving = false;
   #state: "open" | "ending" | "over" = "open";
 
-  constructor(call: Call, route: Route, loan: Loan, onOver: () => void) {
+  constructor(call: Call, route: Route, share: KeyspaceShare, onOver: () => void) {
     this.#call = call;
     this.#route = route;
-    this.#loan = loan;
+    this.#share = share;
+    this.#loan = new Loan(share.budgets.requests);
     this.#onOver = onOver;
   }
 
-  onMessage(request: Uint8Array): void {
-    if (this.#state === "over" || !this.#loan.take(WAITING_BYTES)) {
+  onMessage(bytes: Uint8Array): void {
+    // A request has 22 bytes at most; the rest of a longer one would only be kept.
+    const request = bytes.length > 64 ? "\xff" : toLatin1(bytes);
+    const renewal = this.#waiting.get(request) ?? { requests: 0 };
+    if (this.#state === "over" || !this.#loan.take(renewal.requests++ === 0 ? BYTES.renewal : BYTES.repeat)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
-    // A request has 22 bytes at most; the rest of a longer one would only be kept.
-    this.#waiting.push(request.length > 64 ? Uint8Array.of(0xff) : unpooled(request));
+    this.#waiting.set(request, renewal);
+    this.#line.push(renewal);
     this.#goOn();
   }
 
@@ -88,7 +102,8 @@ export class Renewals implements CallListener {
   onCancel(): void {
     this.#state = "over";
     // Those under way go on, and count until they end.
-    this.#loan.giveBack(WAITING_BYTES * this.#waiting.length);
+    this.#loan.giveBack(this.#loan.bytes - CALL_BYTES * this.#underWay.size);
+    this.#line.clear();
     this.#waiting.clear();
     this.#onOver();
   }
@@ -106,30 +121,43 @@ export class Renewals implements CallListener {
   }
 
   #goOn(): void {
-    if (this.#isLeaving && this.#hasAnswered) this.end(ERRORS.stopped);
-    if (this.#state === "over") return;
-    for (let request; !this.#isBlocked && this.#underWay < RENEWALS && (request = this.#waiting.shift());)
-      this.#renew(request);
-    this.#call.hold(this.#waiting.length > 0);
-    if (this.#state === "ending" && this.#underWay + this.#waiting.length === 0) this.end(SUCCESS);
+    this.#answer();
+    if (this.#state === "ending" && this.#line.length === 0) this.end(SUCCESS);
+    else if (this.#isLeaving && this.#hasAnswered) this.end(ERRORS.stopped);
+    for (const [request, renewal] of this.#waiting) {
+      if (this.#isBlocked || this.#underWay.size >= MOST.underWay) break;
+      if (!this.#underWay.has(request)) this.#renew(request, renewal);
+    }
+    if (this.#state !== "over") this.#call.hold(this.#line.length >= MOST.unanswered);
   }
 
-  #renew(request: Uint8Array): void {
-    this.#loan.giveBack(WAITING_BYTES);
+  #answer(): void {
+    for (let { first } = this.#line; !this.#isBlocked && first?.response !== undefined; { first } = this.#line) {
+      this.#line.shift();
+      this.#loan.giveBack(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
+      this.#hasAnswered = true;
+      this.#isBlocked = !this.#call.write(first.response);
+    }
+  }
+
+  #renew(request: string, renewal: Renewal): void {
     if (!this.#loan.take(CALL_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
-    this.#underWay++;
-    const answer = ask(this.#route, this.#call.path, request).finally(() => this.#loan.giveBack(CALL_BYTES));
-    this.#answered = Promise.all([answer, this.#answered]).then(
-      ([response]) => {
-        this.#underWay--;
-        this.#hasAnswered = true;
-        if (!this.#call.write(response)) this.#isBlocked = true;
-        this.#goOn();
-      },
-      (error: unknown) => this.end(error as Status),
-    );
+    this.#waiting.delete(request);
+    this.#underWay.add(request);
+    const finish = (): boolean => {
+      this.#underWay.delete(request);
+      this.#loan.giveBack(CALL_BYTES);
+      this.#goOn();
+      return false;
+    };
+    void ask(this.#route, this.#call.path, fromLatin1(request))
+      .then(
+        (response) => (renewal.response = unpooled(response)),
+        (error: unknown) => this.end(error as Status),
+      )
+      .then(() => this.#share.run(finish, "leases"));
   }
 }

@@ -197,6 +197,12 @@ describe("a store that leaves", () => {
     );
   });
 
+  it("ends a stream well whose last renewal it has answered", async () => {
+    const rig = await Rig.start();
+    void rig.store(2).leave();
+    assert.equal((await rig.at(2).begin("LeaseKeepAlive", { id: 1n }).closeSending().answer()).error, undefined);
+  });
+
   it("sends those who renew elsewhere at once, or after a second if they have had no answer", async () => {
     const rig = await Rig.start();
     const served = rig.at(2).begin("LeaseKeepAlive", { id: 1n });

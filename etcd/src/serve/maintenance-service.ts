@@ -31,10 +31,21 @@ import type { Replica } from "./replica.js";
 /** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
 export const VERSION = "3.6.0";
 /** While one is sent, the engine can give back no space of any keyspace. So they are few, and must flow. */
-const SNAPSHOT = { atOnce: 2, leastMs: 60_000, bytesPerMs: 1_000, bytesPerLease: 16 } as const;
+const SNAPSHOT = {
+  atOnce: 2,
+  leastMs: 60_000,
+  bytesPerMs: 1_000,
+  bytesPerLease: 16,
+  leastWrittenBytes: 256 << 20,
+  lookMs: 1_000,
+} as const;
 const SLOW_SNAPSHOT = new EtcdError(
   CODE.unavailable,
   "rhea: the snapshot was read at under 1 MB/s: save it nearer to the cluster",
+);
+const OUTRUN_SNAPSHOT = new EtcdError(
+  CODE.unavailable,
+  "rhea: the keyspace has written more than its quota during the snapshot: save it faster, or raise the quota",
 );
 
 export function* status(exchange: Exchange): Work<Reply> {
@@ -156,8 +167,7 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
   exchange.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
   const walks = [replica.group.rows.walk(ROW.version), replica.group.rows.walk(ROW.version)];
-  const limitMs = SNAPSHOT.leastMs + replica.state.bytes / SNAPSHOT.bytesPerMs;
-  const timer = replica.host.scheduler.setTimer(limitMs, () => outbox.fail(SLOW_SNAPSHOT));
+  const stopLimiting = limitSnapshot(exchange);
   const pieces = snapshotFile(imageOf(replica, [...walks]), () => replica.nextSlice());
   replica.snapshots++;
   try {
@@ -172,9 +182,22 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
     return response ?? new Reply();
   } finally {
     replica.snapshots--;
-    timer.cancel();
+    stopLimiting();
     for (const walk of walks) walk.close().catch(() => undefined);
   }
+}
+
+/** Ends the call when it has kept the disk's space for too long, or too much of it. Returns what stops that. */
+function limitSnapshot({ replica: { state, host }, outbox }: Exchange): () => void {
+  const endMs = host.clock.monotonicMs() + SNAPSHOT.leastMs + state.bytes / SNAPSHOT.bytesPerMs;
+  const mostBytes = state.writtenBytes + Math.max(state.quotaBytes, SNAPSHOT.leastWrittenBytes);
+  const look = (): void => {
+    if (host.clock.monotonicMs() >= endMs) outbox.fail(SLOW_SNAPSHOT);
+    else if (state.writtenBytes > mostBytes) outbox.fail(OUTRUN_SNAPSHOT);
+    else timer = host.scheduler.setTimer(SNAPSHOT.lookMs, look);
+  };
+  let timer = host.scheduler.setTimer(SNAPSHOT.lookMs, look);
+  return () => timer.cancel();
 }
 
 function imageOf(replica: Replica, walks: RowWalk[]): Image {

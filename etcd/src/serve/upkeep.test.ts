@@ -88,6 +88,22 @@ describe("a lease", () => {
     for (const { responses } of streams) assert.equal(responses.map(({ ttl }) => ttl).join(), "10,10");
   });
 
+  it("is renewed once more for all repeats that came meanwhile, each of which gets its answer", async () => {
+    const rig = await Rig.start();
+    for (const id of [1n, 2n]) await rig.at(1).must("LeaseGrant", { id, ttl: 60 });
+    const [renewals, { group, share }] = [rig.at(1).open("LeaseKeepAlive"), rig.peer(1).replica];
+    const ids = Array.from({ length: 200 }, (_, at) => (at % 3 === 0 ? 1n : 2n));
+    const propose = group.propose.bind(group);
+    let proposals = 0;
+    group.propose = (...given) => (proposals++, propose(...given));
+    for (const id of ids) renewals.send({ id });
+    await rig.time.advance(100);
+    assert.deepEqual(
+      [proposals, share.budgets.requests.lentBytes, renewals.responses.map(({ id }) => id)],
+      [4, 0, ids],
+    );
+  });
+
   it("is renewed only once by a leader that is slow to answer", async () => {
     const rig = await leased();
     const stream = rig.at(3).begin("LeaseKeepAlive", { id: 7n });
@@ -167,6 +183,9 @@ describe("a keyspace under a flood of its own calls", () => {
     rig.log.commit();
     await rig.time.advance(500);
     assert.equal(state.revision, 1 + 103);
+    await rig.time.advance(5_000);
+    share.run(() => false);
+    assert.ok(!share.isHeldBack);
   });
 
   it("renews and sweeps ahead of those that wait", async () => {

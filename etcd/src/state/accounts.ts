@@ -25,12 +25,12 @@ export interface Reach {
 export class Accounts {
   readonly users = new Map<string, KeyspaceUser>();
   readonly roles = new Map<string, readonly Permission[]>();
-  readonly #rows: Rows;
+  readonly #rows: Pick<Rows, "put">;
   readonly #sizes = new Map<string, number>();
   #reach: { readonly user: KeyspaceUser; readonly reach: Reach; readonly bytes: number }[] = [];
   #bytes = 0;
 
-  constructor(rows: Rows) {
+  constructor(rows: Pick<Rows, "put">) {
     this.#rows = rows;
   }
 

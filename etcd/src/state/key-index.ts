@@ -94,8 +94,10 @@ export class KeyIndex {
   /** Takes a key's oldest versions out, and the key with the last. Arrays are made anew: one that is cut in place keeps its memory. */
   removeOldest(history: History, count: number): Version[] {
     const wasLive = isLive(history);
-    const removed = history.versions.slice(0, count);
-    history.versions = history.versions.slice(count);
+    const { length } = history.versions;
+    const removed = history.versions.splice(0, count);
+    // A long one only at each power of two, or a hot key would be copied for every sweep.
+    if (Math.clz32(length - count) > Math.clz32(length)) history.versions = history.versions.slice();
     if (history.versions.length > 0) return removed;
     const at = this.#leafAt(history.key);
     const leaf = this.#leaves[at];

@@ -53,7 +53,9 @@ export class KeyspaceState {
   readonly accounts: Accounts;
   /** No lease ends before this. */
   earliestLeaseEnd = Infinity;
-  readonly #rows: Rows;
+  /** Of all rows that this replica has put, also those that are gone again. */
+  writtenBytes = 0;
+  readonly #rows: Pick<Rows, "get" | "put">;
   readonly #fresh = new Map<Version, Uint8Array>();
   #freshBytes = 0;
   #record = NO_RECORD;
@@ -67,8 +69,14 @@ export class KeyspaceState {
   #keyHeapBytes = 0;
 
   constructor(rows: Rows) {
-    this.#rows = rows;
-    this.accounts = new Accounts(rows);
+    this.#rows = {
+      get: (key) => rows.get(key),
+      put: (key, value) => {
+        this.writtenBytes += key.length + (value?.length ?? 0);
+        rows.put(key, value);
+      },
+    };
+    this.accounts = new Accounts(this.#rows);
   }
 
   get record(): Readonly<KeyspaceRecord> {

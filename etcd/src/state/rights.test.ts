@@ -53,6 +53,32 @@ describe("a keyspace with auth on", () => {
     assert.match((await logIn("pw").answer()).error ?? "", /authentication failed/);
   });
 
+  it("rests on a follower while it checks thousands of watchers", async () => {
+    const { rig, root } = await guarded();
+    const watch = (await certified(rig, 2, "ada")).open("Watch");
+    for (let count = 0; count < 1_000; count++) watch.send({ createRequest: { key: "a" } });
+    await rig.time.until("all watchers", () => watch.responses.length === 1_000);
+    const { replica } = rig.peer(2);
+    rig
+      .store(2)
+      .enter("neighbour")
+      .share.run(() => false);
+    replica.share.charge(500);
+    replica.share.run(() => false);
+    await root.must("RoleAdd", { name: "other" });
+    await rig.time.advance(50);
+    assert.ok(replica.isApplying);
+    await rig.rest();
+    assert.equal(watch.status, undefined);
+  });
+
+  it("does not become a neighbour because a stranger's certificate names it", async () => {
+    const { rig } = await guarded();
+    await rig.time.advance(5_000);
+    await rejection(certified(rig, 4, "root", NEW));
+    assert.ok(rig.time.nowMs - rig.peer(1).replica.share.workedAtMs > 4_000);
+  });
+
   it("lets a certificate's user do what its roles allow, in every branch of a transaction", async () => {
     const { rig, root, ada } = await guarded();
     await ada.must("Range", { key: "a", rangeEnd: "c" });

@@ -95,8 +95,8 @@ function* decide(run: Run, { compares, success, failure }: Transaction): Work<St
     const visit = (_: string, version: Version) => (verdict = holds(request, difference(run.state, request, version)));
     yield* eachLive(run.state, span, run.revision, visit, byValue ? 1 : STEP_KEYS);
     succeeded = verdict ?? (!byValue && holds(request, difference(run.state, request, undefined)));
+    if (byValue || !span.isSingle) yield;
     if (!succeeded) break;
-    if (byValue) yield;
   }
   const steps: Step[] = [];
   for (const one of succeeded ? success : failure)

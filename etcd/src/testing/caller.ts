@@ -61,6 +61,11 @@ export class TestCall<N extends Name> implements Call {
     return this;
   }
 
+  closeSending(): this {
+    this.#listener.onEnd();
+    return this;
+  }
+
   cancel(): void {
     this.status = { code: 1, message: "cancelled" };
     this.#listener.onCancel();

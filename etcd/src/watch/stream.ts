@@ -199,10 +199,13 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
-  review(): void {
+  *review(endsStep: (key: string) => boolean): Work<void> {
     try {
       const rights = new Rights(this.#replica.state, this.outbox.call.caller);
-      if (!rights.isRoot) for (const { span } of this.#watchers.values()) rights.requireRead(span);
+      for (const { span } of rights.isRoot ? [] : this.#watchers.values()) {
+        rights.requireRead(span);
+        if (endsStep(span.start) || endsStep(span.end)) yield;
+      }
     } catch {
       if (this.#watchers.size > 0) this.outbox.fail(ERRORS.accessChanged);
     }

@@ -95,7 +95,10 @@ describe("a lease", () => {
     const ids = Array.from({ length: 200 }, (_, at) => (at % 3 === 0 ? 1n : 2n));
     const propose = group.propose.bind(group);
     let proposals = 0;
-    group.propose = (...given) => (proposals++, propose(...given));
+    group.propose = (...given) => {
+      proposals++;
+      propose(...given);
+    };
     for (const id of ids) renewals.send({ id });
     await rig.time.advance(100);
     assert.deepEqual(

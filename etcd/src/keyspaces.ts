@@ -22,7 +22,7 @@ import { HeapGuard } from "./serve/heap-guard.js";
 import { MANAGE, METHODS, serveHere, unknownMethod, type Method } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
-import { SHED_MS, SHED_REST_BYTES, chooseShed, type LiveMemory, type Weighed } from "./shedding.js";
+import { SHED_MS, SHED_REST_BYTES, chooseShed, type LiveMemory } from "./shedding.js";
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
@@ -180,12 +180,12 @@ export class Keyspaces implements Door, Front {
   }
 
   /** What each keyspace has to lose, in bytes: its calls, and once those are shed, its connections. */
-  *#weigh(): Iterable<Weighed> {
+  *#weigh(): Iterable<[string, number]> {
     const calls = new Map(this.#turns.keyspaces.map((name) => [name, this.#replicas.get(name)?.calls.size ?? 0]));
     for (const { origin } of this.#calls) calls.set(origin.keyspace, (calls.get(origin.keyspace) ?? 0) + 1);
     for (const [name, count] of calls) {
       const { isShed, countedBytes, portLoad } = this.#turns.shareOf(name);
-      yield [name, isShed ? (portLoad?.bytes ?? 0) : countedBytes + CALL_BYTES * count, isShed];
+      yield [name, isShed ? (portLoad?.bytes ?? 0) : countedBytes + CALL_BYTES * count];
     }
   }
 

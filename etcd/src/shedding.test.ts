@@ -26,20 +26,6 @@ describe("a store that measures its memory", () => {
     });
   }
 
-  it("sheds the light ones near the end if nobody else is to blame, or has just been", async () => {
-    const rig = await Rig.start();
-    const light = await rig.at(1).watch({ key: "k" });
-    Object.assign(rig.store(1).host, { heapLimitBytes: 100 << 20 });
-    const measure = (mib: number) => rig.store(1).onMeasured({ ...NOTHING, heapBytes: mib << 20 });
-    for (let count = 0; count < 100; count++) rig.at(1, "b").begin("Put", { key: "k" });
-    for (const mib of [85, 85]) measure(mib);
-    await rig.time.advance(SHED_MS);
-    measure(84);
-    const before = light.status;
-    measure(85);
-    assert.deepEqual([before, light.status?.message], [undefined, ERRORS.shed.message]);
-  });
-
   it("blames a keyspace for the unread answers of calls that have ended, and closes their connections", async () => {
     const [rig, load] = [await Rig.start(), new Load("it", Infinity)];
     const { share } = rig.store(4).enter("b");

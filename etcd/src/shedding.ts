@@ -2,7 +2,7 @@
 
 /** From so full on, the heaviest keyspace loses its calls; and from so full on, all that may be to blame. Few collections are left by then. */
 const FULLNESS = { heaviest: 0.7, all: 0.85 } as const;
-/** Calls that count as less of the heap's limit are blamed last. */
+/** Calls that count as less of the heap's limit are not to blame. */
 const BLAMELESS_RATIO = 1 / 256;
 /** Buffers lie beside the heap, whose limit is at most half of the container's memory. */
 const WITH_BUFFERS_RATIO = 1.5;
@@ -23,7 +23,7 @@ export interface LiveMemory {
 }
 
 /** A keyspace, with the bytes that its calls count as. */
-export type Weighed = readonly [keyspace: string, bytes: number, isShed?: boolean];
+type Weighed = readonly [keyspace: string, bytes: number];
 
 /** The keyspaces that lose their calls. `weigh` is asked only if memory is short. */
 export function chooseShed(live: LiveMemory, heapLimitBytes: number, weigh: () => Iterable<Weighed>): Weighed[] {
@@ -31,10 +31,6 @@ export function chooseShed(live: LiveMemory, heapLimitBytes: number, weigh: () =
   const fullness =
     Math.max(heapBytes, pageBytes / PAGES_RATIO, (heapBytes + bufferBytes) / WITH_BUFFERS_RATIO) / heapLimitBytes;
   if (fullness < FULLNESS.heaviest) return [];
-  const all = [...weigh()];
-  const heavy = all.filter(([, bytes]) => bytes >= BLAMELESS_RATIO * heapLimitBytes);
-  if (fullness < FULLNESS.all) return heavy.sort((a, b) => b[1] - a[1]).slice(0, 1);
-  // Without a suspect, some call keeps far more than it counts as. A crash would end them all too.
-  const hasSuspect = heavy.length > 0 || all.some(([, , isShed = false]) => isShed);
-  return hasSuspect ? heavy : all.filter(([, bytes]) => bytes > 0);
+  const heavy = [...weigh()].filter(([, bytes]) => bytes >= BLAMELESS_RATIO * heapLimitBytes);
+  return fullness >= FULLNESS.all ? heavy : heavy.sort((a, b) => b[1] - a[1]).slice(0, 1);
 }

@@ -9,7 +9,7 @@ import { unpooled } from "../unpooled.js";
 import { Queue } from "../work.js";
 
 /** For one stream. With so many unanswered requests it is held. */
-const MOST = { underWay: 64, unanswered: 8_192 } as const;
+const MOST = { underWay: 256, unanswered: 8_192 } as const;
 /** Memory of a request, which may have come as 5 bytes. */
 const BYTES = { renewal: 512, repeat: 32 } as const;
 

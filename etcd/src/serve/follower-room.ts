@@ -3,7 +3,7 @@ import type { Group } from "../host.js";
 
 /** It asks whenever the index has grown so much, and so often while it has over half of what it may. */
 const ASK_EVERY = { bytes: 1 << 20, ms: 1_000 } as const;
-/** A store that is short of memory may answer late. One that is gone must not stop writes. */
+/** A store that is short of memory may miss some questions. One that is gone must not stop writes. */
 const BELIEVED_MS = 10_000;
 
 interface Answer {

@@ -16,7 +16,7 @@ import type { KeyspaceShare, LaneName } from "../turns.js";
 import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
-import { keyCounter, type Work } from "../work.js";
+import type { Work } from "../work.js";
 import { FollowerRoom } from "./follower-room.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
@@ -335,10 +335,17 @@ export class Replica implements Watched {
     }
     if (record.authRevision === before.authRevision && record.isAuthEnabled === before.isAuthEnabled) return;
     // With rests also on a follower: its leader knows nothing of these watchers, and has slowed nobody for them.
-    const endsStep = keyCounter();
+    if (this.streams.size > 0)
+      yield new Promise<void>((resolve, reject) =>
+        this.share.perform(this.#reviewStreams(resolve), reject, { lane: "log" }),
+      );
+  }
+
+  *#reviewStreams(onDone: () => void): Work<void> {
     for (const stream of this.streams) {
-      for (const _ of stream.review(endsStep)) yield this.nextSlice("log");
-      yield endsStep(stream.outbox.call.caller?.token ?? "") ? this.nextSlice("log") : undefined;
+      yield* stream.review();
+      yield;
     }
+    onDone();
   }
 }

@@ -20,7 +20,7 @@ import { spanOf, type Span } from "../state/span.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import type { KeyspaceShare } from "../turns.js";
 import { unpooled } from "../unpooled.js";
-import { Queue, type Work } from "../work.js";
+import { Queue, keyCounter, type Work } from "../work.js";
 import type { Page } from "./events.js";
 import type { Listener, WatchHub, Watcher } from "./hub.js";
 
@@ -199,7 +199,8 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
-  *review(endsStep: (key: string) => boolean): Work<void> {
+  *review(): Work<void> {
+    const endsStep = keyCounter();
     try {
       const rights = new Rights(this.#replica.state, this.outbox.call.caller);
       for (const { span } of rights.isRoot ? [] : this.#watchers.values()) {

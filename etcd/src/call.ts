@@ -1,7 +1,7 @@
 /** The border between a port and what serves it: one gRPC call as bytes. HTTP/2 streams are calls, and so are those that another store hands over. */
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
-/** The store that has the connection makes a call of each of its requests. */
+/** The store that has the connection makes a call of each renewal. */
 export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
 
 /** How a call ends: gRPC's code, 0 for success, and its text. */

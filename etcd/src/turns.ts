@@ -114,7 +114,7 @@ export class Turns {
 /**
  * The kinds of a keyspace's work: proposing and applying; reading and writing connections; serving calls; renewing leases; serving long requests; events and long answers. Those that have jobs get equal time, however many
  * each has. `replay` applies what another leader has taken, and loads the index. It goes on during a rest: holding it back would slow no
- * caller, and leave the replica ever further behind.
+ * caller, and leave the replica ever further behind. `none` runs at once, and is not counted.
  */
 export type LaneName = "log" | "port" | "calls" | "leases" | "long" | "bulk" | "replay" | "none";
 

@@ -1,4 +1,4 @@
-/** Calls that a store makes itself: for administrators, for pages, and for each request of a stream of lease renewals. */
+/** Calls that a store makes itself: for administrators, for pages, and for the renewals of a LeaseKeepAlive stream. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { CALL_BYTES, Loan } from "../budget.js";
 import { PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";

@@ -107,6 +107,17 @@ describe("a lease", () => {
     );
   });
 
+  it("is renewed with 255 others of its stream in one commit", async () => {
+    const rig = await Rig.start();
+    const renewals = rig.at(1).open("LeaseKeepAlive");
+    rig.log.isHeld = true;
+    for (let id = 1n; id <= 300n; id++) renewals.send({ id });
+    await rig.time.advance(100);
+    rig.log.commit();
+    await rig.time.advance(100);
+    assert.equal(renewals.responses.length, 256);
+  });
+
   it("is renewed only once by a leader that is slow to answer", async () => {
     const rig = await leased();
     const stream = rig.at(3).begin("LeaseKeepAlive", { id: 7n });

@@ -5,6 +5,7 @@ import { RangeRequest, SortTarget, TxnRequest } from "@rhea/proto/etcd";
 import { Reply } from "./replies/reply.js";
 import type { Application } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
+import { revokeLease } from "./state/lease-commands.js";
 import { range } from "./state/range.js";
 import { rangeOperation, readTransaction } from "./state/requests.js";
 import { Rights } from "./state/rights.js";
@@ -40,6 +41,34 @@ describe("a hostile tenant", function () {
     );
     for (const call of [...puts, ...nested]) assert.equal((await call.answer()).error, undefined);
     assert.equal(Math.max(...rig.log.entries.map(({ commands }) => commands.length)), 8);
+  });
+
+  it("pays for a long row alike, whether it has sent it or has it copied", async () => {
+    const rig = await Rig.start();
+    const [key, perm] = [`l${MEBIBYTE.slice(50_000)}`, { key: "a" }];
+    const costs: number[] = [];
+    await rig.at(1).must("RoleAdd", { name: "r" });
+    rig.peer(1).replica.share.charge = (ms) => costs.push((costs.pop() ?? 0) + ms);
+    for (const [method, request] of [
+      ["Put", { key: "k", value: MEBIBYTE }],
+      ["Put", { key: "k", ignoreValue: true }],
+      ["Put", { key }],
+      ["DeleteRange", ALL],
+      ["RoleGrantPermission", { name: "r", perm: { key } }],
+      ["RoleGrantPermission", { name: "r", perm }],
+    ] as const) {
+      costs.push(0);
+      await rig.at(1).must(method, request);
+    }
+    assert.deepEqual(costs.map(Math.round), [10, 10, 10, 10, 10, 10]);
+  });
+
+  it("has the long keys of a lease sorted one comparison in a step", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 600 });
+    for (const key of keysUpTo(8)) await rig.at(1).must("Put", { key: key.padStart(1 << 16), lease: 1n });
+    const [{ state }, request] = [rig.peer(1).replica, encodeRequest("LeaseRevoke", { id: 1n })];
+    assert.equal([...revokeLease({ state, request, caller: null } as Application)].length, 3 * 8 + 8);
   });
 
   it("cannot make walks that wait keep a copy of a long key each", async () => {

@@ -6,11 +6,14 @@ export type Work<T> = Generator<Promise<unknown> | undefined, T, unknown>;
 /** Keys that one step looks at in memory. */
 export const STEP_KEYS = 256;
 
-/** For work that compares or copies keys, which can be as long as a request: the result counts one, and says whether the step is over. */
+/** As how many it counts: a key can be as long as a request. */
+export const costOfKey = ({ length }: string): number => 1 + (length >> 6);
+
+/** For work that compares or copies keys: the result counts one, and says whether the step is over. */
 export function keyCounter(perStep = STEP_KEYS): (key: string) => boolean {
   let seen = 0;
-  return ({ length }) => {
-    seen += 1 + (length >> 6);
+  return (key) => {
+    seen += costOfKey(key);
     if (seen < perStep) return false;
     seen = 0;
     return true;
@@ -31,17 +34,24 @@ export function* asLongAs<T>(isOfUse: () => boolean, work: Work<T>): Work<T | un
   return undefined;
 }
 
-/** Sorts stably, stepping aside after so many comparisons. The argument is used up. */
-export function* sortInSteps<T>(items: T[], compare: (a: T, b: T) => number, perStep = STEP_KEYS): Work<T[]> {
+/** Sorts stably, in steps. `costOf`: as how many keys an item's comparison counts. The array is used up. */
+export function* sortInSteps<T>(
+  items: T[],
+  compare: (a: T, b: T) => number,
+  costOf: (item: T) => number = () => 1,
+): Work<T[]> {
   let [from, to] = [items, new Array<T>(items.length)];
-  let compared = 0;
+  let cost = 0;
   for (let width = 1; width < items.length; width *= 2) {
     for (let start = 0; start < items.length; start += 2 * width) {
       const [middle, end] = [Math.min(start + width, items.length), Math.min(start + 2 * width, items.length)];
       for (let at = start, left = start, right = middle; at < end; at++) {
         const isLeft = right === end || (left < middle && compare(from[left] as T, from[right] as T) <= 0);
         to[at] = from[isLeft ? left++ : right++] as T;
-        if (++compared % perStep === 0) yield;
+        cost += costOf(to[at] as T);
+        if (cost < STEP_KEYS) continue;
+        cost = 0;
+        yield;
       }
     }
     [from, to] = [to, from];

@@ -13,7 +13,7 @@ const HELD_BACK_RATIO = 0.1;
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
-const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
+export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
 
 export class Proposal implements Proposer {
   readonly command: Uint8Array;

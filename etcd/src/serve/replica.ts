@@ -20,7 +20,7 @@ import type { Work } from "../work.js";
 import { FollowerRoom } from "./follower-room.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
-import { Proposal, Proposals } from "./proposals.js";
+import { COST_MS, Proposal, Proposals } from "./proposals.js";
 import { LEADERLESS_MS, Standing } from "./standing.js";
 import { Upkeep } from "./upkeep.js";
 
@@ -74,6 +74,8 @@ export class Replica implements Watched {
   /** The first tick during the entry under way. */
   #applyingSinceMs: number | undefined;
   #hurriedAtMs = -Infinity;
+  /** What the command under way may still write for what its proposal has cost. Only its proposer pays more. */
+  #paidBytes = Infinity;
   /** Ticks before this are passed over, unless it has calls. */
   #restsUntilMs = 0;
 
@@ -84,7 +86,7 @@ export class Replica implements Watched {
     this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.backlog = new Backlog(this.share.budgets.answers);
     this.followerRoom = new FollowerRoom(group, means.askIndexLimit);
-    this.state = new KeyspaceState(group.rows);
+    this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.share);
@@ -266,6 +268,13 @@ export class Replica implements Watched {
     }
   }
 
+  /** A short command can write long rows: a value that it copies, keys that it deletes, a role that it changes. */
+  #chargeRow(bytes: number): void {
+    const paid = Math.min(bytes, this.#paidBytes);
+    this.#paidBytes -= paid;
+    this.share.charge((bytes - paid) * COST_MS.byte);
+  }
+
   #hurryIfLong(nowMs: number): void {
     if (nowMs - (this.#applyingSinceMs ??= nowMs) < HURRY.afterMs || nowMs - this.#hurriedAtMs < HURRY.everyMs) return;
     this.#hurriedAtMs = nowMs;
@@ -298,6 +307,7 @@ export class Replica implements Watched {
       const proposal = proposer instanceof Proposal ? proposer : undefined;
       const reply = proposal && Reply.onHeapOf(this.host);
       const { record } = state;
+      this.#paidBytes = proposal === undefined ? Infinity : command.length;
       try {
         yield* applyCommand(action, { state, request, caller, secret, stamp, reply });
         if (reply !== undefined) proposal?.answer(reply.field(1, this.header(state.revision)));

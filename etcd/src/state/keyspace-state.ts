@@ -68,12 +68,13 @@ export class KeyspaceState {
   #versionBytes = 0;
   #keyHeapBytes = 0;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, onWrite: (valueBytes: number) => void) {
     this.#rows = {
       get: (key) => rows.get(key),
       put: (key, value) => {
         this.writtenBytes += key.length + (value?.length ?? 0);
         rows.put(key, value);
+        onWrite(value?.length ?? 0);
       },
     };
     this.accounts = new Accounts(this.#rows);

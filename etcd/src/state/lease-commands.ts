@@ -3,7 +3,7 @@ import { asBuffer } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { LeaseGrantRequest, LeaseRequest, LeaseResponse } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
-import { keyCounter, sortInSteps, type Work } from "../work.js";
+import { costOfKey, keyCounter, sortInSteps, type Work } from "../work.js";
 import type { Application } from "./command.js";
 import type { KeyspaceState, Lease } from "./keyspace-state.js";
 import { Rights } from "./rights.js";
@@ -58,7 +58,11 @@ export function* expireLease({ state, request, stamp }: Application): Work<void>
 
 /** In key order: the set's own differs with the way in which a replica came by it. */
 function* end(state: KeyspaceState, lease: Lease): Work<void> {
-  const histories = yield* sortInSteps([...lease.keys], (a, b) => compareKeys(a.key, b.key));
+  const histories = yield* sortInSteps(
+    [...lease.keys],
+    (a, b) => compareKeys(a.key, b.key),
+    ({ key }) => costOfKey(key),
+  );
   const endsStep = keyCounter(STEP_DELETIONS);
   for (const { key } of histories) {
     state.delete(key);

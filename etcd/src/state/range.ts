@@ -101,8 +101,12 @@ function passesFilters(request: RangeRequest, { revision, createRevision }: Vers
 
 function* inOrder(state: KeyspaceState, { sortOrder, sortTarget }: RangeRequest, found: Found[]): Work<Found[]> {
   const sign = sortOrder === SortOrder.DESCEND ? -1 : 1;
-  const by = (compare: (a: Version, b: Version) => number, perStep?: number) =>
-    sortInSteps(found, (a, b) => sign * compare(a.version, b.version), perStep);
+  const by = (compare: (a: Version, b: Version) => number, cost = 1) =>
+    sortInSteps(
+      found,
+      (a, b) => sign * compare(a.version, b.version),
+      () => cost,
+    );
   switch (sortTarget) {
     case SortTarget.BY_KEY:
       return sign > 0 ? found : found.reverse();
@@ -114,7 +118,7 @@ function* inOrder(state: KeyspaceState, { sortOrder, sortTarget }: RangeRequest,
       return yield* by((a, b) => a.revision - b.revision);
     case SortTarget.BY_VALUE:
       // Slow, but no more than two values are in memory.
-      return yield* by((a, b) => Buffer.compare(state.valueOf(a), state.valueOf(b)), 1);
+      return yield* by((a, b) => Buffer.compare(state.valueOf(a), state.valueOf(b)), STEP_KEYS);
   }
 }
 

@@ -72,6 +72,18 @@ describe("a keyspace with auth on", () => {
     assert.equal(watch.status, undefined);
   });
 
+  it("checks all streams in one job, so that a follower does not rest for each", async () => {
+    const { rig, root } = await guarded();
+    const ada = await certified(rig, 2, "ada");
+    for (let count = 0; count < 20; count++) await ada.watch({ key: "a" });
+    const { share } = rig.peer(2).replica;
+    const [perform, lanes] = [share.perform.bind(share), [] as unknown[]];
+    share.perform = (work, onError, manner) => (lanes.push(manner?.lane), perform(work, onError, manner));
+    await root.must("RoleAdd", { name: "other" });
+    await rig.rest();
+    assert.deepEqual(lanes, ["replay", "log"]);
+  });
+
   it("does not become a neighbour because a stranger's certificate names it", async () => {
     const { rig } = await guarded();
     await rig.time.advance(5_000);

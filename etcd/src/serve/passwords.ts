@@ -12,9 +12,15 @@ const COST = { stored: 16_384, remembered: 2 } as const;
 /** The call that waits. Its keyspace's budget bounds how many do. */
 type Asker = Pick<Outbox, "call" | "isOver">;
 
+/** scrypt ignores zeros at the end, so a byte follows them that no text has. */
+const bytesOf = (password: string): Buffer =>
+  Buffer.concat([Buffer.from(password), Buffer.from(password.endsWith("\0") ? [0xff] : [])]);
+
 const derive = (password: string, salt: Uint8Array, cost: number): Promise<Buffer> =>
   new Promise((resolve, reject) =>
-    scrypt(password, salt, HASH_BYTES, { cost }, (error, hash) => (error === null ? resolve(hash) : reject(error))),
+    scrypt(bytesOf(password), salt, HASH_BYTES, { cost }, (error, hash) =>
+      error === null ? resolve(hash) : reject(error),
+    ),
   );
 
 export class Passwords {

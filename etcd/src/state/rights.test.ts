@@ -135,7 +135,8 @@ describe("a keyspace with auth on", () => {
   it("takes a token on every replica until the password changes, and keeps passwords out of the log", async () => {
     const { rig, root } = await guarded("open sesame");
     const logIn = (password: string) => rig.at(2).ask("Authenticate", { name: "ada", password });
-    assert.match((await logIn("wrong")).error ?? "", /^3 etcdserver: authentication failed/);
+    for (const wrong of ["wrong", "open sesame\0"])
+      assert.match((await logIn(wrong)).error ?? "", /^3 etcdserver: authentication failed/);
     const { token } = await logIn("open sesame");
     rig.rebuild(3);
     await rig.at(3).must("Range", { key: "a" }, { token });

@@ -118,7 +118,7 @@ export class Turns {
  */
 export type LaneName = "log" | "port" | "calls" | "leases" | "long" | "bulk" | "replay" | "none";
 
-/** For a call's short steps. Asking about a keyspace is none of its work: a stranger can cause that, and it must not become a neighbour for whom others rest. */
+/** For a call's short steps. Managing a keyspace is none of its work: a stranger can have it described, and it must not become a neighbour for whom others rest. */
 export function laneOf({ path }: Pick<Call, "path">): LaneName {
   if (path === KeyspaceMethods.Manage.path) return "none";
   return path === KEEP_ALIVE_PATH ? "leases" : "calls";

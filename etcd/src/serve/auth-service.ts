@@ -22,6 +22,7 @@ import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
 import { withRoom } from "./kv-service.js";
+import { AUTH_PRICE } from "./prices.js";
 
 const FOREIGN_HASH = new EtcdError(CODE.invalidArgument, "rhea: a hashed password cannot be taken: send the password");
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
@@ -35,14 +36,22 @@ const TOO_MANY = new EtcdError(
 const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
+export const change = (exchange: Exchange, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> =>
+  exchange.write(action, request, { secret, price: AUTH_PRICE });
+
 export const enable: Service = (exchange) =>
-  exchange.write("enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));
+  change(exchange, "enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));
 
 /** A command that makes users or roles larger. */
 export const growing =
   (action: Action, secret?: Uint8Array): Service =>
   (exchange, request) =>
-    withRoom(exchange, HEAP_BYTES.accountsByte * request.length, () => exchange.write(action, request, secret), false);
+    withRoom(
+      exchange,
+      HEAP_BYTES.accountsByte * request.length,
+      () => change(exchange, action, request, secret),
+      false,
+    );
 
 export function* grantPermission(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { replica } = exchange;
@@ -91,7 +100,7 @@ export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
 export function* changePassword(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { name, ...given } = decode(AuthUserChangePasswordRequest, request);
   const hash = yield* hashOf(exchange, given);
-  return yield* exchange.write("changePassword", toBytes(AuthNameRequest, { name }), hash);
+  return yield* change(exchange, "changePassword", toBytes(AuthNameRequest, { name }), hash);
 }
 
 /** Looks at no token: the caller's may be an old one. */

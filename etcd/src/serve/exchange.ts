@@ -12,6 +12,7 @@ import { Rights } from "../state/rights.js";
 import { ERRORS } from "../status.js";
 import { laneOf } from "../turns.js";
 import { waitFor, type Work } from "../work.js";
+import type { Price } from "./proposals.js";
 import type { Replica } from "./replica.js";
 
 /** etcd's limit for what enters the log. */
@@ -22,6 +23,11 @@ const SHORT_BYTES = 1 << 10;
 
 /** Returns the last response. */
 export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
+
+interface Extras {
+  readonly secret?: Uint8Array | undefined;
+  readonly price?: Price;
+}
 
 export class Exchange implements CallListener {
   readonly replica: Replica;
@@ -84,12 +90,12 @@ export class Exchange implements CallListener {
   }
 
   /** Has a command applied, and returns its response. */
-  write(action: Action, request: Uint8Array, secret: Uint8Array = EMPTY_BYTES, surcharge = 0): Work<Reply> {
+  write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, price }: Extras = {}): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
     const line = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     this.outbox.isBound = true;
-    const applied = line.submit({ action: numberOf(action), request, caller, secret }, surcharge);
+    const applied = line.submit({ action: numberOf(action), request, caller, secret }, price, this.outbox);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }
 

@@ -66,9 +66,9 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal(rig.peer(1).replica.state.heapBytes, state.heapBytes);
   });
 
-  it("can free all that it has deleted at once", async () => {
+  it("can free all that it has deleted at once, and keep its other keys", async () => {
     shrinkHeap();
-    const { header } = await rig.at(1).must("DeleteRange", ALL);
+    const { header } = await rig.at(1).must("DeleteRange", { ...ALL, key: "k00005" });
     await rig.at(1).must("Compact", { revision: header?.revision, physical: true });
     await rig.time.advance(1_000);
     await rig.at(1).must("Put", { key: "k" });
@@ -76,7 +76,15 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal((await rig.at(1).ask("Put", { key: "k" })).error, NO_SPACE);
     await rig.at(1).must("Compact", { revision: header!.revision! + 1, physical: true });
     await rig.time.advance(1_000);
+    assert.equal(rig.peer(1).replica.state.deletedHeapBytes, 0);
     await rig.at(1).fill(keysUpTo(200));
+  });
+
+  it("gets no longer key in for a new revision than it has deleted", async () => {
+    const { header } = await rig.at(1).must("DeleteRange", { key: "k00000" });
+    await rig.at(1).must("Compact", { revision: header?.revision, physical: true });
+    assert.equal((await rig.at(1).ask("Put", { key: "k000000" })).error, NO_SPACE);
+    await rig.at(1).must("Put", { key: "k00000" });
   });
 
   it("gets no further with writes that come all at once", async () => {
@@ -143,12 +151,16 @@ describe("a keyspace whose follower has less room than its leader", () => {
     assert.equal(await grow(), 8);
   });
 
-  it("goes on when that has said nothing for ten seconds", async () => {
+  it("stays there while that is down, also under a new leader, until it is no member", async () => {
     await grow();
     rig.store(3).drop("a");
-    await rig.time.advance(5_000);
-    assert.equal(await grow(), 4);
-    await rig.time.advance(7_000);
+    for (const leader of [1, 2]) {
+      rig.log.elect(leader);
+      await rig.time.advance(60_000);
+      assert.equal(await grow(), 4);
+    }
+    rig.log.peers.delete(3);
+    await rig.time.advance(2_500);
     assert.equal(await grow(), 10);
   });
 

@@ -1,5 +1,5 @@
 /** etcd's KV and Lease services. */
-import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
+import { fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import {
   CompactionRequest,
@@ -10,10 +10,10 @@ import {
   LeaseTimeToLiveResponse,
   PutRequest,
   RangeRequest,
+  SortTarget,
 } from "@rhea/proto/etcd";
 import { Reply } from "../replies/reply.js";
-import { effortOf } from "../state/effort.js";
-import { HEAP_BYTES } from "../state/keyspace-state.js";
+import { HEAP_BYTES, heapBytesOfKey } from "../state/keyspace-state.js";
 import { isThorough } from "../state/range.js";
 import {
   checkDuplicates,
@@ -31,20 +31,20 @@ import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
-import { COMMAND_BYTES } from "./proposals.js";
+import { priceOf, priceOfLease, priceOfPut } from "./prices.js";
 
 /** A request that lists up to so many keys waits for no other. */
 const SHORT_LIST = 100;
 /** Memory of an operation or a comparison, decoded and with its part of the answer. It may have come as 5 bytes. */
 const PART_BYTES = 1 << 10;
-/** A put that keeps its value counts as so many bytes under way. How many it copies is known only when it is applied. */
-const COPY_BYTES = 256 << 10;
 
-/** How many keys it may list. Without their values keys are copied, and one can be as long as a request: that is never a short list. */
+/** How many keys it may list. Without their values keys are copied, and one can be as long as a request: that is never a short list, nor is one that keeps values to sort them. */
 function listedBy(operation: Operation): number {
   if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return 0;
-  const { limit, keysOnly } = operation.request;
-  return limit <= 0 || keysOnly || isThorough(operation.request) ? Infinity : limit;
+  const { limit, keysOnly, sortTarget } = operation.request;
+  return limit <= 0 || keysOnly || sortTarget === SortTarget.BY_VALUE || isThorough(operation.request)
+    ? Infinity
+    : limit;
 }
 
 /** Only where the caller has said so: comparisons alone, or a nested transaction, are linearizable. */
@@ -87,18 +87,15 @@ function* read(exchange: Exchange, operation: Operation): Work<Reply> {
 }
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
-const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
-const weightOf = (one: Operation): number => (one.kind === "txn" ? 0 : COMMAND_BYTES + copiedBy(one));
-const indexedBy = (one: Operation): number =>
-  one.kind === "put" ? HEAP_BYTES.key + 2 * HEAP_BYTES.version + one.request.key.length : 0;
+const indexedBy = (one: Operation): number => (one.kind === "put" ? heapBytesOfKey(one.request.key.length) : 0);
 
 /** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
 export function withRoom({ replica }: Exchange, bytes: number, write: () => Work<Reply>, isPut = true): Work<Reply> {
   const { group, heap, state } = replica;
   const { compactedRevision, sweepFrom } = state.record;
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
-  // Deleted keys leave the index only with a compaction at a later revision, and without keys only a put makes one.
-  const needsRevision = isPut && state.index.liveKeys === 0 && isSettled;
+  // Deleted keys leave the index only with a compaction at a later revision. A put may make that, if it adds no more than will go.
+  const needsRevision = isPut && isSettled && bytes <= state.deletedHeapBytes;
   if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(replica, bytes))) throw ERRORS.noSpace;
   return heap.during(state, bytes, write());
 }
@@ -108,14 +105,14 @@ export const range: Service = (exchange, request) => read(exchange, rangeOperati
 export const put: Service = (exchange, request) => {
   const operation = putOperation(decode(PutRequest, request));
   return withRoom(exchange, indexedBy(operation), () =>
-    exchange.write("put", request, EMPTY_BYTES, copiedBy(operation)),
+    exchange.write("put", request, { price: priceOfPut(exchange.replica, operation) }),
   );
 };
 
-export const deleteRange: Service = (exchange, request) => {
-  deleteOperation(decode(DeleteRangeRequest, request));
-  return exchange.write("deleteRange", request);
-};
+export function* deleteRange(exchange: Exchange, request: Uint8Array): Work<Reply> {
+  const price = yield* priceOf(exchange.replica, deleteOperation(decode(DeleteRangeRequest, request)));
+  return yield* exchange.write("deleteRange", request, { price });
+}
 
 export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const transaction = readTransaction(request);
@@ -124,8 +121,8 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
-  const surcharge = sumOver(transaction, weightOf) + (yield* effortOf(exchange.replica.state, transaction));
-  const write = () => exchange.write("txn", request, EMPTY_BYTES, surcharge);
+  const price = yield* priceOf(exchange.replica, transaction);
+  const write = () => exchange.write("txn", request, { price });
   return yield* puts ? withRoom(exchange, sumOver(transaction, indexedBy), write) : write();
 }
 
@@ -143,11 +140,12 @@ export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
 
 export const grantLease: Service = (exchange, request) => {
   decode(LeaseGrantRequest, request);
-  const write = () => exchange.write("grantLease", request, exchange.replica.host.rng.bytes(8));
+  const write = () => exchange.write("grantLease", request, { secret: exchange.replica.host.rng.bytes(8) });
   return withRoom(exchange, HEAP_BYTES.lease, write, false);
 };
 
-export const revokeLease: Service = (exchange, request) => exchange.write("revokeLease", request);
+export const revokeLease: Service = (exchange, request) =>
+  exchange.write("revokeLease", request, { price: priceOfLease(exchange.replica, decode(LeaseRequest, request).id) });
 
 export const renewLease: Service = (exchange, request) =>
   exchange.write("renewLease", toBytes(LeaseRequest, { id: decode(LeaseRequest, request).id }));

@@ -29,7 +29,7 @@ const reads = (service: Service | undefined): Method => ({
 });
 const writes = (service: Service): Method => ({ needsLeader: true, isRepeatable: false, isPatient: false, service });
 const repeats = (service: Service): Method => ({ ...writes(service), isRepeatable: true });
-const logs = (action: Action): Method => writes((exchange, request) => exchange.write(action, request));
+const changesAuth = (action: Action): Method => writes((exchange, request) => auth.change(exchange, action, request));
 
 /** The paths of the calls that pages are made of. */
 export const PROBE = {
@@ -59,22 +59,22 @@ const OF_ETCD: Readonly<Record<string, Method>> = {
   "Maintenance/Snapshot": reads(maintenance.snapshot),
   "Maintenance/MoveLeader": writes(maintenance.moveLeader),
   "Auth/AuthEnable": writes(auth.enable),
-  "Auth/AuthDisable": logs("disableAuth"),
+  "Auth/AuthDisable": changesAuth("disableAuth"),
   "Auth/AuthStatus": reads(auth.status),
   "Auth/Authenticate": reads(auth.authenticate),
   "Auth/UserAdd": writes(auth.addUser),
   "Auth/UserGet": reads(auth.getUser),
   "Auth/UserList": reads(auth.list("users")),
-  "Auth/UserDelete": logs("deleteUser"),
+  "Auth/UserDelete": changesAuth("deleteUser"),
   "Auth/UserChangePassword": writes(auth.changePassword),
   "Auth/UserGrantRole": writes(auth.growing("grantRole")),
-  "Auth/UserRevokeRole": logs("revokeRole"),
+  "Auth/UserRevokeRole": changesAuth("revokeRole"),
   "Auth/RoleAdd": writes(auth.addRole),
   "Auth/RoleGet": reads(auth.getRole),
   "Auth/RoleList": reads(auth.list("roles")),
-  "Auth/RoleDelete": logs("deleteRole"),
+  "Auth/RoleDelete": changesAuth("deleteRole"),
   "Auth/RoleGrantPermission": writes(auth.grantPermission),
-  "Auth/RoleRevokePermission": logs("revokePermission"),
+  "Auth/RoleRevokePermission": changesAuth("revokePermission"),
 };
 
 /** By path: what a keyspace's own clients may call. */

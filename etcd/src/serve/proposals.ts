@@ -9,21 +9,43 @@ import { Queue } from "../work.js";
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
 /** A keyspace that has a tenth of the time gets a tenth of that: its renewals wait in the log for all that is under way. */
 const HELD_BACK_RATIO = 0.1;
-/** As a surcharge, it makes an operation of a transaction count as a command. */
+/** In a price, it makes an operation of a transaction count as a command. */
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
+/** About what a former leader may have left in the log. */
+const INHERITED_UNITS = 1 << 14;
+
+/** See prices.ts. */
+export interface Price {
+  /** It counts as so much longer while it is under way. */
+  readonly bytes: number;
+  readonly puts: number;
+}
+const PLAIN: Price = { bytes: 0, puts: 0 };
+
+/** The call that has caused a write. */
+interface Asker {
+  readonly isOver: boolean;
+}
 
 export class Proposal implements Proposer {
   readonly command: Uint8Array;
   /** What it counts as while it is under way. */
   readonly bytes: number;
+  readonly asker: Asker | undefined;
   #settle: ((answer: Reply | EtcdError) => void) | undefined;
 
-  constructor(command: Uint8Array, bytes: number, settle: (answer: Reply | EtcdError) => void) {
+  constructor(
+    command: Uint8Array,
+    bytes: number,
+    asker: Asker | undefined,
+    settle: (answer: Reply | EtcdError) => void,
+  ) {
     this.command = command;
     this.bytes = bytes;
+    this.asker = asker;
     this.#settle = settle;
   }
 
@@ -39,6 +61,8 @@ export class Proposal implements Proposer {
 }
 
 export class Proposals {
+  /** Of all writes that it ever took: one for each put, and for each 256 bytes. */
+  takenUnits = 0;
   readonly #group: Group;
   readonly #share: KeyspaceShare;
   readonly #waiting = new Queue<Proposal>();
@@ -46,6 +70,9 @@ export class Proposals {
   #underWay = 0;
   #underWayBytes = 0;
   #isFeeding = false;
+  #settledUnits = 0;
+  /** One of its commands of this term was applied, and so all of earlier terms. */
+  #appliedTerm = 0;
 
   constructor(group: Group, share: KeyspaceShare) {
     this.#group = group;
@@ -57,25 +84,37 @@ export class Proposals {
     return this.#waiting.length > 0 ? 1 : Math.min(1, this.#underWayRatio);
   }
 
+  /** Of {@link Proposals.takenUnits}, those that the state shows. */
+  get seenUnits(): number {
+    return this.#settledUnits - (this.#appliedTerm === this.#group.term ? 0 : INHERITED_UNITS);
+  }
+
   get #underWayRatio(): number {
     return Math.max(this.#underWay / UNDER_WAY.commands, this.#underWayBytes / UNDER_WAY.bytes);
   }
 
-  /** Resolves to the command's response. Rejects with an EtcdError. `surcharge`: bytes that stand for work which its length does not show. */
-  submit(init: KeyspaceCommandInit, surcharge = 0): Promise<Reply> {
+  /** Resolves to the command's response. Rejects with an EtcdError. */
+  submit(init: KeyspaceCommandInit, price = PLAIN, asker?: Asker): Promise<Reply> {
     if (this.#waiting.length >= WAITING.commands || this.#waitingBytes >= WAITING.bytes)
       return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);
-    const bytes = command.length + surcharge;
+    const bytes = command.length + price.bytes;
+    const units = price.puts === 0 ? 0 : price.puts + (command.length >> 8);
+    const { term } = this.#group;
+    this.takenUnits += units;
     return new Promise((resolve, reject) => {
       const settle = (answer: Reply | EtcdError): void => {
         this.#underWay--;
         this.#underWayBytes -= bytes;
+        this.#settledUnits += units;
         if (answer instanceof Error) reject(answer);
-        else resolve(answer);
+        else {
+          this.#appliedTerm = term;
+          resolve(answer);
+        }
         this.#feed();
       };
-      this.#waiting.push(new Proposal(command, bytes, settle));
+      this.#waiting.push(new Proposal(command, bytes, asker, settle));
       this.#waitingBytes += command.length;
       this.#feed();
     });
@@ -95,8 +134,12 @@ export class Proposals {
       this.#waitingBytes -= length;
       this.#underWay++;
       this.#underWayBytes += proposal.bytes;
-      this.#share.charge(COST_MS.command + length * COST_MS.byte);
-      this.#group.propose(proposal.command, proposal);
+      // Or an overload would last long after its callers have given up.
+      if (proposal.asker?.isOver === true) proposal.answer(ERRORS.deadline);
+      else {
+        this.#share.charge(COST_MS.command + length * COST_MS.byte);
+        this.#group.propose(proposal.command, proposal);
+      }
     }
     return (this.#isFeeding = proposal !== undefined && this.#waiting.length > 0);
   };

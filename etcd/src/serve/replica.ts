@@ -85,7 +85,7 @@ export class Replica implements Watched {
     ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.backlog = new Backlog(this.share.budgets.answers);
-    this.followerRoom = new FollowerRoom(group, means.askIndexLimit);
+    this.followerRoom = new FollowerRoom(group, this.host.storeId, means.askIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });

@@ -6,7 +6,7 @@ import { CompareTarget, SortTarget } from "@rhea/proto/etcd";
 import { keyCounter, type Work } from "../work.js";
 import { liveAt } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
-import type { OperationOf, Transaction } from "./requests.js";
+import type { Operation, OperationOf, Transaction } from "./requests.js";
 import { ROW_OVERHEAD } from "./rows.js";
 import type { Span } from "./span.js";
 
@@ -26,6 +26,8 @@ interface Parts {
 }
 
 const SORT = { looks: 3, reads: 32 } as const;
+/** Of the longest value. */
+const VALUE_UNITS = 6 << 10;
 
 /** About a second, and on top of that enough to pass three times over all keys. */
 const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
@@ -39,23 +41,28 @@ function passOf({ span, request: { sortTarget, revision } }: OperationOf<"range"
   return { span, looks, reads, revision: revision > 0 ? revision : Infinity };
 }
 
-function gather({ compares, success, failure }: Transaction, parts: Parts): Parts {
-  for (const { span, request } of compares) {
-    const reads = Number(request.target === CompareTarget.VALUE);
-    if (reads > 0 || !span.isSingle) parts.passes.push({ span, looks: 1, reads });
-  }
-  for (const one of [...success, ...failure]) {
-    if (one.kind === "txn") gather(one, parts);
-    else if (one.kind === "put") parts.puts.push([one.request.key.length, one.request.value.length]);
-    else if (!one.span.isSingle)
-      parts.passes.push(one.kind === "range" ? passOf(one) : { span: one.span, looks: 1, reads: 0 });
-  }
+function gather(one: Operation, parts: Parts = { passes: [], puts: [] }): Parts {
+  if (one.kind === "txn") {
+    for (const { span, request } of one.compares) {
+      const reads = Number(request.target === CompareTarget.VALUE);
+      if (reads > 0 || !span.isSingle) parts.passes.push({ span, looks: 1, reads });
+    }
+    for (const inner of [...one.success, ...one.failure]) gather(inner, parts);
+  } else if (one.kind === "put") parts.puts.push([one.request.key.length, one.request.value.length]);
+  else if (!one.span.isSingle)
+    parts.passes.push(one.kind === "range" ? passOf(one) : { span: one.span, looks: 1, reads: 0 });
   return parts;
+}
+
+/** The most that it costs more if so many units are put first: one for each key, and for each 256 bytes. */
+export function effortOnUnseen(operation: Operation, units: number): number {
+  const mostOf = (pass: Pass) => (pass.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(pass, 0, 0));
+  return gather(operation).passes.reduce((sum, pass) => sum + mostOf(pass), 0);
 }
 
 /** Counts only where the keyspace's size leaves a doubt: a follower has no other reason to walk the ranges. */
 export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction): Work<boolean> {
-  const { passes, puts } = gather(transaction, { passes: [], puts: [] });
+  const { passes, puts } = gather(transaction);
   // Each key has a row, so this is at least one for each key and for each 256 bytes of keys and values.
   let units = state.bytes / Math.min(ROW_OVERHEAD, 256);
   for (const [key, value] of puts) units += 1 + ((key + value) >> 8);
@@ -64,8 +71,8 @@ export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction)
 }
 
 /** Of both branches. It stops counting above {@link allowedEffort}. */
-export function* effortOf(state: KeyspaceState, transaction: Transaction): Work<number> {
-  const { passes, puts } = gather(transaction, { passes: [], puts: [] });
+export function* effortOf(state: KeyspaceState, operation: Operation): Work<number> {
+  const { passes, puts } = gather(operation);
   const [allowed, endsStep] = [allowedEffort(state), keyCounter()];
   let effort = 0;
   for (const pass of passes) {

@@ -91,12 +91,12 @@ export class KeyIndex {
     return history;
   }
 
-  /** Takes a key's oldest versions out, and the key with the last. Arrays are made anew: one that is cut in place keeps its memory. */
+  /** Takes a key's oldest versions out, and the key with the last. */
   removeOldest(history: History, count: number): Version[] {
     const wasLive = isLive(history);
     const { length } = history.versions;
     const removed = history.versions.splice(0, count);
-    // A long one only at each power of two, or a hot key would be copied for every sweep.
+    // An array that is cut in place keeps its memory. It is copied only at each power of two, or a hot key would be for every sweep.
     if (Math.clz32(length - count) > Math.clz32(length)) history.versions = history.versions.slice();
     if (history.versions.length > 0) return removed;
     const at = this.#leafAt(history.key);

@@ -36,6 +36,9 @@ const FRESH_BYTES = 256 << 10;
 /** Memory of each, a key without its own bytes. */
 export const HEAP_BYTES = { key: 250, version: 120, lease: 400, accountsByte: 48 } as const;
 
+/** Of a new key, with its put and the deletion to come. */
+export const heapBytesOfKey = (length: number): number => HEAP_BYTES.key + 2 * HEAP_BYTES.version + length;
+
 const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 
 /** What a caller names a client CA by. */
@@ -55,6 +58,8 @@ export class KeyspaceState {
   earliestLeaseEnd = Infinity;
   /** Of all rows that this replica has put, also those that are gone again. */
   writtenBytes = 0;
+  /** {@link heapBytesOfKey}, for each deletion that is not swept yet. */
+  deletedHeapBytes = 0;
   readonly #rows: Pick<Rows, "get" | "put">;
   readonly #fresh = new Map<Version, Uint8Array>();
   #freshBytes = 0;
@@ -190,6 +195,7 @@ export class KeyspaceState {
       version.isSwept = true;
       this.#rows.put(versionKey(version), undefined);
       this.#versions--;
+      if (version.count === 0) this.deletedHeapBytes -= heapBytesOfKey(history.key.length);
       this.#versionBytes -= version.size + history.key.length;
     }
     if (history.versions.length === 0) this.#keyHeapBytes -= HEAP_BYTES.key + history.key.length;
@@ -242,6 +248,7 @@ export class KeyspaceState {
     if (lease !== 0n) this.leases.get(lease)?.keys.add(history);
     if (history.versions.length === 1) this.#keyHeapBytes += HEAP_BYTES.key + key.length;
     this.#versions++;
+    if (count === 0) this.deletedHeapBytes += heapBytesOfKey(key.length);
     this.#versionBytes += size + key.length;
     return [history, version];
   }

@@ -116,10 +116,17 @@ function* inOrder(state: KeyspaceState, { sortOrder, sortTarget }: RangeRequest,
       return yield* by((a, b) => a.createRevision - b.createRevision);
     case SortTarget.BY_MOD:
       return yield* by((a, b) => a.revision - b.revision);
-    case SortTarget.BY_VALUE:
-      // Slow, but no more than two values are in memory.
-      return yield* by((a, b) => Buffer.compare(state.valueOf(a), state.valueOf(b)), STEP_KEYS);
+    case SortTarget.BY_VALUE: {
+      const [left, right] = [valueReader(state), valueReader(state)];
+      return yield* by((a, b) => Buffer.compare(left(a), right(b)), STEP_KEYS);
+    }
   }
+}
+
+/** Keeps the last value and no other: one side of a merge may stand still for thousands of comparisons. */
+function valueReader(state: KeyspaceState): (version: Version) => Uint8Array {
+  let last: { version: Version; value: Uint8Array } | undefined;
+  return (version) => (last = last?.version === version ? last : { version, value: state.valueOf(version) }).value;
 }
 
 function withoutValue({ key, version: { createRevision, revision, count, lease } }: Found): KeyValueInit {

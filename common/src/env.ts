@@ -20,6 +20,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Returns Unix time in milliseconds; may jump in both directions. Never used for scheduling. */
   wallMs(): number;
+  /** Returns the processor time of all threads so far, and how often the kernel has stopped one that could have run. Only real clocks have it. */
+  usage?(): { readonly cpuMs: number; readonly preemptions: number };
 }
 
 /** A timer that was set and can be taken back. */

@@ -62,6 +62,31 @@ describe("turns", () => {
     assert.ok((await part()) > 0.99);
   });
 
+  it("give keyspaces a third of the time where other work makes each turn long", async () => {
+    const other = (): void => (time.stall(30), time.scheduler.nextTurn(other));
+    const [part] = [heavy("a"), heavy("b")];
+    other();
+    await part();
+    assert.ok(Math.abs((await part()) - 1 / 6) < 0.02);
+  });
+
+  for (const [what, cpuMs, preemptions, rests] of [
+    ["has worked", 100, 1, true],
+    ["has waited for the disk", 0, 0, true],
+    ["was stopped by the kernel", 0.5, 1, false],
+  ] as const)
+    it(`${rests ? "rest" : "do not rest"} a keyspace after a long step in which it ${what}`, () => {
+      let usage = { cpuMs: 500, preemptions: 7 };
+      turns = new Turns({ ...turns.means, clock: { ...time.clock, usage: () => usage } });
+      turns.shareOf("b").run(() => false);
+      turns.shareOf("a").run(() => {
+        time.stall(100);
+        usage = { cpuMs: 500 + cpuMs, preemptions: 7 + preemptions };
+        return false;
+      });
+      assert.equal(turns.shareOf("a").isHeldBack, rests);
+    });
+
   it("let nobody rest on a store that stops", async () => {
     const [part, light] = [heavy("a"), turns.shareOf("b")];
     for (let afterMs = 0; afterMs < 2_000; afterMs += 7) time.plan(afterMs, () => light.run(() => false));

@@ -6,11 +6,14 @@ import type { Clock, Scheduler } from "@rhea/common";
 import { KeyspaceMethods } from "@rhea/proto";
 import { CALL_BYTES, Pool, type Budgets } from "./budget.js";
 import { KEEP_ALIVE_PATH, type Call, type PortLoad, type Share } from "./call.js";
+import { WorkMeter } from "./work-meter.js";
 import { Queue, type Work } from "./work.js";
 
 const SLICE_MS = { alone: 4, beside: 0.5 } as const;
 /** Those that have stepped aside get so much of a turn together. */
 const TURN_MS = 2;
+/** Or this part of the time that they have waited, if that is more: where other work makes the loop's turns long, fixed slices would starve them. */
+const STRETCH = { ratio: 0.5, maxMs: 20 } as const;
 /** A keyspace counts as a neighbour for so long after it has worked, and its use fades in about that time. */
 const MEMORY_MS = 1_000;
 /** Nobody rests who has used less of the time. */
@@ -31,6 +34,7 @@ interface Means {
 /** The shares of one store. */
 export class Turns {
   readonly means: Means;
+  readonly meter: WorkMeter;
   /** The store stops, and has only seconds to finish the calls that it has. */
   isLeaving = false;
   readonly #pool: Pool;
@@ -42,11 +46,15 @@ export class Turns {
   });
   readonly #active = new Set<KeyspaceShare>();
   readonly #line = new Queue<KeyspaceShare>();
+  #waitedSinceMs = 0;
+  /** During a turn: what each of its shares gets at least. */
+  #stretchedMs = 0;
   #leastUse = 0;
   #surveyedMs = -Infinity;
 
   constructor(means: Means) {
     this.means = means;
+    this.meter = new WorkMeter(means.clock);
     this.#pool = new Pool(means);
   }
 
@@ -68,12 +76,13 @@ export class Turns {
 
   /** A share begins to work: for how long it may. */
   begin(share: KeyspaceShare, nowMs: number): number {
+    this.meter.begin(nowMs);
     if (!this.#active.has(share)) {
       this.#active.add(share);
       this.#leastUse = Math.min(this.#leastUse, share.useAt(nowMs));
     }
     if (nowMs - this.#surveyedMs >= SURVEY_MS) this.#survey(share, nowMs);
-    return this.#active.size > 1 ? SLICE_MS.beside : SLICE_MS.alone;
+    return Math.max(this.#stretchedMs, this.#active.size > 1 ? SLICE_MS.beside : SLICE_MS.alone);
   }
 
   /** Whether a share has to rest after its slice. */
@@ -93,20 +102,24 @@ export class Turns {
   /** Has a share resumed in a later turn. */
   enqueue(share: KeyspaceShare): void {
     this.#line.push(share);
-    if (this.#line.length === 1) this.means.scheduler.nextTurn(this.#turn);
+    if (this.#line.length > 1) return;
+    this.#waitedSinceMs = this.means.clock.monotonicMs();
+    this.means.scheduler.nextTurn(this.#turn);
   }
 
   readonly #turn = (): void => {
     const { clock } = this.means;
-    const endMs = clock.monotonicMs() + TURN_MS;
-    const due: KeyspaceShare[] = [];
-    for (let share = this.#line.shift(); share !== undefined; share = this.#line.shift()) due.push(share);
+    const [nowMs, due] = [clock.monotonicMs(), this.#line.takeAll()];
+    const owedMs = Math.min(STRETCH.maxMs, STRETCH.ratio * (nowMs - this.#waitedSinceMs));
+    const endMs = nowMs + Math.max(TURN_MS, owedMs);
+    this.#stretchedMs = owedMs / due.length;
     // Those for whom no time is left stay ahead of those who have had their slice.
     const again: (() => void)[] = [];
     for (const [at, share] of due.entries()) {
       if (at === 0 || clock.monotonicMs() < endMs) share.resume(again);
       else this.enqueue(share);
     }
+    this.#stretchedMs = 0;
     for (const stepAside of again) stepAside();
   };
 }
@@ -292,7 +305,7 @@ export class KeyspaceShare implements Share {
     for (let lane = this.#dueLane(); lane !== undefined; lane = nowMs < untilMs ? this.#dueLane() : undefined)
       nowMs = this.#doJob(lane, nowMs, Math.min(untilMs, nowMs + JOB_MS));
     this.#untilMs = undefined;
-    this.charge(nowMs - beganMs);
+    this.charge(this.#turns.meter.workedMs(nowMs - beganMs));
     if (this.#spentMs < sliceMs && this.#dueLane() === undefined) return undefined;
     this.#isAside = true;
     return () => this.#stepAside(nowMs);

@@ -7,6 +7,10 @@ import type { Clock, Rng, Scheduler } from "../env.js";
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  usage() {
+    const { userCPUTime, systemCPUTime, involuntaryContextSwitches } = process.resourceUsage();
+    return { cpuMs: (userCPUTime + systemCPUTime) / 1_000, preemptions: involuntaryContextSwitches };
+  },
 };
 
 /** The process's event loop. Timers are unreferenced: they alone do not keep the process alive. */

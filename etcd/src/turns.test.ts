@@ -63,7 +63,10 @@ describe("turns", () => {
   });
 
   it("give keyspaces a third of the time where other work makes each turn long", async () => {
-    const other = (): void => (time.stall(30), time.scheduler.nextTurn(other));
+    const other = (): void => {
+      time.stall(30);
+      time.scheduler.nextTurn(other);
+    };
     const [part] = [heavy("a"), heavy("b")];
     other();
     await part();

@@ -78,7 +78,10 @@ describe("a keyspace with auth on", () => {
     for (let count = 0; count < 20; count++) await ada.watch({ key: "a" });
     const { share } = rig.peer(2).replica;
     const [perform, lanes] = [share.perform.bind(share), [] as unknown[]];
-    share.perform = (work, onError, manner) => (lanes.push(manner?.lane), perform(work, onError, manner));
+    share.perform = (work, onError, manner) => {
+      lanes.push(manner?.lane);
+      perform(work, onError, manner);
+    };
     await root.must("RoleAdd", { name: "other" });
     await rig.rest();
     assert.deepEqual(lanes, ["replay", "log"]);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { queryObjects } from "node:v8";
 import { KeyspaceAction, KeyspaceState as Phase, toBytes } from "@rhea/proto";
 import { RangeRequest, SortTarget, TxnRequest } from "@rhea/proto/etcd";
@@ -101,6 +102,27 @@ describe("a hostile tenant", function () {
     };
     const [hashed, colliding] = [await costOf(16_000), await costOf(16_400)];
     assert.ok(colliding < 4 * hashed, `${colliding} us against ${hashed}`);
+  });
+
+  it("gets no number into a Map as the key of a watcher", async () => {
+    const rig = await Rig.start();
+    const set = mock.method(Map.prototype, "set");
+    const call = await rig
+      .at(1)
+      .watch({ key: "1310720000" })
+      .finally(() => set.mock.restore());
+    assert.ok(set.mock.calls.every(({ arguments: [name] }) => name !== "1310720000"));
+    await rig.at(1).must("Put", { key: "1310720000" });
+    await rig.time.until("its event", () => call.responses.length === 2);
+  });
+
+  it("cannot move its leader so often that no replica can move", async () => {
+    const rig = await Rig.start();
+    const move = () => rig.at(4).ask("MoveLeader", { targetId: 3 - rig.log.leader });
+    for (let count = 0; count < 20; count++) assert.equal((await move()).error, undefined);
+    assert.match((await move()).error ?? "", /^8 rhea: .* 10 times within an hour/);
+    rig.time.stall(3_600_000);
+    assert.equal((await move()).error, undefined);
   });
 
   it("gets no more permissions than can be joined in one step, even if it asks for all at once", async () => {

@@ -36,8 +36,14 @@ const TOO_MANY = new EtcdError(
 const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
-export const change = (exchange: Exchange, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> =>
-  exchange.write(action, request, { secret, price: AUTH_PRICE });
+export function* change(exchange: Exchange, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
+  exchange.replica.authChanges++;
+  try {
+    return yield* exchange.write(action, request, { secret, price: AUTH_PRICE });
+  } finally {
+    exchange.replica.authChanges--;
+  }
+}
 
 export const enable: Service = (exchange) =>
   change(exchange, "enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));

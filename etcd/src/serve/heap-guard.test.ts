@@ -114,6 +114,24 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal(rig.peer(1).replica.state.index.liveKeys, 1);
   });
 
+  it("loses a replica that starts and takes over half of the heap, but none that has served", async () => {
+    const { heapBytes } = rig.peer(1).replica.state;
+    for (const [storeId, ratio] of [
+      [1, 1.9],
+      [2, 1.9],
+      [3, 2.1],
+    ] as const)
+      Object.assign(rig.store(storeId).host, { heapLimitBytes: ratio * heapBytes });
+    rig.log.elect(0);
+    for (const storeId of [2, 3]) rig.rebuild(storeId);
+    await rig.time.advance(1_000);
+    assert.deepEqual(
+      [1, 2, 3].map((storeId) => rig.peer(storeId).isServing),
+      [true, false, true],
+    );
+    assert.ok(rig.store(2).replicaOf("b")?.isServing);
+  });
+
   it("applies there what another leader has taken", async () => {
     rig.log.elect(2);
     await rig.at(1).must("Put", { key: "k" });

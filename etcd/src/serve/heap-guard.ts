@@ -1,5 +1,6 @@
 /** Keeps the indexes of a store's replicas within its heap. It is asked before a write is proposed, never when one is applied: heaps differ, replicas must not. */
-import type { Host } from "../host.js";
+import { RheaError } from "@rhea/common";
+import type { Group, Host } from "../host.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import type { Work } from "../work.js";
 
@@ -9,6 +10,8 @@ const HEAP_RATIO = 1 / 3;
 const ROOM_RATIO = 0.8;
 /** A follower stops no index below this part of its heap: one full store would stop all keyspaces with a replica there. */
 const SMALL_RATIO = HEAP_RATIO / 32;
+/** Leaders cannot know of all: a store was down while indexes grew, has got another replica, or has less memory than before. */
+const OVERFLOW_RATIO = 1 / 2;
 /** Of its limit. An index that is refused stays a little below that. */
 const WARN_RATIO = 0.9;
 const WARN_EVERY_MS = 60_000;
@@ -16,6 +19,8 @@ const WARN_EVERY_MS = 60_000;
 interface Indexed {
   readonly name: string;
   readonly state: KeyspaceState;
+  readonly group: Group;
+  readonly standing: { readonly hasCaughtUp: boolean };
   readonly followerRoom: { readonly limitBytes: number };
 }
 
@@ -57,13 +62,16 @@ export class HeapGuard {
   }
 
   tick(nowMs: number, replicas: Iterable<Indexed>): void {
-    let largest: Indexed | undefined;
+    let largest: Indexed | undefined, largestNew: Indexed | undefined;
     this.#bytes = 0;
     for (const replica of replicas) {
       this.#counted.set(replica.state, 0);
       this.#count(replica.state);
       if (replica.state.heapBytes > (largest?.state.heapBytes ?? 0)) largest = replica;
+      if (!replica.standing.hasCaughtUp && replica.state.heapBytes > (largestNew?.state.heapBytes ?? 0))
+        largestNew = replica;
     }
+    if (largestNew !== undefined) this.#stopIfTooLarge(largestNew);
     if (largest === undefined || nowMs - this.#warnedMs < WARN_EVERY_MS) return;
     if (largest.state.heapBytes < WARN_RATIO * this.#limitOf(largest.state)) return;
     this.#warnedMs = nowMs;
@@ -72,6 +80,19 @@ export class HeapGuard {
       "warn",
       "keyspaces' indexes are filling their part of the heap, and then the largest take no puts: delete keys and compact, or give all stores more memory and a larger --max-old-space-size in NODE_OPTIONS",
       { largest: largest.name, largestBytes: largest.state.heapBytes, allBytes: this.#bytes, heapLimitBytes },
+    );
+  }
+
+  /** Or the store would run out of memory at each start. Never one that has served: two stores could end a quorum that works. */
+  #stopIfTooLarge({ name, state, group }: Indexed): void {
+    const { heapLimitBytes, storeId } = this.#host;
+    if (this.#bytes <= OVERFLOW_RATIO * heapLimitBytes || state.heapBytes <= SMALL_RATIO * heapLimitBytes) return;
+    const why = `the indexes on store ${storeId} take ${this.#bytes} bytes, over half of its heap of ${heapLimitBytes}`;
+    group.fail(
+      new RheaError(
+        "SERVER_BUSY",
+        `keyspace ${name}: its replica has stopped, since ${why}: restart that store with more memory, or delete keys and compact`,
+      ),
     );
   }
 

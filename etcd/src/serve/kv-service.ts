@@ -31,7 +31,7 @@ import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
-import { priceOf, priceOfLease, priceOfPut } from "./prices.js";
+import { priceOf, priceOfPut, priceOfRevoke } from "./prices.js";
 
 /** A request that lists up to so many keys waits for no other. */
 const SHORT_LIST = 100;
@@ -105,12 +105,12 @@ export const range: Service = (exchange, request) => read(exchange, rangeOperati
 export const put: Service = (exchange, request) => {
   const operation = putOperation(decode(PutRequest, request));
   return withRoom(exchange, indexedBy(operation), () =>
-    exchange.write("put", request, { price: priceOfPut(exchange.replica, operation) }),
+    exchange.write("put", request, { price: priceOfPut(exchange, operation) }),
   );
 };
 
 export function* deleteRange(exchange: Exchange, request: Uint8Array): Work<Reply> {
-  const price = yield* priceOf(exchange.replica, deleteOperation(decode(DeleteRangeRequest, request)));
+  const price = yield* priceOf(exchange, deleteOperation(decode(DeleteRangeRequest, request)));
   return yield* exchange.write("deleteRange", request, { price });
 }
 
@@ -121,7 +121,7 @@ export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
   if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
-  const price = yield* priceOf(exchange.replica, transaction);
+  const price = yield* priceOf(exchange, transaction);
   const write = () => exchange.write("txn", request, { price });
   return yield* puts ? withRoom(exchange, sumOver(transaction, indexedBy), write) : write();
 }
@@ -145,7 +145,7 @@ export const grantLease: Service = (exchange, request) => {
 };
 
 export const revokeLease: Service = (exchange, request) =>
-  exchange.write("revokeLease", request, { price: priceOfLease(exchange.replica, decode(LeaseRequest, request).id) });
+  exchange.write("revokeLease", request, { price: priceOfRevoke(exchange, decode(LeaseRequest, request).id) });
 
 export const renewLease: Service = (exchange, request) =>
   exchange.write("renewLease", toBytes(LeaseRequest, { id: decode(LeaseRequest, request).id }));

@@ -28,6 +28,8 @@ import type { Exchange, Service } from "./exchange.js";
 import { asList } from "./kv-service.js";
 import type { Replica } from "./replica.js";
 
+const MOVES_PER_HOUR = 10;
+
 /** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
 export const VERSION = "3.6.0";
 /** While one is sent, the engine can give back no space of any keyspace. So they are few, and must flow. */
@@ -124,13 +126,27 @@ function* hashAt(exchange: Exchange, asked: number): Work<Reply> {
   return exchange.reply(HashKVResponse, { hash: yield* hashUpTo(state, hashRevision), hashRevision, compactRevision });
 }
 
+/** Each move of the leader interrupts that of a replica, so a tenant could keep a store from being drained. */
+function countMove(replica: Exchange["replica"]): void {
+  const nowMs = replica.host.clock.monotonicMs();
+  replica.movesAtMs = replica.movesAtMs.filter((atMs) => nowMs - atMs < 3_600_000);
+  if (replica.movesAtMs.length >= MOVES_PER_HOUR)
+    throw new EtcdError(
+      CODE.resourceExhausted,
+      `rhea: the leader was moved off this store ${MOVES_PER_HOUR} times within an hour: wait, or use rheactl`,
+    );
+  replica.movesAtMs.push(nowMs);
+}
+
 export function* moveLeader(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { targetId } = decode(MoveLeaderRequest, request);
   const { group } = exchange.replica;
   (yield* exchange.begin()).requireRoot();
   if (!group.members.some(({ storeId, isLearner }) => storeId === targetId && !isLearner)) throw ERRORS.badTransferee;
+  if (targetId === group.leaderStoreId) return exchange.reply(HeaderResponse, {});
+  countMove(exchange.replica);
   try {
-    if (targetId !== group.leaderStoreId) yield group.transferTo(targetId);
+    yield group.transferTo(targetId);
   } catch {
     throw new EtcdError(CODE.unavailable, "etcdserver: request timed out, leader transfer took too long");
   }

@@ -67,7 +67,9 @@ describe("writes that are in the log together", function () {
     it(`are fewer if a ${method} has the rights to a lease's keys checked`, async () => {
       const { state } = rig.peer(1).replica;
       for (const key of keysUpTo(10_000)) state.put(key, Uint8Array.of(), 1n, undefined);
-      state.update({ isAuthEnabled: true });
+      assert.equal(await taken(400, () => rig.at(1).begin(method, request)), 400);
+      if (method === "Put") state.update({ isAuthEnabled: true });
+      else rig.at(1).begin("AuthEnable", {});
       assert.ok((await taken(400, () => rig.at(1).begin(method, request))) < 110);
     });
 

@@ -62,6 +62,10 @@ export class Replica implements Watched {
   snapshots = 0;
   /** Grants of permissions that are on their way through the log. */
   grants = 0;
+  /** The same for all changes of auth. */
+  authChanges = 0;
+  /** When its callers have lately had the leader moved away. */
+  movesAtMs: number[] = [];
   /** An entry is half done: the state is ahead of the published rows. */
   isApplying = false;
   readonly #upkeep: Upkeep;

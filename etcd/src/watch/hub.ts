@@ -50,9 +50,11 @@ const WAITING_CHANGES = 32_768;
 /** The same for their keys, which nothing else counts once they are compacted. */
 const WAITING_KEYS_HEAP_RATIO = 1 / 32;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
-/** V8 hashes a string of over 16,383 characters by its length alone, so in a Map each lookup would compare it with all others. */
-const hashable = (name: string): string =>
-  name.length < 4_096 ? name : `\u0101${createHash("sha256").update(name).digest("base64")}`;
+/** V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A caller could make all names in a Map collide. */
+function hashable(name: string): string {
+  if (name.length <= 16) return `\u0102${name}`;
+  return name.length < 4_096 ? name : `\u0101${createHash("sha256").update(name).digest("base64")}`;
+}
 const nameOf = ({ start, end, isSingle }: Span): string => hashable(isSingle ? start : `${start}\u0100${end}`);
 const since = (changes: readonly Change[], revision: number): Change[] =>
   changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));

@@ -545,6 +545,7 @@ export class StoreEngineCore implements StoreEngine {
       onFault: (region, error) => {
         options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
         if (error.code === "DISK_FAILED") this.#parts.fatal(error);
+        this.keyspaces.look(region);
         options.onRegionChanged?.(region.regionId);
       },
       condemn: (region, reason) => this.#condemn(region, reason),

@@ -92,6 +92,14 @@ describe("rollout over the stores", () => {
     assert.deepEqual(actionsOf({ ...seen, view: { ...(parts.view ?? view()), regions: [two] } }), []);
   });
 
+  it("begins with the store whose replica has stopped, for which the others would wait", () => {
+    const parts = stores([{ process: OLD }], [{ process: OLD }], [{ process: OLD }]);
+    const regions = [region(5, [0, 1, 2], { isFullyReplicated: false, downPeerIds: [502] })];
+    assert.deepEqual(actionsOf(observed({ ...parts, view: { ...(parts.view ?? view()), regions } })), [
+      "move leaders off demo-store-2",
+    ]);
+  });
+
   it("does not begin while PD's leader has not heard another store: a new leader takes the silent for live", () => {
     const seen = observed(stores([{ process: OLD }], [{}, { isConnected: false }], [{}]));
     assert.deepEqual(actionsOf(seen), []);

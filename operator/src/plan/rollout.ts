@@ -63,9 +63,12 @@ function rollStores(context: Context): PlanPart {
     return isOutdated(store) || process.kind !== "running" || now - process.sinceMs < RECENT_RUN_MS;
   };
   const underWay = members.filter(isUnderWay);
-  const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? members.find(isOutdated);
+  const outdated = members.filter(isOutdated);
+  // All others would wait for it, and it may wait for the new settings: more memory, say.
+  const next = outdated.find((store) => store.verdict.kind === "live" && hasDownPeer(view, store)) ?? outdated[0];
+  const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;
   if (current === undefined) return NOTHING;
-  const rest = members.filter((store) => store !== current && isOutdated(store)).length;
+  const rest = outdated.filter((store) => store !== current).length;
   const obstacle = obstacleOf(context, view, current);
   if (isOutdated(current)) return takeDown(context, view, current, obstacle, rest);
   if (obstacle === undefined && current.verdict.kind === "live" && !isShort(view, current)) {
@@ -183,6 +186,12 @@ function obstacleOf({ stores }: Context, view: PdView, current: RegisteredStore)
   const names = unwell.map(({ record }) => record.name).join(", ");
   const notServing = unwell.length === 0 ? "" : ` (${names})`;
   return `${unwell.length} other stores are not serving${notServing}, ${short.length} of ${view.regions.length} regions are degraded because of other stores`;
+}
+
+function hasDownPeer({ regions }: PdView, { pd }: RegisteredStore): boolean {
+  return regions.some(({ peers, downPeerIds }) =>
+    peers.some(({ storeId, peerId }) => storeId === pd.storeId && downPeerIds.includes(peerId)),
+  );
 }
 
 function isShort({ regions }: PdView, { pd }: RegisteredStore): boolean {

@@ -93,8 +93,7 @@ async function createFrom(loading: Loading, name: string, settings: KeyspaceSett
     const left = isOpening
       ? `all is loaded, and rheactl keyspace list shows whether ${name} serves; if not, delete it and begin anew`
       : await keyspaces.delete(made).then(
-          () =>
-            `keyspace ${name} never served and is removed: once the cause is gone, run the command again to begin anew`,
+          () => `keyspace ${name} never served and is removed: once the cause is gone, run the command again`,
           () => `keyspace ${name} serves nobody: begin anew after rheactl keyspace delete ${name}`,
         );
     throw new RheaError(code, `${message}; ${left}`, { cause });

@@ -4,12 +4,14 @@
  */
 import type { Group } from "../host.js";
 
-/** It asks whenever the index has grown so much; a leader also so often while it has over half of what it may. */
+/** It asks whenever the index has grown so much, and so often while it has over half of what it may. */
 const ASK_EVERY = { bytes: 1 << 20, ms: 1_000 } as const;
 
 export class FollowerRoom {
   /** The least that any of them allows. */
   limitBytes = Infinity;
+  /** Who that is. */
+  tightestStoreId = 0;
   readonly #group: Group;
   readonly #ownStoreId: number;
   readonly #ask: (storeId: number) => Promise<number>;
@@ -25,7 +27,7 @@ export class FollowerRoom {
   }
 
   tick(nowMs: number, indexBytes: number): void {
-    const isNear = this.#group.isLeader && 2 * indexBytes > this.limitBytes;
+    const isNear = 2 * indexBytes > this.limitBytes;
     const hasChanged = Math.abs(indexBytes - this.#asked.bytes) >= ASK_EVERY.bytes;
     if (!hasChanged && !(isNear && nowMs - this.#asked.atMs >= ASK_EVERY.ms)) return;
     this.#asked = { bytes: indexBytes, atMs: nowMs };
@@ -40,6 +42,10 @@ export class FollowerRoom {
   }
 
   #findLeast(): void {
-    this.limitBytes = Math.min(...this.#group.members.map(({ storeId }) => this.#limits.get(storeId) ?? Infinity));
+    this.limitBytes = Infinity;
+    for (const { storeId } of this.#group.members) {
+      const bytes = this.#limits.get(storeId) ?? Infinity;
+      if (bytes < this.limitBytes) [this.limitBytes, this.tightestStoreId] = [bytes, storeId];
+    }
   }
 }

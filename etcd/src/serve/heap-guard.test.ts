@@ -132,6 +132,12 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.ok(rig.store(2).replicaOf("b")?.isServing);
   });
 
+  it("leaves a small one a little room even if it has more than all may have", async () => {
+    shrinkHeap();
+    await rig.at(1, "b").must("Put", { key: "k" });
+    assert.equal((await rig.at(1, "b").ask("Put", { key: "k".repeat(10_000) })).error, NO_SPACE);
+  });
+
   it("applies there what another leader has taken", async () => {
     rig.log.elect(2);
     await rig.at(1).must("Put", { key: "k" });
@@ -166,7 +172,9 @@ describe("a keyspace whose follower has less room than its leader", () => {
     }
     Object.assign(rig.store(3).host, { heapLimitBytes: 30 * MIB });
     await rig.time.advance(2_500);
+    rig.log.elect(2);
     assert.equal(await grow(), 8);
+    assert.ok(rig.warnings.some((fields) => fields?.["storeId"] === 3));
   });
 
   it("stays there while that is down, also under a new leader, until it is no member", async () => {

@@ -10,6 +10,8 @@ const HEAP_RATIO = 1 / 3;
 const ROOM_RATIO = 0.8;
 /** A follower stops no index below this part of its heap: one full store would stop all keyspaces with a replica there. */
 const SMALL_RATIO = HEAP_RATIO / 32;
+/** Divided among all replicas of a store: each may have that much, whatever the others have taken. */
+const SURE_RATIO = HEAP_RATIO / 16;
 /** Leaders cannot know of all: a store was down while indexes grew, has got another replica, or has less memory than before. */
 const OVERFLOW_RATIO = 1 / 2;
 /** Of its limit. An index that is refused stays a little below that. */
@@ -31,6 +33,7 @@ export class HeapGuard {
   readonly #counted = new WeakMap<KeyspaceState, number>();
   /** What the writes that were let in, and are not applied yet, may add. */
   readonly #promised = new WeakMap<KeyspaceState, number>();
+  #replicaCount = 0;
   #warnedMs = -Infinity;
 
   constructor(host: Host) {
@@ -63,8 +66,9 @@ export class HeapGuard {
 
   tick(nowMs: number, replicas: Iterable<Indexed>): void {
     let largest: Indexed | undefined, largestNew: Indexed | undefined;
-    this.#bytes = 0;
+    this.#bytes = this.#replicaCount = 0;
     for (const replica of replicas) {
+      this.#replicaCount++;
       this.#counted.set(replica.state, 0);
       this.#count(replica.state);
       if (replica.state.heapBytes > (largest?.state.heapBytes ?? 0)) largest = replica;
@@ -91,14 +95,16 @@ export class HeapGuard {
     group.fail(
       new RheaError(
         "SERVER_BUSY",
-        `keyspace ${name}: its replica has stopped, since ${why}: restart that store with more memory, or delete keys and compact`,
+        `keyspace ${name}: its replica has stopped, since ${why}: give that store more memory, or delete keys and compact, and then restart it`,
       ),
     );
   }
 
   #limitOf(state: KeyspaceState): number {
     const own = this.#count(state);
-    return ROOM_RATIO * (HEAP_RATIO * this.#host.heapLimitBytes - (this.#bytes - own));
+    const { heapLimitBytes } = this.#host;
+    const sure = (SURE_RATIO * heapLimitBytes) / Math.max(2, this.#replicaCount);
+    return Math.max(sure, ROOM_RATIO * (HEAP_RATIO * heapLimitBytes - (this.#bytes - own)));
   }
 
   #count(state: KeyspaceState): number {

@@ -96,8 +96,16 @@ export function withRoom({ replica }: Exchange, bytes: number, write: () => Work
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
   // Deleted keys leave the index only with a compaction at a later revision. A put may make that, if it adds no more than will go.
   const needsRevision = isPut && isSettled && bytes <= state.deletedHeapBytes;
-  if (group.isShortOfSpace || !(needsRevision || heap.mayGrow(replica, bytes))) throw ERRORS.noSpace;
-  return heap.during(state, bytes, write());
+  if (group.isShortOfSpace) throw ERRORS.noSpace;
+  if (needsRevision || heap.mayGrow(replica, bytes)) return heap.during(state, bytes, write());
+  const { limitBytes, tightestStoreId: storeId } = replica.followerRoom;
+  if (state.heapBytes + heap.promisedTo(state) + bytes >= limitBytes)
+    replica.logger.log(
+      "warn",
+      "a keyspace takes no puts, since another store has no heap for its index: delete keys and compact, or give that store more memory",
+      { keyspace: replica.name, storeId, limitBytes },
+    );
+  throw ERRORS.noSpace;
 }
 
 export const range: Service = (exchange, request) => read(exchange, rangeOperation(decode(RangeRequest, request)));

@@ -35,10 +35,13 @@ export interface Watcher extends Taste {
   /** Its client has a part of the events up to this revision, so none of them may lack what a compaction takes. */
   readonly mendsTo: number;
   isRemoved: boolean;
+  /** The hub keeps it: a stream that ends removes all its watchers in one step, which must not hash their keys. */
+  audience?: Audience;
 }
 
 /** Those with the same keys. */
 interface Audience {
+  readonly name: string;
   readonly span: Span;
   readonly watchers: Set<Watcher>;
 }
@@ -111,8 +114,9 @@ export class WatchHub {
   add(watcher: Watcher): void {
     const { span } = watcher;
     const audiences = span.isSingle ? this.#ofKeys : this.#ofRanges;
-    const audience = audiences.get(nameOf(span)) ?? { span, watchers: new Set() };
-    audiences.set(nameOf(span), audience);
+    const name = nameOf(span);
+    const audience = (watcher.audience = audiences.get(name) ?? { name, span, watchers: new Set() });
+    audiences.set(name, audience);
     audience.watchers.add(watcher);
     this.#means.share.budgets.watchers.add(weightOf(span));
     this.#feed ??= new Feed(this.#means.state.revision);
@@ -120,11 +124,9 @@ export class WatchHub {
   }
 
   remove(watcher: Watcher): void {
-    const { span, listener } = watcher;
-    const audiences = span.isSingle ? this.#ofKeys : this.#ofRanges;
-    const watchers = audiences.get(nameOf(span))?.watchers;
-    if (watchers?.delete(watcher) !== true) return;
-    if (watchers.size === 0) audiences.delete(nameOf(span));
+    const { span, listener, audience } = watcher;
+    if (audience?.watchers.delete(watcher) !== true) return;
+    if (audience.watchers.size === 0) (span.isSingle ? this.#ofKeys : this.#ofRanges).delete(audience.name);
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
     if (listener.behind.size === 0) this.#lagging.delete(listener);

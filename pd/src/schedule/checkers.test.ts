@@ -89,6 +89,13 @@ describe("checkers", () => {
     assert.equal(target(check(cluster)), 4);
   });
 
+  it("leave a voter alone that has stopped for lack of memory", () => {
+    const cluster = sampleCluster(3);
+    addSampleStore(cluster, 3, { stats: { faults: [{ regionId: 7, peerId: 703, code: "SERVER_BUSY" }] } });
+    addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]));
+    assert.equal(check(cluster), undefined);
+  });
+
   it("count configured peers in the make-up, down ones included", () => {
     const cluster = sampleCluster(5, { repair: "operator" });
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]), { downPeerIds: [703] });

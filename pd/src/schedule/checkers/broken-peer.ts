@@ -15,6 +15,8 @@ export const brokenPeerChecker: Checker = (region, context) => {
     const fault = store?.faults.get(region.regionId);
     if (store === undefined || fault?.peerId !== peer.peerId || peer.peerId === region.leaderPeerId) continue;
     if (!isLiveStore(store, nowMs, view.settings)) continue;
+    // Its store lacks the memory. Its data are sound, and each new copy would stop too and be kept on that disk.
+    if (fault.code === "SERVER_BUSY" && isVoter(peer)) continue;
     const head = { kind: "rebuild-peer", priority: PRIORITY.urgent } as const;
     const broken = `${describeRegion(region)} has peer ${peer.peerId} broken on live store ${peer.storeId} (${fault.code}: ${fault.message})`;
     const proof = proveRemoval(region, peer.peerId, view, nowMs);

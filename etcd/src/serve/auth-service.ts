@@ -22,7 +22,7 @@ import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
 import { withRoom } from "./kv-service.js";
-import { AUTH_PRICE } from "./prices.js";
+import { RECORD_PRICE } from "./prices.js";
 
 const FOREIGN_HASH = new EtcdError(CODE.invalidArgument, "rhea: a hashed password cannot be taken: send the password");
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
@@ -39,7 +39,7 @@ const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0
 export function* change(exchange: Exchange, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
   exchange.replica.authChanges++;
   try {
-    return yield* exchange.write(action, request, { secret, price: AUTH_PRICE });
+    return yield* exchange.write(action, request, { secret, price: RECORD_PRICE });
   } finally {
     exchange.replica.authChanges--;
   }

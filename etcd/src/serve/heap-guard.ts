@@ -91,11 +91,11 @@ export class HeapGuard {
   #stopIfTooLarge({ name, state, group }: Indexed): void {
     const { heapLimitBytes, storeId } = this.#host;
     if (this.#bytes <= OVERFLOW_RATIO * heapLimitBytes || state.heapBytes <= SMALL_RATIO * heapLimitBytes) return;
-    const why = `the indexes on store ${storeId} take ${this.#bytes} bytes, over half of its heap of ${heapLimitBytes}`;
+    const why = `the indexes on this store take ${this.#bytes} bytes, over half of its heap of ${heapLimitBytes}`;
     group.fail(
       new RheaError(
         "SERVER_BUSY",
-        `keyspace ${name}: its replica has stopped, since ${why}: give that store more memory, or delete keys and compact, and then restart it`,
+        `keyspace ${name}: its replica has stopped, since ${why}: restart the store with more memory; or delete keys, compact, and run rheactl remove-peer ${group.regionId} ${storeId}`,
       ),
     );
   }

@@ -31,7 +31,7 @@ import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
-import { priceOf, priceOfPut, priceOfRevoke } from "./prices.js";
+import { RECORD_PRICE, priceOf, priceOfPut, priceOfRevoke } from "./prices.js";
 
 /** A request that lists up to so many keys waits for no other. */
 const SHORT_LIST = 100;
@@ -103,7 +103,12 @@ export function withRoom({ replica }: Exchange, bytes: number, write: () => Work
     replica.logger.log(
       "warn",
       "a keyspace takes no puts, since another store has no heap for its index: delete keys and compact, or give that store more memory",
-      { keyspace: replica.name, storeId, limitBytes },
+      {
+        keyspace: replica.name,
+        storeId,
+        store: replica.host.stores().find((one) => one.storeId === storeId)?.name,
+        limitBytes,
+      },
     );
   throw ERRORS.noSpace;
 }
@@ -140,7 +145,7 @@ const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boo
 export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { physical } = decode(CompactionRequest, request);
   const { replica } = exchange;
-  const reply = yield* exchange.write("compact", request);
+  const reply = yield* exchange.write("compact", request, { price: RECORD_PRICE });
   // A replica that has left gets no more entries, and all its rows will go.
   while (physical && replica.isServing && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
   return reply;

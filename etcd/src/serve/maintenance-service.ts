@@ -27,6 +27,7 @@ import { waitFor, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
 import { asList } from "./kv-service.js";
 import type { Replica } from "./replica.js";
+import { RECORD_PRICE } from "./prices.js";
 
 const MOVES_PER_HOUR = 10;
 
@@ -92,7 +93,7 @@ export function* alarm(exchange: Exchange, request: Uint8Array): Work<Reply> {
   else rights.requireRoot();
   const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
   const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
-  if (isAsked && action !== AlarmAction.GET) yield* exchange.write("setAlarm", request);
+  if (isAsked && action !== AlarmAction.GET) yield* exchange.write("setAlarm", request, { price: RECORD_PRICE });
   const alarms = isListed ? [{ memberId: group.leaderStoreId, alarm: AlarmType.NOSPACE }] : [];
   return exchange.reply(AlarmResponse, { alarms });
 }
@@ -133,7 +134,7 @@ function countMove(replica: Exchange["replica"]): void {
   if (replica.movesAtMs.length >= MOVES_PER_HOUR)
     throw new EtcdError(
       CODE.resourceExhausted,
-      `rhea: the leader was moved off this store ${MOVES_PER_HOUR} times within an hour: wait, or use rheactl`,
+      `rhea: the leader was moved off this store ${MOVES_PER_HOUR} times within an hour: wait, or use rheactl transfer-leader`,
     );
   replica.movesAtMs.push(nowMs);
 }

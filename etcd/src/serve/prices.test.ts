@@ -54,6 +54,24 @@ describe("writes that are in the log together", function () {
       assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
     });
 
+  it("are none that read thousands of values which may share their blocks with a long one", async () => {
+    const ask = async (count: number) =>
+      (await rig.at(1).ask("Txn", comparing({ key: "k", rangeEnd: "l" }, count))).error ?? "";
+    await rig.at(1).fill(keysUpTo(1_000));
+    assert.equal(await ask(10), "");
+    const puts = times(9, () => rig.at(1).begin("Put", { key: "a", value: "v".repeat(1 << 20) }));
+    rig.log.isHeld = true;
+    await rig.time.advance(100);
+    assert.match(await ask(10), /too many requests/);
+    rig.log.isHeld = false;
+    rig.log.commit();
+    for (const put of puts) await put.answer();
+    assert.match(await ask(10), /too many keys/);
+    assert.equal(await ask(5), "");
+    rig.peer(1).replica.state.update({ isAuthEnabled: true });
+    assert.match(await ask(10), /user name is empty/);
+  });
+
   it("are fewer if they step over deleted keys", async () => {
     await rig.at(1).fill(keysUpTo(10_000));
     await rig.at(1).must("DeleteRange", ALL);
@@ -73,9 +91,9 @@ describe("writes that are in the log together", function () {
       assert.ok((await taken(400, () => rig.at(1).begin(method, request))) < 110);
     });
 
-  for (const method of ["RoleAdd", "RoleDelete"] as const)
+  for (const method of ["RoleAdd", "RoleDelete", "Compact", "Alarm"] as const)
     it(`are few of ${method}`, async () => {
-      assert.equal(await taken(100, () => rig.at(1).begin(method, { name: "r" })), 16);
+      assert.equal(await taken(100, () => rig.at(1).begin(method, { name: "r", action: 2, alarm: 1 })), 16);
     });
 
   for (const [what, request] of Object.entries({

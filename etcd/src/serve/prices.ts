@@ -2,9 +2,11 @@
  * What a write may cost when it is applied, beyond what its length shows. That decides how many are in the log together, where nothing overtakes them:
  * no renewal, no administrator, and no restart. Only the leader reckons it, so these numbers may change.
  */
-import { effortOf, effortOnUnseen } from "../state/effort.js";
+import { allowedEffort, effortOf, effortOnUnseen, readsManyValues } from "../state/effort.js";
 import { sumOver, type Operation, type OperationOf } from "../state/requests.js";
 import { Rights } from "../state/rights.js";
+import { authorize, beginRun } from "../state/transaction.js";
+import { ERRORS } from "../status.js";
 import type { Work } from "../work.js";
 import type { Exchange } from "./exchange.js";
 import { COMMAND_BYTES, type Price } from "./proposals.js";
@@ -13,9 +15,13 @@ import { COMMAND_BYTES, type Price } from "./proposals.js";
 const COPY_BYTES = 256 << 10;
 /** For checking the right to one key of a lease. */
 const LEASED_KEY_BYTES = 2;
+/** A short row may lie in one block of the engine with the longest, which each read then unpacks. That counts as this part of reading the long one. */
+const BLOCK = { ratio: 1 / 8, usualBytes: 16 << 10 } as const;
+/** 8 MiB. With more ahead of it, nobody can tell in which blocks a range's values will lie. */
+const MAX_UNSEEN_UNITS = 1 << 15;
 
-/** It may write all users anew, and has all watchers checked. */
-export const AUTH_PRICE: Price = { bytes: 128 << 10, puts: 0 };
+/** For auth, alarms and compactions. They write the record anew, which can hold a long key; auth may also write all users, and has all watchers checked. */
+export const RECORD_PRICE: Price = { bytes: 128 << 10, puts: 0 };
 
 /** Root's rights to a lease's keys are not checked. */
 function staysRoot({ replica, outbox }: Exchange): boolean {
@@ -42,11 +48,24 @@ export function priceOfPut(exchange: Exchange, put: OperationOf<"put">): Price {
   return { bytes: copiedBy(put) + bytesToCheck(exchange, leasedKeys(exchange, put.request.lease)), puts: 1 };
 }
 
+/** Throws where the bound that all replicas check would be too wide. */
+function* effortAhead({ replica: { state, proposals }, outbox }: Exchange, operation: Operation): Work<number> {
+  const { seenUnits } = proposals;
+  const blockBytes = state.longestRowBytes > BLOCK.usualBytes ? BLOCK.ratio * state.longestRowBytes : 0;
+  const effort = yield* effortOf(state, operation, blockBytes);
+  const unseen = proposals.takenUnits - seenUnits;
+  if (unseen > MAX_UNSEEN_UNITS && readsManyValues(operation)) throw ERRORS.tooManyRequests;
+  if (blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation)) {
+    // Or the refusal would tell how many keys a forbidden range has.
+    yield* authorize(beginRun(state, new Rights(state, outbox.call.caller)), operation);
+    throw ERRORS.tooMuchEffort;
+  }
+  return effort + effortOnUnseen(operation, unseen);
+}
+
 /** Submit it at once: it holds for the writes that are ahead of it now, which may fill a range that is still empty. */
 export function* priceOf(exchange: Exchange, operation: Operation): Work<Price> {
-  const { state, proposals } = exchange.replica;
-  const { seenUnits } = proposals;
-  const effort = (yield* effortOf(state, operation)) + effortOnUnseen(operation, proposals.takenUnits - seenUnits);
+  const effort = yield* effortAhead(exchange, operation);
   const keys = sumOver(operation, (one) => (one.kind === "put" ? leasedKeys(exchange, one.request.lease) : 0));
   const parts = sumOver(operation, (one) => (one.kind === "txn" ? 0 : COMMAND_BYTES + copiedBy(one)));
   return {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { queryObjects } from "node:v8";
 import { KeyspaceAction } from "@rhea/proto";
 import { ALL, Rig, keysUpTo } from "../testing/rig.js";
 
@@ -18,6 +19,23 @@ describe("a replica of a large keyspace", function () {
     Object.assign(peer, { isStalled: false }).goOn();
     await rig.time.advance(500);
     assert.deepEqual(peer.saidLoading, [true, false]);
+  });
+
+  it("is not kept in memory by the error with which its load has ended", async () => {
+    const rig = await Rig.start();
+    class Mark {
+      readonly isKept = true;
+    }
+    const closeWhileLoading = async () => {
+      const { replica } = rig.rebuild(2);
+      Object.assign(replica.state, { mark: new Mark() });
+      rig.rebuild(2);
+      await replica.apply([], 0, () => undefined);
+    };
+    const error = await closeWhileLoading().catch((error: unknown) => error);
+    await rig.time.advance(1_000);
+    assert.equal(queryObjects(Mark, { format: "count" }), 0);
+    assert.match(String(error), /is stopping/);
   });
 
   it("finishes a large deletion in time beside a quiet neighbour, but not one after another", async () => {

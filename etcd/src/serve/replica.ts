@@ -201,8 +201,10 @@ export class Replica implements Watched {
     const rows = await walk.next();
     this.share.charge(rows.reduce((sum, { value }) => sum + WALK_MS.row + value.length * WALK_MS.byte, 0));
     await this.nextSlice(lane);
-    if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
-    return rows;
+    if (!this.#isClosed) return rows;
+    const error = new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
+    // Raft keeps a failed group's error, and until its stack is read that holds this replica with its index.
+    throw Object.assign(error, { stack: error.stack });
   }
 
   statusOf(error: unknown): Status {

@@ -30,7 +30,7 @@ const SORT = { looks: 3, reads: 32 } as const;
 const VALUE_UNITS = 6 << 10;
 
 /** About a second, and on top of that enough to pass three times over all keys. */
-const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
+export const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
 
 const costOf = ({ looks, reads }: Pass, keyBytes: number, valueBytes: number): number =>
   looks * (1 + (keyBytes >> 8)) + reads * (8 + (valueBytes >> 8));
@@ -54,6 +54,10 @@ function gather(one: Operation, parts: Parts = { passes: [], puts: [] }): Parts 
   return parts;
 }
 
+/** Whether it compares or sorts the values of a range. */
+export const readsManyValues = (operation: Operation): boolean =>
+  gather(operation).passes.some(({ reads, span }) => reads > 0 && !span.isSingle);
+
 /** The most that it costs more if so many units are put first: one for each key, and for each 256 bytes. */
 export function effortOnUnseen(operation: Operation, units: number): number {
   const mostOf = (pass: Pass) => (pass.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(pass, 0, 0));
@@ -70,8 +74,8 @@ export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction)
   return most > allowedEffort(state) && (yield* effortOf(state, transaction)) > allowedEffort(state);
 }
 
-/** Of both branches. It stops counting above {@link allowedEffort}. */
-export function* effortOf(state: KeyspaceState, operation: Operation): Work<number> {
+/** Of both branches. It stops counting above {@link allowedEffort}. No value counts as shorter than `leastBytes`. */
+export function* effortOf(state: KeyspaceState, operation: Operation, leastBytes = 0): Work<number> {
   const { passes, puts } = gather(operation);
   const [allowed, endsStep] = [allowedEffort(state), keyCounter()];
   let effort = 0;
@@ -81,7 +85,11 @@ export function* effortOf(state: KeyspaceState, operation: Operation): Work<numb
     // Deleted keys count too: a pass has to step over them.
     for (const slice of state.index.slices(start, end)) {
       for (const history of slice) {
-        effort += costOf(pass, history.key.length, liveAt(history, pass.revision ?? Infinity)?.size ?? 0);
+        effort += costOf(
+          pass,
+          history.key.length,
+          Math.max(leastBytes, liveAt(history, pass.revision ?? Infinity)?.size ?? 0),
+        );
         if (effort > allowed) return effort;
         if (endsStep(history.key)) yield;
       }

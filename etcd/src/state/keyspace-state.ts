@@ -60,6 +60,8 @@ export class KeyspaceState {
   writtenBytes = 0;
   /** {@link heapBytesOfKey}, for each deletion that is not swept yet. */
   deletedHeapBytes = 0;
+  /** Of the versions that this replica has had. */
+  longestRowBytes = 0;
   readonly #rows: Pick<Rows, "get" | "put">;
   readonly #fresh = new Map<Version, Uint8Array>();
   #freshBytes = 0;
@@ -162,6 +164,7 @@ export class KeyspaceState {
   vanish(): void {
     this.#rows.put(ROW.record, undefined);
     this.#revision = 1;
+    this.longestRowBytes = 0;
     this.#changes = [];
     this.#keepRecord(NO_RECORD);
   }
@@ -248,6 +251,7 @@ export class KeyspaceState {
     if (lease !== 0n) this.leases.get(lease)?.keys.add(history);
     if (history.versions.length === 1) this.#keyHeapBytes += HEAP_BYTES.key + key.length;
     this.#versions++;
+    this.longestRowBytes = Math.max(this.longestRowBytes, size);
     if (count === 0) this.deletedHeapBytes += heapBytesOfKey(key.length);
     this.#versionBytes += size + key.length;
     return [history, version];

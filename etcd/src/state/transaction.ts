@@ -61,7 +61,7 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
 }
 
 /** Both branches: what a caller may do must not depend on data that it may not see. Each lease's keys are walked once: the log waits meanwhile. */
-function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<true>()): Work<void> {
+export function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<true>()): Work<void> {
   const { rights, state } = run;
   if (operation.kind === "txn") {
     for (const { span } of operation.compares) rights.requireRead(span);

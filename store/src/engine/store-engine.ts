@@ -542,12 +542,7 @@ export class StoreEngineCore implements StoreEngine {
         this.#chores.add(region);
         this.meter.note(region);
       },
-      onFault: (region, error) => {
-        options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
-        if (error.code === "DISK_FAILED") this.#parts.fatal(error);
-        this.keyspaces.look(region);
-        options.onRegionChanged?.(region.regionId);
-      },
+      onFault: (region, error) => this.#onFault(region, error),
       condemn: (region, reason) => this.#condemn(region, reason),
       onWriteElsewhere: (user) => this.writers.set(user, options.env.clock.monotonicMs()),
       onApplied: (commands) => {
@@ -555,6 +550,13 @@ export class StoreEngineCore implements StoreEngine {
         this.counters.commandsApplied += commands;
       },
     };
+  }
+
+  #onFault(region: Region, error: RheaError): void {
+    this.#parts.options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
+    if (error.code === "DISK_FAILED") this.#parts.fatal(error);
+    this.keyspaces.look(region);
+    this.#parts.options.onRegionChanged?.(region.regionId);
   }
 
   #condemn(region: Region, reason: string): RheaError {
@@ -570,11 +572,8 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   #handle(region: Region): RegionHandle {
-    let handle = this.#handles.get(region);
-    if (handle === undefined) {
-      handle = createRegionHandle(region);
-      this.#handles.set(region, handle);
-    }
+    const handle = this.#handles.get(region) ?? createRegionHandle(region);
+    this.#handles.set(region, handle);
     return handle;
   }
 

@@ -72,6 +72,15 @@ describe("writes that are in the log together", function () {
     assert.match(await ask(10), /user name is empty/);
   });
 
+  it("may compare a range's values behind any amount of short ones", async () => {
+    await taken(1_000, () => rig.at(1).begin("Put", { key: "a", value: "v".repeat(12_000) }));
+    const call = rig.at(1).begin("Txn", comparing(ALL, 1));
+    await rig.time.advance(100);
+    rig.log.isHeld = false;
+    rig.log.commit();
+    assert.equal((await call.answer()).error, undefined);
+  });
+
   it("are fewer if they step over deleted keys", async () => {
     await rig.at(1).fill(keysUpTo(10_000));
     await rig.at(1).must("DeleteRange", ALL);

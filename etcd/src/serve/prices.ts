@@ -9,16 +9,16 @@ import { authorize, beginRun } from "../state/transaction.js";
 import { ERRORS } from "../status.js";
 import type { Work } from "../work.js";
 import type { Exchange } from "./exchange.js";
-import { COMMAND_BYTES, type Price } from "./proposals.js";
+import { COMMAND_BYTES, LONG_BYTES, type Price } from "./proposals.js";
 
 /** A put that keeps its value counts as so many bytes. How many it copies is known only when it is applied. */
 const COPY_BYTES = 256 << 10;
 /** For checking the right to one key of a lease. */
 const LEASED_KEY_BYTES = 2;
 /** A short row may lie in one block of the engine with the longest, which each read then unpacks. That counts as this part of reading the long one. */
-const BLOCK = { ratio: 1 / 8, usualBytes: 16 << 10 } as const;
-/** 8 MiB. With more ahead of it, nobody can tell in which blocks a range's values will lie. */
-const MAX_UNSEEN_UNITS = 1 << 15;
+const BLOCK_RATIO = 1 / 8;
+/** With more of long writes ahead of it, nobody can tell in which blocks a range's values will lie. */
+const MAX_LONG_BYTES = 8 << 20;
 
 /** For auth, alarms and compactions. They write the record anew, which can hold a long key; auth may also write all users, and has all watchers checked. */
 export const RECORD_PRICE: Price = { bytes: 128 << 10, puts: 0 };
@@ -50,11 +50,12 @@ export function priceOfPut(exchange: Exchange, put: OperationOf<"put">): Price {
 
 /** Throws where the bound that all replicas check would be too wide. */
 function* effortAhead({ replica: { state, proposals }, outbox }: Exchange, operation: Operation): Work<number> {
-  const { seenUnits } = proposals;
-  const blockBytes = state.longestRowBytes > BLOCK.usualBytes ? BLOCK.ratio * state.longestRowBytes : 0;
+  const { seenUnits, longBytes } = proposals;
+  const blockBytes = state.longestRowBytes > LONG_BYTES ? BLOCK_RATIO * state.longestRowBytes : 0;
   const effort = yield* effortOf(state, operation, blockBytes);
   const unseen = proposals.takenUnits - seenUnits;
-  if (unseen > MAX_UNSEEN_UNITS && readsManyValues(operation)) throw ERRORS.tooManyRequests;
+  if (Math.max(longBytes, proposals.longBytes) > MAX_LONG_BYTES && readsManyValues(operation))
+    throw ERRORS.tooManyRequests;
   if (blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation)) {
     // Or the refusal would tell how many keys a forbidden range has.
     yield* authorize(beginRun(state, new Rights(state, outbox.call.caller)), operation);

@@ -14,6 +14,8 @@ export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
+/** A longer row makes its block in the engine costly to read. */
+export const LONG_BYTES = 16 << 10;
 /** About what a former leader may have left in the log. */
 const INHERITED_UNITS = 1 << 14;
 
@@ -63,6 +65,8 @@ export class Proposal implements Proposer {
 export class Proposals {
   /** Of all writes that it ever took: one for each put, and for each 256 bytes. */
   takenUnits = 0;
+  /** Of the long commands that wait or are under way. */
+  longBytes = 0;
   readonly #group: Group;
   readonly #share: KeyspaceShare;
   readonly #waiting = new Queue<Proposal>();
@@ -101,12 +105,15 @@ export class Proposals {
     const bytes = command.length + price.bytes;
     const units = price.puts === 0 ? 0 : price.puts + (command.length >> 8);
     const { term } = this.#group;
+    const longBytes = command.length > LONG_BYTES ? command.length : 0;
     this.takenUnits += units;
+    this.longBytes += longBytes;
     return new Promise((resolve, reject) => {
       const settle = (answer: Reply | EtcdError): void => {
         this.#underWay--;
         this.#underWayBytes -= bytes;
         this.#settledUnits += units;
+        this.longBytes -= longBytes;
         if (answer instanceof Error) reject(answer);
         else {
           this.#appliedTerm = term;

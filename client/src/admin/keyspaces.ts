@@ -62,8 +62,8 @@ export interface KeyspaceAdmin {
   open(keyspace: KeyspaceRef, revision: number, options?: CallOptions): Promise<KeyspaceInfo>;
 }
 
-/** One store gets so long before the next is asked. */
-const ATTEMPT_MS = 5_000;
+/** One store gets so long before the next is asked. Within the usual 10 s, a third has its turn. */
+const ATTEMPT_MS = 4_000;
 const PAUSE_MS = 200;
 const REGIONS_PER_PAGE = 10_000;
 
@@ -71,8 +71,9 @@ type Within = (options: CallOptions | undefined) => CallOptions & { timeoutMs: n
 type Means = Pick<Environment, "scheduler" | "rng" | "clock">;
 
 export function keyspaceCalls(pd: PdClient, within: Within, means: Means): KeyspaceAdmin {
+  const last = { address: "" };
   const manage = (request: ManageKeyspaceRequestInit, options: CallOptions | undefined) =>
-    askAnyStore(pd, means, request, within(options));
+    askAnyStore(pd, { ...means, last }, request, within(options));
   return {
     create: (name, keyspace, options) =>
       manage({ ...keyspace, name, action: KeyspaceAction.KEYSPACE_CREATE, id: drawClusterId(means.rng) }, options),
@@ -104,9 +105,10 @@ async function listNames(pd: PdClient, options: ReturnType<Within>): Promise<str
   return names.sort();
 }
 
+/** Begins with the one that has answered last: a restore makes hundreds of calls, and must not wait for a frozen store again and again. */
 async function askAnyStore(
   pd: PdClient,
-  { scheduler, rng, clock }: Means,
+  { scheduler, rng, clock, last }: Means & { readonly last: { address: string } },
   request: ManageKeyspaceRequestInit,
   options: ReturnType<Within>,
 ): Promise<KeyspaceInfo> {
@@ -118,13 +120,17 @@ async function askAnyStore(
   const up = all.filter(({ state }) => state === StoreState.STORE_UP);
   const asked = up.length > 0 ? up : all;
   const named = { ...request, clusterId: pd.header.clusterId };
-  for (let turn = rng.int(Math.max(1, asked.length)); ; turn++) {
+  const known = asked.findIndex(({ address }) => address === last.address);
+  for (let turn = known >= 0 ? known : rng.int(Math.max(1, asked.length)); ; turn++) {
     const store = asked[turn % asked.length];
     if (store === undefined) throw new RheaError("UNAVAILABLE", "the cluster has no store yet; retry when one is up");
     try {
       const timeoutMs = Math.max(1, Math.min(ATTEMPT_MS, endMs - clock.monotonicMs()));
-      return await pd.callAt(store.address, KeyspaceMethods.Manage, named, { ...options, timeoutMs });
+      const info = await pd.callAt(store.address, KeyspaceMethods.Manage, named, { ...options, timeoutMs });
+      last.address = store.address;
+      return info;
     } catch (thrown) {
+      last.address = "";
       const error = RheaError.from(thrown);
       const mayPass = error.retryable || error.code === "DEADLINE_EXCEEDED";
       if (!mayPass || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;

@@ -18,8 +18,8 @@ import { bytesToOpen } from "./pipe.js";
 const LIMIT_MS = 7_000;
 /** A renewal or a relayed call without an answer looks for another leader after so long. A silent link is given up only after seconds, which a lease may not have. */
 const DOUBT_MS = 500;
-/** Thousands of watches may wait for as long as their keyspace is down. */
-const PAUSE_MS = { first: 2, most: 100, mostOfWatch: 500 } as const;
+/** Thousands of watches may wait for as long as their keyspace is down. No keyspace pays for the lookup that a stranger causes. */
+const PAUSE_MS = { first: 2, most: 100, mostOfWatch: 500, mostUnpaid: 1_000 } as const;
 /** What a byte costs on a link, outside of its keyspace's steps. */
 const RELAY_MS = 5 / 2 ** 20;
 
@@ -219,7 +219,8 @@ export class Routed implements CallListener {
   #tryLater(): void {
     if (this.#isOver) return;
     const nowMs = this.#front.host.clock.monotonicMs();
-    const mostMs = this.#isWatch ? PAUSE_MS.mostOfWatch : PAUSE_MS.most;
+    const { most, mostOfWatch, mostUnpaid } = PAUSE_MS;
+    const mostMs = this.origin.share === undefined ? mostUnpaid : this.#isWatch ? mostOfWatch : most;
     if (nowMs - (this.#beganMs ?? nowMs) >= LIMIT_MS) this.end(this.#withoutLeader());
     else this.#front.host.scheduler.setTimer(Math.min(mostMs, PAUSE_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { KeyspaceAction } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { Caller, eventsOf } from "../testing/caller.js";
@@ -85,6 +86,18 @@ describe("a keyspace with auth on", () => {
     await root.must("RoleAdd", { name: "other" });
     await rig.rest();
     assert.deepEqual(lanes, ["replay", "log"]);
+  });
+
+  it("is seldom searched for a stranger while no store has it", async () => {
+    const { rig } = await guarded();
+    rig.log.elect(0);
+    await rig.time.advance(1_000);
+    for (const storeId of [1, 2, 3]) rig.store(storeId).drop("a");
+    const { locator } = rig.store(4);
+    const searches = [mock.method(locator, "search"), mock.method(locator, "searchLeader")];
+    await rejection(certified(rig, 4, "root", NEW));
+    const count = searches.reduce((sum, one) => sum + one.mock.callCount(), 0);
+    assert.ok(count > 0 && count < 20, `${count} searches`);
   });
 
   it("does not become a neighbour because a stranger's certificate names it", async () => {

@@ -14,6 +14,8 @@ const SMALL_RATIO = HEAP_RATIO / 32;
 const SURE_RATIO = HEAP_RATIO / 16;
 /** Leaders cannot know of all: a store was down while indexes grew, has got another replica, or has less memory than before. */
 const OVERFLOW_RATIO = 1 / 2;
+/** Within a tick. A leader that hears a full store lets no large index grow there, so this is what the store has missed. */
+const BURST_BYTES = 256 << 10;
 /** Of its limit. An index that is refused stays a little below that. */
 const WARN_RATIO = 0.9;
 const WARN_EVERY_MS = 60_000;
@@ -71,17 +73,18 @@ export class HeapGuard {
   }
 
   tick(nowMs: number, replicas: Iterable<Indexed>): void {
-    let largest: Indexed | undefined, largestNew: Indexed | undefined;
+    let largest: Indexed | undefined, largestBehind: Indexed | undefined;
     this.#bytes = this.#replicaCount = 0;
     for (const replica of replicas) {
       this.#replicaCount++;
+      const grownBytes = replica.state.heapBytes - (this.#counted.get(replica.state) ?? 0);
+      const catchesUp = !replica.standing.hasCaughtUp || (!replica.group.isLeader && grownBytes > BURST_BYTES);
       this.#counted.set(replica.state, 0);
       this.#count(replica.state);
       if (replica.state.heapBytes > (largest?.state.heapBytes ?? 0)) largest = replica;
-      if (!replica.standing.hasCaughtUp && replica.state.heapBytes > (largestNew?.state.heapBytes ?? 0))
-        largestNew = replica;
+      if (catchesUp && replica.state.heapBytes > (largestBehind?.state.heapBytes ?? 0)) largestBehind = replica;
     }
-    if (largestNew !== undefined) this.#stopIfTooLarge(largestNew);
+    if (largestBehind !== undefined) this.#stopIfTooLarge(largestBehind);
     if (largest === undefined || nowMs - this.#warnedMs < WARN_EVERY_MS) return;
     if (largest.state.heapBytes < WARN_RATIO * this.#limitOf(largest.state)) return;
     this.#warnedMs = nowMs;
@@ -93,7 +96,7 @@ export class HeapGuard {
     );
   }
 
-  /** Or the store would run out of memory at each start. Never one that has served: two stores could end a quorum that works. */
+  /** Or the store would run out of memory. Only one that catches up: two stores could end a quorum that works. */
   #stopIfTooLarge({ name, state, group }: Indexed): void {
     const { heapLimitBytes, storeId } = this.#host;
     if (this.#bytes <= OVERFLOW_RATIO * heapLimitBytes || state.heapBytes <= SMALL_RATIO * heapLimitBytes) return;

@@ -27,8 +27,8 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   {
     name: "rollsWithoutWaiting",
     file: "operator/src/plan/rollout.ts",
-    find: "const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? members.find(isOutdated);",
-    replace: "const current = members.find(isOutdated) ?? underWay[0];",
+    find: "const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;",
+    replace: "const current = next ?? underWay[0];",
     also: [{ file: "operator/src/plan/rollout.ts", find: "unwell.length + short.length === 0", replace: "true" }],
     breaks: "a rollout restarts the next store before the last one is back",
     flavour: "rollouts",

@@ -114,7 +114,7 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal(rig.peer(1).replica.state.index.liveKeys, 1);
   });
 
-  it("loses a replica that starts and takes over half of the heap, but none that has served", async () => {
+  it("loses a replica that starts and takes over half of the heap, but none that is in step", async () => {
     const { heapBytes } = rig.peer(1).replica.state;
     for (const [storeId, ratio] of [
       [1, 1.9],

@@ -1,5 +1,6 @@
 /** As much of an etcd client as tests and benchmarks need, on Node's HTTP/2: it can name a keyspace, and throw answers away unread. */
 import { connect, type ClientHttp2Session, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
+import { encodeRequest, pathOf, type Name, type Request } from "@rhea/etcd/testing";
 import {
   PutRequest,
   RangeRequest,
@@ -57,6 +58,12 @@ export class Connection {
 
   put(key: string, value: Buffer): Promise<void> {
     return this.#call("KV/Put", PutRequest.encode({ key: Buffer.from(key), value }), () => undefined);
+  }
+
+  /** Any call with one request. Its answer is not read. */
+  send<N extends Name>(name: N, request: Request<N>): Promise<void> {
+    const method = pathOf(name).replace("/etcdserverpb.", "");
+    return this.#call(method, { finish: () => encodeRequest(name, request) }, () => undefined);
   }
 
   /** A linearizable read. */

@@ -77,6 +77,11 @@ export class KeyspaceCluster {
     this.#hand.storeProgram = program;
   }
 
+  /** For the members that start from now on. */
+  useHeap(mib: number): void {
+    this.#hand.nodeFlags = [`--max-old-space-size=${mib}`, "--max-semi-space-size=8"];
+  }
+
   /** Starts PD and `count` stores. `spare` more can be started later. */
   async open(count: number, spare = 0): Promise<void> {
     const stores = Array.from({ length: count + spare }, (_, i) => `store-${i}`);

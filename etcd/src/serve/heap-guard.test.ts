@@ -138,24 +138,6 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal((await rig.at(1, "b").ask("Put", { key: "k".repeat(10_000) })).error, NO_SPACE);
   });
 
-  it("deletes only a part at a time while it has more than all may have", async () => {
-    Object.assign(rig.store(1).host, { heapLimitBytes: Infinity });
-    await rig.at(1).fill(keysUpTo(1_500));
-    shrinkHeap();
-    await rig.time.advance(1_000);
-    assert.match((await rig.at(1).ask("DeleteRange", ALL)).error ?? "", /^9 rhea: .* under 1000 keys/);
-    assert.equal((await rig.at(1).must("DeleteRange", { ...ALL, key: "k00600" })).deleted, 900);
-  });
-
-  it("loses a follower that outgrows half of its heap with what it has missed", async () => {
-    rig.log.elect(2);
-    rig.peer(1).isStalled = true;
-    await rig.at(2).fill(keysUpTo(1_200));
-    Object.assign(rig.peer(1), { isStalled: false }).goOn();
-    await rig.time.advance(1_000);
-    assert.deepEqual([rig.peer(1).isServing, rig.peer(3).isServing], [false, true]);
-  });
-
   it("applies there what another leader has taken", async () => {
     rig.log.elect(2);
     await rig.at(1).must("Put", { key: "k" });

@@ -46,12 +46,6 @@ export class HeapGuard {
     return this.#count(state) + bytes < Math.min(this.#limitOf(state), followerRoom.limitBytes);
   }
 
-  /** Keys for one deletion. Its rows are in memory together, again at each restart, and there is room for all only while the indexes keep to their part. */
-  get mostDeleted(): number {
-    const { heapLimitBytes } = this.#host;
-    return this.#bytes > HEAP_RATIO * heapLimitBytes ? Math.max(1_000, Math.floor(heapLimitBytes / 4_096)) : Infinity;
-  }
-
   /** What a leader on another store is told. */
   limitAsFollower(state: KeyspaceState): number {
     const bytes = Math.max(this.#limitOf(state), SMALL_RATIO * this.#host.heapLimitBytes);

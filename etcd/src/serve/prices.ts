@@ -3,10 +3,10 @@
  * no renewal, no administrator, and no restart. Only the leader reckons it, so these numbers may change.
  */
 import { allowedEffort, effortOf, effortOnUnseen, readsManyValues } from "../state/effort.js";
-import { has, sumOver, type Operation, type OperationOf } from "../state/requests.js";
+import { sumOver, type Operation, type OperationOf } from "../state/requests.js";
 import { Rights } from "../state/rights.js";
 import { authorize, beginRun } from "../state/transaction.js";
-import { CODE, ERRORS, EtcdError } from "../status.js";
+import { ERRORS } from "../status.js";
 import type { Work } from "../work.js";
 import type { Exchange } from "./exchange.js";
 import { COMMAND_BYTES, LONG_BYTES, type Price } from "./proposals.js";
@@ -49,23 +49,17 @@ export function priceOfPut(exchange: Exchange, put: OperationOf<"put">): Price {
 }
 
 /** Throws where the bound that all replicas check would be too wide. */
-function* effortAhead({ replica: { state, proposals, heap }, outbox }: Exchange, operation: Operation): Work<number> {
+function* effortAhead({ replica: { state, proposals }, outbox }: Exchange, operation: Operation): Work<number> {
   const { seenUnits, longBytes } = proposals;
   const blockBytes = state.longestRowBytes > LONG_BYTES ? BLOCK_RATIO * state.longestRowBytes : 0;
   const effort = yield* effortOf(state, operation, blockBytes);
   const unseen = proposals.takenUnits - seenUnits;
   if (Math.max(longBytes, proposals.longBytes) > MAX_LONG_BYTES && readsManyValues(operation))
     throw ERRORS.tooManyRequests;
-  const { mostDeleted } = heap;
-  const isTooSlow = blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation);
-  if (isTooSlow || (effort > mostDeleted && has(operation, "delete"))) {
+  if (blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation)) {
     // Or the refusal would tell how many keys a forbidden range has.
     yield* authorize(beginRun(state, new Rights(state, outbox.call.caller)), operation);
-    if (isTooSlow) throw ERRORS.tooMuchEffort;
-    throw new EtcdError(
-      CODE.failedPrecondition,
-      `rhea: the store is short of memory, and nothing was done: delete ranges of under ${mostDeleted} keys`,
-    );
+    throw ERRORS.tooMuchEffort;
   }
   return effort + effortOnUnseen(operation, unseen);
 }

@@ -39,6 +39,13 @@ const STEP_LEAVES = 256;
 
 const isLive = ({ versions }: History): boolean => (versions.at(-1)?.count ?? 0) > 0;
 
+/** `push` makes room for 16 more, which most keys never have. */
+function append(history: History, version: Version): void {
+  const { length } = history.versions;
+  if (length < 8) history.versions = history.versions.toSpliced(length, 0, version);
+  else history.versions.push(version);
+}
+
 /** What a key was at a revision; undefined: absent. */
 export function liveAt(history: History | undefined, revision: number): Version | undefined {
   if (history === undefined) return undefined;
@@ -78,7 +85,7 @@ export class KeyIndex {
     const place = placeIn(leaf.histories, key);
     let history = leaf.histories[place];
     const wasLive = history?.key === key && isLive(history);
-    if (history?.key === key) history.versions.push(version);
+    if (history?.key === key) append(history, version);
     else leaf.histories.splice(place, 0, (history = { key, versions: [version] }));
     this.#countLive(leaf, Number(version.count > 0) - Number(wasLive));
     leaf.newest = Math.max(leaf.newest, version.revision);

@@ -23,6 +23,8 @@ type LevelSnapshot = ReturnType<Db["snapshot"]>;
 const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
+/** A batch with so many keys empties the cache of rows. */
+const NOTED_KEYS = 32_768;
 
 /**
  * Iterators that work at once. Each takes a thread of Node's pool for as long as it meets deleted keys, which no limit on rows bounds; the log's fsync needs
@@ -82,20 +84,25 @@ function scratchKey(key: string): Buffer {
 
 class LevelBatch implements KvBatch {
   readonly chained: ChainedBatch<Db, Buffer, Buffer>;
-  readonly keys: string[] = [];
+  /** Undefined: too many to keep. */
+  keys: string[] | undefined = [];
 
   constructor(chained: ChainedBatch<Db, Buffer, Buffer>) {
     this.chained = chained;
   }
 
   put(key: string, value: Uint8Array): void {
-    this.keys.push(key);
+    this.#note(key);
     this.chained.put(scratchKey(key), asBuffer(value));
   }
 
   delete(key: string): void {
-    this.keys.push(key);
+    this.#note(key);
     this.chained.del(scratchKey(key));
+  }
+
+  #note(key: string): void {
+    if (this.keys?.push(key) === NOTED_KEYS) this.keys = undefined;
   }
 }
 
@@ -128,7 +135,8 @@ class LevelKv implements KvEngine {
 
   async write(batch: KvBatch): Promise<void> {
     if (!(batch instanceof LevelBatch)) throw new RheaError("INTERNAL", "a batch of another engine was written");
-    if (!this.#rows.isEmpty) for (const key of batch.keys) this.#rows.forget(key);
+    if (batch.keys === undefined) this.#rows.clear();
+    else if (!this.#rows.isEmpty) for (const key of batch.keys) this.#rows.forget(key);
     this.#writes++;
     try {
       await batch.chained.write({ sync: true });

@@ -1,11 +1,12 @@
 /** A region as its keyspace sees it. */
-import { EMPTY_BYTES, RheaError, type Scheduler } from "@rhea/common";
+import { RheaError, type Scheduler } from "@rhea/common";
 import type { Group, GroupMember, Proposer, RowWalk, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
 import { KEYSPACES } from "../format/keys.js";
-import { decodeEnvelope, encodeEnvelope, valueIn } from "../format/value-envelope.js";
+import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
 import type { Region } from "../region/region.js";
 import type { ReplySink } from "../region/reply-sink.js";
+import { EntryRows } from "./entry-rows.js";
 
 const SLICE_ROWS = 128;
 /** Followers have watchers, so they cannot wait for a heartbeat to hear of a commit. They wait so long for the next entry, which tells them for nothing. */
@@ -37,8 +38,7 @@ export class RegionGroup implements Group, Rows {
   readonly regionId: number;
   readonly #region: Region;
   readonly #prefix: string;
-  /** Of the entry under way. The engine must never get a part of an entry: it would be applied again on top of that. */
-  #pending = new Map<string, Buffer | undefined>();
+  #pending: EntryRows;
   readonly #scheduler: Scheduler;
   #isAnnouncing = false;
 
@@ -47,6 +47,7 @@ export class RegionGroup implements Group, Rows {
     this.#region = region;
     this.regionId = region.regionId;
     this.#prefix = KEYSPACES + region.descriptor.start;
+    this.#pending = new EntryRows(region.context.overlay);
   }
 
   get isServing(): boolean {
@@ -123,17 +124,13 @@ export class RegionGroup implements Group, Rows {
 
   get(name: string): Buffer | undefined {
     const key = this.#prefix + name;
-    if (this.#pending.size > 0 && this.#pending.has(key)) {
-      const own = this.#pending.get(key);
-      return own && valueIn(own);
-    }
-    const envelope = this.#region.context.overlay.get(key);
+    const envelope = this.#pending.get(key);
     return envelope && decodeEnvelope(key, envelope);
   }
 
   put(name: string, value: Uint8Array | undefined): void {
     const key = this.#prefix + name;
-    this.#pending.set(key, value && encodeEnvelope(key, value, this.#region.revision + 1));
+    this.#pending.put(key, value && encodeEnvelope(key, value, this.#region.revision + 1));
   }
 
   walk(prefix: string): RowWalk {
@@ -165,15 +162,11 @@ export class RegionGroup implements Group, Rows {
   /** Gives the engine the rows of an entry, as the region's next revision. `size`: what the keyspace has with them. */
   publish(size: { readonly bytes: number; readonly rowCount: number }): void {
     const { context, load } = this.#region;
-    if (this.#pending.size === 0) return;
-    let bytes = 0;
-    for (const [key, envelope] of this.#pending) {
-      context.overlay.put(key, envelope);
-      bytes += key.length + (envelope ?? EMPTY_BYTES).length;
-    }
+    if (this.#pending.count === 0) return;
+    this.#pending.publish();
     this.#region.revision++;
-    load.wrote(this.#pending.size, bytes);
+    load.wrote(this.#pending.count, this.#pending.bytes);
     load.know({ bytes: size.bytes, keys: size.rowCount, rowBytes: 0 });
-    this.#pending = new Map();
+    this.#pending = new EntryRows(context.overlay);
   }
 }

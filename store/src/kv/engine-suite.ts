@@ -25,6 +25,15 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
       assert.equal(engine.get("c"), undefined);
     });
 
+    it("forgets what it has read of the keys of a very large batch", async function () {
+      this.timeout(30_000);
+      await put({ k0: "old", k39999: "old" });
+      const read = () => ["k0", "k39999"].map((key) => engine.get(key)?.toString());
+      assert.deepEqual(read(), ["old", "old"]);
+      await put(Object.fromEntries(Array.from({ length: 40_000 }, (_, n) => [`k${n}`, "new"])));
+      assert.deepEqual(read(), ["new", "new"]);
+    });
+
     it("applies the operations of a batch in order", async () => {
       const batch = engine.batch();
       batch.put("k", Buffer.from("1"));

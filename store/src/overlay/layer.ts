@@ -1,30 +1,74 @@
 /** One layer of the overlay: the writes of one or more turns. Changes until it is sealed, never after. */
 
-/** The writes of a layer. `undefined` as a value: deleted. */
-export class Layer {
-  readonly writes = new Map<string, Buffer | undefined>();
-  /** Bytes of the keys and values that it holds now. Markers are kept by this count, so what was overwritten must not be in it. */
+export interface Layer {
+  /** Keys that it writes or deletes. */
+  readonly size: number;
+  /** Of the keys and values that it holds now. Markers are kept by this count, so what was overwritten must not be in it. */
+  readonly bytes: number;
+  has(key: string): boolean;
+  /** Undefined for a key that it has: deleted. */
+  get(key: string): Buffer | undefined;
+  /** Its keys in order; `place` is below `size`. */
+  keyAt(place: number): string;
+  entries(): Iterable<readonly [string, Buffer | undefined]>;
+}
+
+/** Takes any write. */
+export class MapLayer implements Layer {
   bytes = 0;
+  readonly #writes = new Map<string, Buffer | undefined>();
+  /** Made at the first scan that meets this layer. */
   #sortedKeys: string[] | undefined;
+
+  get size(): number {
+    return this.#writes.size;
+  }
 
   put(key: string, value: Buffer | undefined): void {
     this.#sortedKeys = undefined;
-    const { size } = this.writes;
-    const replaced = this.writes.get(key);
-    this.writes.set(key, value);
-    this.bytes += (value?.length ?? 0) - (replaced?.length ?? 0) + (this.writes.size > size ? key.length + 64 : 0);
+    const { size } = this.#writes;
+    const replaced = this.#writes.get(key);
+    this.#writes.set(key, value);
+    this.bytes += (value?.length ?? 0) - (replaced?.length ?? 0) + (this.#writes.size > size ? key.length + 64 : 0);
   }
 
-  /** Keys in order, made at the first scan that meets this layer. */
-  sortedKeys(): readonly string[] {
-    this.#sortedKeys ??= [...this.writes.keys()].sort();
-    return this.#sortedKeys;
+  has(key: string): boolean {
+    return this.#writes.size > 0 && this.#writes.has(key);
+  }
+
+  get(key: string): Buffer | undefined {
+    return this.#writes.get(key);
+  }
+
+  keyAt(place: number): string {
+    return (this.#sortedKeys ??= [...this.#writes.keys()].sort())[place] ?? "";
+  }
+
+  entries(): Iterable<readonly [string, Buffer | undefined]> {
+    return this.#writes;
   }
 }
 
-/** Joins layers, oldest first, into one that says the same. */
-export function joinLayers(layers: readonly Layer[]): Layer {
-  const joined = new Layer();
-  for (const layer of layers) for (const [key, value] of layer.writes) joined.put(key, value);
-  return joined;
+/** Fewer layers that say the same, oldest first: maps that lie on each other become one. */
+export function joinLayers(layers: readonly Layer[]): Layer[] {
+  const fewer: Layer[] = [];
+  let joined: MapLayer | undefined;
+  for (const [at, layer] of layers.entries()) {
+    if (!(layer instanceof MapLayer)) joined = undefined;
+    else if (joined === undefined && layers[at + 1] instanceof MapLayer) fewer.push((joined = new MapLayer()));
+    if (joined === undefined) fewer.push(layer);
+    else for (const [key, value] of layer.entries()) joined.put(key, value);
+  }
+  return fewer;
+}
+
+/** Of the first key that is not below `bound`. */
+export function placeIn(layer: Layer, bound: string): number {
+  let [low, high] = [0, layer.size];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (layer.keyAt(middle) < bound) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }

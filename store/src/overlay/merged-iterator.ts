@@ -1,10 +1,9 @@
 /** Walks layers and engine as one ordered map, as of the moment it was made: it pins the layers and the engine's state. */
 import type { KvEntry, KvIterator, KvRange } from "../kv/engine.js";
-import type { Layer } from "./layer.js";
+import { placeIn, type Layer } from "./layer.js";
 
 interface LayerCursor {
   readonly layer: Layer;
-  readonly keys: readonly string[];
   /** Next key's place; runs down when reversed. */
   at: number;
   /** First place outside the range in walking direction. */
@@ -31,19 +30,19 @@ export function mergeIterator(layers: readonly Layer[], engine: KvIterator, rang
     let best: string | undefined;
     let value: Buffer | undefined;
     for (const cursor of cursors) {
-      const key = cursor.keys[cursor.at];
-      if (cursor.at === cursor.stop || key === undefined) continue;
+      if (cursor.at === cursor.stop) continue;
+      const key = cursor.layer.keyAt(cursor.at);
       // Later cursors are newer layers: an equal key replaces.
       if (best === undefined || key === best || comesBefore(key, best)) {
         best = key;
-        value = cursor.layer.writes.get(key);
+        value = cursor.layer.get(key);
       }
     }
     return best === undefined ? undefined : { key: best, value };
   };
   const passWritten = (key: string): void => {
     for (const cursor of cursors) {
-      if (cursor.at !== cursor.stop && cursor.keys[cursor.at] === key) cursor.at += step;
+      if (cursor.at !== cursor.stop && cursor.layer.keyAt(cursor.at) === key) cursor.at += step;
     }
   };
 
@@ -81,21 +80,8 @@ export function mergeIterator(layers: readonly Layer[], engine: KvIterator, rang
 }
 
 function openCursor(layer: Layer, range: KvRange): LayerCursor {
-  const keys = layer.sortedKeys();
-  const first = lowerBound(keys, range.start);
-  const end = range.end === "" ? keys.length : lowerBound(keys, range.end);
-  if (end <= first) return { layer, keys, at: 0, stop: 0 };
-  return range.reverse === true ? { layer, keys, at: end - 1, stop: first - 1 } : { layer, keys, at: first, stop: end };
-}
-
-/** Place of the first key >= `bound`. */
-function lowerBound(keys: readonly string[], bound: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((keys[middle] ?? "") < bound) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  const first = placeIn(layer, range.start);
+  const end = range.end === "" ? layer.size : placeIn(layer, range.end);
+  if (end <= first) return { layer, at: 0, stop: 0 };
+  return range.reverse === true ? { layer, at: end - 1, stop: first - 1 } : { layer, at: first, stop: end };
 }

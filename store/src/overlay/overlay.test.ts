@@ -4,6 +4,7 @@ import type { RheaError } from "@rhea/common";
 import { inSlices } from "../kv/engine.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import type { Overlay } from "./overlay.js";
+import { PackedLayer } from "./packed-layer.js";
 import { openTurnMarkers, type TurnMarkers } from "./turn-markers.js";
 
 const ALL = { start: "d", end: "e" };
@@ -202,12 +203,13 @@ describe("overlay", () => {
     const key = fc.nat(12).map((n) => `d${String.fromCharCode(97 + n)}`);
     const action = fc.oneof(
       fc.record({ do: fc.constant("put" as const), key, value: fc.nat(99) }),
+      fc.record({ do: fc.constant("pack" as const), keys: fc.array(key), value: fc.nat(99).map(String) }),
       fc.record({ do: fc.constant("delete" as const), key }),
       fc.record({ do: fc.constantFrom("turn" as const, "hold" as const, "release" as const, "flush" as const) }),
       fc.record({ do: fc.constant("walk" as const), key, to: key, reverse: fc.boolean() }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { maxLength: 60 }), async (actions) => {
+      fc.asyncProperty(fc.array(action, { maxLength: 60, size: "max" }), async (actions) => {
         const kv = createFakeKv({ da: "0", dc: "0" });
         const overlay = await openOverlay(kv);
         const model = new Map([
@@ -220,6 +222,13 @@ describe("overlay", () => {
               overlay.put(step.key, Buffer.from(String(step.value)));
               model.set(step.key, String(step.value));
               break;
+            case "pack": {
+              const layer = new PackedLayer();
+              for (const key of step.keys)
+                if (layer.tryAppend(key, Buffer.from(step.value))) model.set(key, step.value);
+              overlay.putAll(layer);
+              break;
+            }
             case "delete":
               overlay.put(step.key, undefined);
               model.delete(step.key);

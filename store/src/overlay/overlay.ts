@@ -12,7 +12,7 @@ import {
   type KvRange,
   type KvSnapshot,
 } from "../kv/engine.js";
-import { Layer, joinLayers } from "./layer.js";
+import { MapLayer, joinLayers, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { TurnMarkers } from "./turn-markers.js";
 
@@ -71,11 +71,11 @@ export class Overlay {
   readonly #scheduler: Scheduler;
   readonly #pause: () => Promise<void>;
   readonly #onFailed: (error: RheaError) => void;
-  /** Being written to the engine; still here until that is durable. */
-  #writing: Layer | undefined;
-  /** Sealed and not yet in a batch; oldest first. */
-  #waiting: Layer[] = [];
-  #current = new Layer();
+  /** All that is sealed and not durable, oldest first. */
+  #sealed: readonly Layer[] = [];
+  /** So many of the oldest are being written to the engine; undefined: no batch is. */
+  #writing: number | undefined;
+  #current = new MapLayer();
   #dirty = new Set<OverlayParticipant>();
   #failure: RheaError | undefined;
   /** Resolved by the batch that covers everything present when the caller asked. */
@@ -99,8 +99,8 @@ export class Overlay {
 
   /** Bytes not yet durable in the engine. */
   get bytes(): number {
-    let bytes = this.#current.bytes + (this.#writing?.bytes ?? 0);
-    for (const layer of this.#waiting) bytes += layer.bytes;
+    let bytes = this.#current.bytes;
+    for (const layer of this.#sealed) bytes += layer.bytes;
     return bytes;
   }
 
@@ -121,18 +121,24 @@ export class Overlay {
 
   /** Reads a key as applied. */
   get(key: string): Buffer | undefined {
-    if (this.#current.writes.size > 0 && this.#current.writes.has(key)) return this.#current.writes.get(key);
-    for (let i = this.#waiting.length - 1; i >= 0; i--) {
-      const layer = this.#waiting[i];
-      if (layer?.writes.has(key) === true) return layer.writes.get(key);
+    if (this.#current.has(key)) return this.#current.get(key);
+    for (let i = this.#sealed.length - 1; i >= 0; i--) {
+      const layer = this.#sealed[i];
+      if (layer?.has(key) === true) return layer.get(key);
     }
-    if (this.#writing?.writes.has(key) === true) return this.#writing.writes.get(key);
     return this.#kv.get(key);
   }
 
   /** Writes (undefined: deletes) a key. It becomes durable with the next batch; see {@link Overlay.endTurn}. */
   put(key: string, value: Buffer | undefined): void {
     this.#current.put(key, value);
+  }
+
+  /** As {@link Overlay.put} for each of its rows, without a look at them. It must not change afterwards. */
+  putAll(layer: Layer): void {
+    this.#seal();
+    this.#sealed = [...this.#sealed, layer];
+    this.hurry();
   }
 
   /** Says that a participant's local records have to go with the next batch. */
@@ -185,7 +191,7 @@ export class Overlay {
   pin(): Pick<KvSnapshot, "get" | "close"> {
     const [layers, below] = [this.#sealedLayers(), this.#kv.snapshot()];
     return {
-      get: (key) => (layers.findLast(({ writes }) => writes.has(key))?.writes ?? below).get(key),
+      get: (key) => (layers.findLast((layer) => layer.has(key)) ?? below).get(key),
       close: () => below.close(),
     };
   }
@@ -198,7 +204,7 @@ export class Overlay {
   /** Starts a batch if one is due and none is being written, else sees to it that one will be. */
   endTurn(): void {
     if (this.isFull) this.#fullTurns++;
-    const isLarge = this.#current.writes.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
+    const isLarge = this.#current.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
     if (this.#isDue || isLarge || this.#batchMs === 0) this.#startBatch();
     else if (this.#timer === undefined && this.#hasWork()) {
       this.#timer = this.#scheduler.setTimer(this.#batchMs, () => {
@@ -230,22 +236,23 @@ export class Overlay {
   }
 
   /** All that the engine may lack, oldest first. None of them changes any more. */
-  #sealedLayers(): Layer[] {
+  #sealedLayers(): readonly Layer[] {
     // Layers that stay would be joined and sorted again and again.
-    if (this.#current.writes.size > 0) this.hurry();
+    if (this.#current.size > 0) this.hurry();
     this.#seal();
-    return this.#writing === undefined ? this.#waiting.slice() : [this.#writing, ...this.#waiting];
+    return this.#sealed;
   }
 
   #hasWork(): boolean {
-    return this.#current.writes.size > 0 || this.#waiting.length > 0 || this.#dirty.size > 0;
+    return this.#current.size > 0 || this.#sealed.length > (this.#writing ?? 0) || this.#dirty.size > 0;
   }
 
   #seal(): void {
-    if (this.#current.writes.size === 0) return;
-    this.#waiting.push(this.#current);
-    this.#current = new Layer();
-    if (this.#waiting.length > MAX_WAITING_LAYERS) this.#waiting = [joinLayers(this.#waiting)];
+    if (this.#current.size === 0) return;
+    const written = this.#sealed.slice(0, this.#writing ?? 0);
+    const waiting = [...this.#sealed.slice(written.length), this.#current];
+    this.#sealed = [...written, ...(waiting.length > MAX_WAITING_LAYERS ? joinLayers(waiting) : waiting)];
+    this.#current = new MapLayer();
   }
 
   #startBatch(): void {
@@ -258,10 +265,8 @@ export class Overlay {
       this.#settleFlushes();
       return;
     }
-    const [first] = this.#waiting;
-    const layer = this.#waiting.length === 1 && first !== undefined ? first : joinLayers(this.#waiting);
-    this.#waiting = [];
-    this.#writing = layer;
+    const layers = (this.#sealed = joinLayers(this.#sealed));
+    this.#writing = layers.length;
     const batch = this.#kv.batch();
     const records = new Map<string, LocalRecord>();
     const regions: number[] = [];
@@ -271,12 +276,13 @@ export class Overlay {
       durable.push(participant.collect((key, value) => records.set(key, value)));
     }
     this.#dirty = new Set();
-    durable.push(this.#markers.mark(batch, regions, layer.bytes));
+    durable.push(this.#markers.mark(batch, regions, this.bytes));
     const flushes = this.#flushWaiters;
     this.#flushWaiters = [];
-    this.#write(batch, [layer.writes, records]).then(
+    this.#write(batch, [...layers.map((layer) => layer.entries()), records]).then(
       () => {
         this.#batches++;
+        this.#sealed = this.#sealed.slice(layers.length);
         this.#writing = undefined;
         for (const done of durable) done();
         for (const { resolve } of flushes) resolve();
@@ -287,7 +293,7 @@ export class Overlay {
     );
   }
 
-  async #write(batch: KvBatch, parts: readonly ReadonlyMap<string, LocalRecord>[]): Promise<void> {
+  async #write(batch: KvBatch, parts: readonly Iterable<readonly [string, LocalRecord]>[]): Promise<void> {
     let bytes = 0;
     for (const writes of parts) {
       for (const [key, record] of writes) {

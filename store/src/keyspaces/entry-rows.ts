@@ -1,0 +1,38 @@
+/** The rows of the entry under way. The engine must never get a part of them: the entry would be applied again on top of that. */
+import type { Overlay } from "../overlay/overlay.js";
+import { PackedLayer } from "../overlay/packed-layer.js";
+
+/** Further rows are packed where they can be. One deletion has a row for each of its keys, and no follower can refuse it. */
+const LOOSE_ROWS = 1_024;
+
+export class EntryRows {
+  /** Of all that were put. */
+  count = 0;
+  bytes = 0;
+  readonly #overlay: Overlay;
+  /** Invariant: newer than a packed row of the same key. */
+  readonly #loose = new Map<string, Buffer | undefined>();
+  #packed: PackedLayer | undefined;
+
+  constructor(overlay: Overlay) {
+    this.#overlay = overlay;
+  }
+
+  /** As it will be once they are published. */
+  get(key: string): Buffer | undefined {
+    if (this.count > 0 && this.#loose.has(key)) return this.#loose.get(key);
+    return this.#packed?.get(key) ?? this.#overlay.get(key);
+  }
+
+  put(key: string, value: Buffer | undefined): void {
+    this.bytes += key.length + (value?.length ?? 0);
+    const mayPack = ++this.count > LOOSE_ROWS && value !== undefined && !this.#loose.has(key);
+    if (!mayPack || !(this.#packed ??= new PackedLayer()).tryAppend(key, value)) this.#loose.set(key, value);
+  }
+
+  /** Nothing may be put afterwards. */
+  publish(): void {
+    if (this.#packed !== undefined) this.#overlay.putAll(this.#packed);
+    for (const [key, value] of this.#loose) this.#overlay.put(key, value);
+  }
+}

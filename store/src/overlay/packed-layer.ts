@@ -1,0 +1,75 @@
+/** Very many short rows that come in key order, kept outside of the JavaScript heap. In a map each would take 250 bytes of it. */
+import { placeIn, type Layer } from "./layer.js";
+
+type Row = readonly [key: string, value: Buffer];
+
+const BLOCK_ROWS = 128;
+/** Packing copies a block in one step, and there are fewer of the longer rows. */
+const LONGEST_BYTES = 2 << 10;
+
+interface Block {
+  /** Keys and values in turn. */
+  readonly bytes: Buffer;
+  /** Where each of these begins, and the last ends. */
+  readonly starts: Uint32Array;
+}
+
+function pack(rows: readonly Row[]): Block {
+  const bytes = Buffer.allocUnsafeSlow(rows.reduce((sum, [key, value]) => sum + key.length + value.length, 0));
+  const starts = new Uint32Array(2 * rows.length + 1);
+  let [count, at] = [0, 0];
+  for (const [key, value] of rows) {
+    starts[++count] = at += bytes.write(key, at, "latin1");
+    starts[++count] = at += value.copy(bytes, at);
+  }
+  return { bytes, starts };
+}
+
+export class PackedLayer implements Layer {
+  size = 0;
+  bytes = 0;
+  readonly #blocks: Block[] = [];
+  /** The last rows, too few for a block. */
+  #loose: Row[] = [];
+  #firstKey = "";
+  #lastKey = "";
+
+  /** False, and nothing is done, for a row that is long or not after all others. */
+  tryAppend(key: string, value: Buffer): boolean {
+    if (key <= this.#lastKey || value.length > LONGEST_BYTES) return false;
+    if (this.size++ === 0) this.#firstKey = key;
+    this.#lastKey = key;
+    this.bytes += key.length + value.length;
+    if (this.#loose.push([key, value]) === BLOCK_ROWS) {
+      this.#blocks.push(pack(this.#loose));
+      this.#loose = [];
+    }
+    return true;
+  }
+
+  has(key: string): boolean {
+    return this.get(key) !== undefined;
+  }
+
+  get(key: string): Buffer | undefined {
+    if (key < this.#firstKey || key > this.#lastKey) return undefined;
+    const place = placeIn(this, key);
+    return this.keyAt(place) === key ? this.#valueAt(place) : undefined;
+  }
+
+  keyAt(place: number): string {
+    const [block, at] = [this.#blocks[Math.floor(place / BLOCK_ROWS)], place % BLOCK_ROWS];
+    if (block === undefined) return this.#loose[at]?.[0] ?? "";
+    return block.bytes.toString("latin1", block.starts[2 * at], block.starts[2 * at + 1]);
+  }
+
+  *entries(): Iterable<readonly [string, Buffer | undefined]> {
+    for (let place = 0; place < this.size; place++) yield [this.keyAt(place), this.#valueAt(place)];
+  }
+
+  #valueAt(place: number): Buffer | undefined {
+    const [block, at] = [this.#blocks[Math.floor(place / BLOCK_ROWS)], place % BLOCK_ROWS];
+    if (block === undefined) return this.#loose[at]?.[1];
+    return block.bytes.subarray(block.starts[2 * at + 1], block.starts[2 * at + 2]);
+  }
+}

@@ -1,6 +1,7 @@
 // What the commands in */bin do: run the built main of their package, building it first in a fresh clone.
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ROOT, setupOrExit } from "./setup.mjs";
@@ -26,7 +27,9 @@ export async function launch(main, { threads } = {}) {
     await import(pathToFileURL(path).href);
     return;
   }
-  const child = spawn(process.execPath, ["--max-semi-space-size=8", path, ...process.argv.slice(2)], {
+  // As common/src/member-environment.ts.
+  const flags = ["--max-semi-space-size=8", `--v8-pool-size=${Math.max(1, Math.min(4, availableParallelism() - 1))}`];
+  const child = spawn(process.execPath, [...flags, path, ...process.argv.slice(2)], {
     stdio: "inherit",
     env: {
       GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",

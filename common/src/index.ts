@@ -36,7 +36,7 @@ export type {
   StreamListener,
   TlsFiles,
 } from "./net.js";
-export { MEMBER_ENVIRONMENT } from "./member-environment.js";
+export { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "./member-environment.js";
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
 export type { MemberPorts, PortsConfig } from "./member-ports.js";
 export { createOrderedMap, type OrderedMap } from "./ordered-map.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { MEMBER_ENVIRONMENT } from "./member-environment.js";
+import { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "./member-environment.js";
 
 describe("a member's environment", () => {
   for (const [file, names] of [
@@ -14,6 +14,11 @@ describe("a member's environment", () => {
         assert.deepEqual(text.match(new RegExp(`(?<=${name}(?:=|: "))[^\\s"]+`, "g")), [MEMBER_ENVIRONMENT[name]]);
     });
   }
+
+  it("leaves a core to the event loop, and never has more helpers than Node's own four", () => {
+    const helpersOn = (cores: number) => /--v8-pool-size=(\d+)/.exec(memberEnvironmentOn(cores).NODE_OPTIONS)?.[1];
+    assert.deepEqual([1, 2, 4, 64].map(helpersOn), ["1", "1", "3", "4"]);
+  });
 
   it("has the options of Node that scripts/launch.mjs passes", () => {
     const text = readFileSync(new URL("../../scripts/launch.mjs", import.meta.url), "utf8");

@@ -7,3 +7,9 @@ export const MEMBER_ENVIRONMENT = {
   // A young generation of 16 MiB, or 64 from Node 23 on, costs memory and saves no time.
   NODE_OPTIONS: "--max-semi-space-size=8",
 } as const;
+
+/** The same, where the machine's cores are known. Node's four threads for garbage and compiling would take all of a few cores for 10 ms at a time. */
+export function memberEnvironmentOn(cores: number): Record<keyof typeof MEMBER_ENVIRONMENT, string> {
+  const helpers = Math.max(1, Math.min(4, cores - 1));
+  return { ...MEMBER_ENVIRONMENT, NODE_OPTIONS: `${MEMBER_ENVIRONMENT.NODE_OPTIONS} --v8-pool-size=${helpers}` };
+}

@@ -1,8 +1,9 @@
 /** Built programs as a user runs them: their output, exit codes and signals. Tests only. */
 import { spawn, type ChildProcess } from "node:child_process";
+import { availableParallelism } from "node:os";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { MEMBER_ENVIRONMENT } from "@rhea/common";
+import { memberEnvironmentOn } from "@rhea/common";
 
 const at = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 
@@ -42,7 +43,7 @@ export function launch(program: string, args: readonly string[], input?: string 
   if (program === PROGRAMS.rheactl) env.push(["RHEA_CACHE_DIR", process.env["RHEA_CACHE_DIR"] ?? ""]);
   const child = spawn(process.execPath, [program, ...args], {
     stdio: ["pipe", "pipe", "pipe"],
-    env: { ...Object.fromEntries(env), ...MEMBER_ENVIRONMENT, RHEA_INSECURE: "true" },
+    env: { ...Object.fromEntries(env), ...memberEnvironmentOn(availableParallelism()), RHEA_INSECURE: "true" },
   });
   let [out, err] = ["", ""];
   const listeners = new Set<() => void>();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
-import { MEMBER_ENVIRONMENT } from "@rhea/common";
+import { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
 import { resolveCluster } from "../../api/index.js";
 import { childEnvironment, servesEtcd, withPorts } from "./launcher.js";
@@ -14,9 +14,9 @@ import { newState, type ProcessEntry } from "./state-file.js";
 describe("the environment of a process that the operator starts", () => {
   it("has our options of Node and then the user's, which so win, and no settings of Rhea", () => {
     const given = { NODE_OPTIONS: "--max-semi-space-size=64", RHEA_PD: "elsewhere:1", TZ: "UTC" };
-    const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} ${given.NODE_OPTIONS}`;
-    assert.deepEqual(childEnvironment(given), { ...MEMBER_ENVIRONMENT, NODE_OPTIONS, TZ: "UTC" });
-    assert.deepEqual(childEnvironment({}), MEMBER_ENVIRONMENT);
+    const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} --v8-pool-size=1 ${given.NODE_OPTIONS}`;
+    assert.deepEqual(childEnvironment(given, 2), { ...MEMBER_ENVIRONMENT, NODE_OPTIONS, TZ: "UTC" });
+    assert.deepEqual(childEnvironment({}, 8), memberEnvironmentOn(8));
   });
 });
 

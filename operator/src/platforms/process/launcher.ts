@@ -2,8 +2,9 @@
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { dirname } from "node:path";
-import { MEMBER_ENVIRONMENT } from "@rhea/common";
+import { memberEnvironmentOn } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { Layout } from "./layout.js";
 import { BUILT_PROGRAMS, type PlatformOptions } from "./platform-options.js";
@@ -74,8 +75,12 @@ function makeKey(file: string): void {
 }
 
 /** The environment of this process, without settings of Rhea's own: a process gets those from its file alone. */
-export function childEnvironment(own: NodeJS.ProcessEnv): Record<string, string | undefined> {
+export function childEnvironment(
+  own: NodeJS.ProcessEnv,
+  cores = availableParallelism(),
+): Record<string, string | undefined> {
   const inherited = Object.entries(own).filter(([key]) => !key.startsWith("RHEA_"));
-  const NODE_OPTIONS = `${MEMBER_ENVIRONMENT.NODE_OPTIONS} ${own["NODE_OPTIONS"] ?? ""}`.trim();
-  return { ...Object.fromEntries(inherited), ...MEMBER_ENVIRONMENT, NODE_OPTIONS };
+  const needed = memberEnvironmentOn(cores);
+  const NODE_OPTIONS = `${needed.NODE_OPTIONS} ${own["NODE_OPTIONS"] ?? ""}`.trim();
+  return { ...Object.fromEntries(inherited), ...needed, NODE_OPTIONS };
 }

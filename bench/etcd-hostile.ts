@@ -6,10 +6,10 @@ import { number } from "./report.js";
 
 const VALUE_BYTES = 10_000;
 const LISTS = 4;
-const WRITERS = 256;
+const WRITERS = { most: 256, bytes: 16 << 20 } as const;
 const PER_STREAM = 1_000;
 
-const { endpoint, keyspace, watchers, listMb } = JSON.parse(process.argv[2] ?? "") as Orders;
+const { endpoint, keyspace, watchers, listMb, putBytes } = JSON.parse(process.argv[2] ?? "") as Orders;
 const connect = () => new Connection(endpoint, keyspace);
 const done = { listedBytes: 0, puts: 0, beginMs: 0 };
 const refusals = new Map<string, number>();
@@ -35,8 +35,9 @@ async function attack(): Promise<string> {
   done.beginMs = performance.now();
   for (const lister of Array.from({ length: LISTS }, connect))
     void repeat(() => lister.list("listed", (bytes) => (done.listedBytes += bytes)));
-  const [writer, value] = [connect(), randomBytes(100)];
-  for (let i = 0; i < WRITERS; i++) void repeat(() => writer.put(`written/${i}`, value).then(() => done.puts++));
+  const [writer, value] = [connect(), randomBytes(putBytes)];
+  for (let i = 0; i < Math.min(WRITERS.most, WRITERS.bytes / putBytes); i++)
+    void repeat(() => writer.put(`written/${i}`, value).then(() => done.puts++));
   return "attacking";
 }
 

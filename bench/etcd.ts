@@ -19,12 +19,13 @@ const { values: flags } = parseArgs({
     watchers: text("1000"),
     "hostile-watchers": text("10000"),
     "list-mb": text("50"),
+    "hostile-put-bytes": text("100"),
   },
 });
 const read = (flag: Exclude<keyof typeof flags, "etcd">) => wholeNumber(flag, flags[flag]);
 const times = { seconds: read("seconds"), warmup: read("warmup") };
 const [keys, watchers] = [read("keys"), read("watchers")];
-const hostile = { watchers: read("hostile-watchers"), listMb: read("list-mb") };
+const hostile = { watchers: read("hostile-watchers"), listMb: read("list-mb"), putBytes: read("hostile-put-bytes") };
 const counts = flags.keyspaces.split(",").map((count) => wholeNumber("keyspaces", count));
 const etcd = flags.etcd === undefined ? undefined : etcdOf(flags.etcd);
 const systems = etcd === undefined ? [RHEA] : [RHEA, etcd];

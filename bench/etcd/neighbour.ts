@@ -12,6 +12,7 @@ const PUTS_PER_SECOND = 200;
 interface Settings {
   readonly watchers: number;
   readonly listMb: number;
+  readonly putBytes: number;
   readonly seconds: number;
   readonly warmup: number;
 }
@@ -22,12 +23,15 @@ export interface Orders {
   readonly keyspace: string | undefined;
   readonly watchers: number;
   readonly listMb: number;
+  readonly putBytes: number;
 }
 
 async function measure(subject: Subject, { seconds, warmup, ...sizes }: Settings) {
   const [endpoint = ""] = subject.endpoints;
   const orders: Orders = { ...sizes, endpoint, keyspace: await subject.addTenant() };
-  const hostile = fork(new URL("../etcd-hostile.ts", import.meta.url), [JSON.stringify(orders)]);
+  // It collects garbage four times a second. With Node's four threads, that alone would take all cores from the stores.
+  const execArgv = [...process.execArgv, "--v8-pool-size=1"];
+  const hostile = fork(new URL("../etcd-hostile.ts", import.meta.url), [JSON.stringify(orders)], { execArgv });
   const ended = once(hostile, "exit");
   const tell = async (word: string): Promise<string> => {
     hostile.send(word);

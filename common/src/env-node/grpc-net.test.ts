@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
+import { queryObjects } from "node:v8";
 import { RheaError } from "../errors.js";
 import type { RpcChannel, RpcServer, RpcStream } from "../net.js";
 import { textMethod } from "../testing/text-method.js";
@@ -62,6 +63,19 @@ describe("grpcNet", () => {
     const hanging = channel.unary(Upper, "hang", { timeoutMs: 5000, signal: stop.signal });
     stop.abort();
     await assert.rejects(hanging, { code: "CANCELLED" });
+  });
+
+  it("does not keep whoever has opened a stream in memory", async function () {
+    this.timeout(60_000);
+    class Opener {
+      open() {
+        return channel.stream(Talk);
+      }
+    }
+    const stream = new Opener().open();
+    await new Promise((resolve) => (accepted = resolve));
+    assert.equal(queryObjects(Opener, { format: "count" }), 0);
+    stream.close();
   });
 
   it("leaves no connection behind, at whatever moment of its making the channel is closed", async () => {

@@ -191,7 +191,9 @@ class GrpcChannel implements RpcChannel {
   }
 
   stream<ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>): RpcStream<Res, ReqInit> {
-    const call = this.#ready().makeBidiStreamRequest(method.path, identity, identity, this.#headers());
+    const call = withoutStacks(() =>
+      this.#ready().makeBidiStreamRequest(method.path, identity, identity, this.#headers()),
+    );
     return new GrpcStream(
       { remote: this.address },
       call,
@@ -252,4 +254,16 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
     connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, silence), key, dial),
     createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, silence, ...rules }),
   };
+}
+
+/** grpc-js keeps an Error for as long as a call lasts, and its stack keeps every caller alive: a keyspace's replica that is long gone, with its index. */
+function withoutStacks<T>(run: () => T): T {
+  const { stackTraceLimit } = Error;
+  // It does not throw where an application has frozen `Error`.
+  Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return run();
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
 }

@@ -25,7 +25,14 @@ export {
 } from "./keyspaces.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
-export { TooManyFields, decodeCommand, decodeFewMessages, requestParts } from "./request-parts.js";
+export {
+  TooManyFields,
+  decodeCommand,
+  decodeFewMessages,
+  hasManyFields,
+  type Nesting,
+  requestParts,
+} from "./request-parts.js";
 export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.js";
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";

@@ -138,3 +138,30 @@ function skip(reader: Reader, tag: number): void {
   if ((tag & 7) === 3 || tag < 8) throw new RangeError(`there can be no field with tag ${tag}`);
   reader.skipType(tag & 7);
 }
+
+/** Those fields of a message that have more inside, by their numbers: messages, and packed lists. */
+export interface Nesting {
+  [field: number]: Nesting | "packed";
+}
+
+/** Whether a message has over `most` fields in all, known or not. It reads no more than these. Throws for malformed bytes. */
+export function hasManyFields(bytes: Uint8Array, nesting: Nesting, most: number): boolean {
+  if (bytes.length <= most) return false;
+  const reader = Object.assign(new CountingReader(bytes), { left: most });
+  const messages = [{ pos: 0, len: bytes.length, nesting }];
+  try {
+    for (const message of messages) {
+      for (reader.pos = message.pos, reader.len = message.len; reader.pos < reader.len;) {
+        const tag = reader.tag();
+        const inner = (tag & 7) === 2 ? message.nesting[tag >>> 3] : undefined;
+        const length = inner === undefined ? 0 : reader.bytes().length;
+        if (inner === undefined) reader.skipField(tag);
+        else if (inner === "packed") reader.left -= length;
+        else messages.push({ pos: reader.pos - length, len: reader.pos, nesting: inner });
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof TooManyFields)) throw error;
+  }
+  return reader.left < 0;
+}

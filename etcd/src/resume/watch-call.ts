@@ -3,6 +3,7 @@ import type { TimerHandle } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest } from "@rhea/proto/etcd";
 import { resumable, type Call, type CallListener, type Status } from "../call.js";
+import { requireFewFields } from "../few-fields.js";
 import type { Route } from "../front/own-calls.js";
 import { SUCCESS } from "../handed.js";
 import type { Host } from "../host.js";
@@ -62,6 +63,7 @@ export class WatchCall implements CallListener {
     if (this.#state === "over") return;
     if (this.#state === "new") this.#state = "open";
     try {
+      requireFewFields(this.#call.path, request);
       this.#book.add(decode(WatchRequest, request));
     } catch (error) {
       this.#fail(error);

@@ -4,6 +4,7 @@ import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, Loan } from "../budget.js";
 import type { CallListener } from "../call.js";
+import { requireFewFields } from "../few-fields.js";
 import type { Handed } from "../handed.js";
 import { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
@@ -117,6 +118,7 @@ export class Exchange implements CallListener {
       // As it came, and as text or as a command.
       this.keep(CALL_BYTES + 2 * request.length);
       yield;
+      if (this.outbox.call.caller !== null) requireFewFields(this.outbox.call.path, request);
       this.outbox.send(yield* service(this, request));
       this.outbox.finish();
     } finally {

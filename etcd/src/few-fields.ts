@@ -1,0 +1,30 @@
+/**
+ * A request is decoded in one step, and a write again by each replica. One of 2 MiB can have two million fields, for which all keyspaces would wait.
+ * They are counted where a request comes in, not where it is applied: all versions must take the same commands.
+ */
+import { hasManyFields, type Nesting } from "@rhea/proto";
+import { ERRORS, decode } from "./status.js";
+
+/** A transaction has room for 4,096 ranges with all their options. */
+const MOST_FIELDS = { txn: 1 << 16, other: 1 << 12 } as const;
+
+const FLAT: Nesting = {};
+const OPERATION: Nesting = { 1: FLAT, 2: FLAT, 3: FLAT };
+const TXN: Nesting = (OPERATION[4] = { 1: FLAT, 2: OPERATION, 3: OPERATION });
+
+/** As in etcd.proto. All other requests are flat. */
+const NESTINGS = new Map<string, Nesting>([
+  ["/etcdserverpb.KV/Txn", TXN],
+  ["/etcdserverpb.Watch/Watch", { 1: { 5: "packed", 1000: FLAT }, 2: FLAT, 3: FLAT }],
+  ["/etcdserverpb.Auth/UserAdd", { 3: FLAT }],
+  ["/etcdserverpb.Auth/RoleGrantPermission", { 2: FLAT }],
+]);
+
+/** Throws an EtcdError. */
+export function requireFewFields(path: string, request: Uint8Array): void {
+  if (request.length <= MOST_FIELDS.other) return;
+  const nesting = NESTINGS.get(path) ?? FLAT;
+  const most = nesting === TXN ? MOST_FIELDS.txn : MOST_FIELDS.other;
+  if (decode({ decode: (bytes) => hasManyFields(bytes, nesting, most) }, request))
+    throw nesting === TXN ? ERRORS.tooManyOps : ERRORS.requestTooLarge;
+}

@@ -72,8 +72,17 @@ describe("writes that are in the log together", function () {
     assert.match(await ask(10), /user name is empty/);
   });
 
+  it("may compare the values of a range of deleted keys beside a long one", async () => {
+    const span = { key: "k", rangeEnd: "l" };
+    await rig.at(1).fill(keysUpTo(1_000));
+    await rig.at(1).must("Put", { key: "a", value: "v".repeat(1 << 20) });
+    await rig.at(1).must("DeleteRange", span);
+    await rig.at(1).must("Txn", comparing(span, 10));
+  });
+
   it("may compare a range's values behind any amount of short ones", async () => {
-    await taken(1_000, () => rig.at(1).begin("Put", { key: "a", value: "v".repeat(12_000) }));
+    const success = keysUpTo(10).map((key) => ({ requestPut: { key, value: "v".repeat(12_000) } }));
+    await taken(100, () => rig.at(1).begin("Txn", { success }));
     const call = rig.at(1).begin("Txn", comparing(ALL, 1));
     await rig.time.advance(100);
     rig.log.isHeld = false;

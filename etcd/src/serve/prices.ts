@@ -9,12 +9,14 @@ import { authorize, beginRun } from "../state/transaction.js";
 import { ERRORS } from "../status.js";
 import type { Work } from "../work.js";
 import type { Exchange } from "./exchange.js";
-import { COMMAND_BYTES, LONG_BYTES, type Price } from "./proposals.js";
+import { COMMAND_BYTES, type Price } from "./proposals.js";
 
 /** A put that keeps its value counts as so many bytes. How many it copies is known only when it is applied. */
 const COPY_BYTES = 256 << 10;
 /** For checking the right to one key of a lease. */
 const LEASED_KEY_BYTES = 2;
+/** A longer row makes its block in the engine costly to read. */
+const LONG_BYTES = 16 << 10;
 /** A short row may lie in one block of the engine with the longest, which each read then unpacks. That counts as this part of reading the long one. */
 const BLOCK_RATIO = 1 / 8;
 /** With more of long writes ahead of it, nobody can tell in which blocks a range's values will lie. */
@@ -40,12 +42,18 @@ const bytesToCheck = (exchange: Exchange, keys: number): number =>
   keys === 0 || staysRoot(exchange) ? 0 : LEASED_KEY_BYTES * keys;
 const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
 
+function longBytesOf(one: Operation): number {
+  const bytes = one.kind === "put" ? one.request.key.length + one.request.value.length : 0;
+  return bytes > LONG_BYTES ? bytes : 0;
+}
+
 export function priceOfRevoke(exchange: Exchange, id: bigint): Price {
   return { bytes: bytesToCheck(exchange, leasedKeys(exchange, id)), puts: 0 };
 }
 
 export function priceOfPut(exchange: Exchange, put: OperationOf<"put">): Price {
-  return { bytes: copiedBy(put) + bytesToCheck(exchange, leasedKeys(exchange, put.request.lease)), puts: 1 };
+  const bytes = copiedBy(put) + bytesToCheck(exchange, leasedKeys(exchange, put.request.lease));
+  return { bytes, puts: 1, longBytes: longBytesOf(put) };
 }
 
 /** Throws where the bound that all replicas check would be too wide. */
@@ -72,5 +80,6 @@ export function* priceOf(exchange: Exchange, operation: Operation): Work<Price> 
   return {
     bytes: effort + parts + bytesToCheck(exchange, keys),
     puts: sumOver(operation, ({ kind }) => Number(kind === "put")),
+    longBytes: sumOver(operation, longBytesOf),
   };
 }

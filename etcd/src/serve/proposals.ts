@@ -14,8 +14,6 @@ export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
-/** A longer row makes its block in the engine costly to read. */
-export const LONG_BYTES = 16 << 10;
 /** About what a former leader may have left in the log. */
 const INHERITED_UNITS = 1 << 14;
 
@@ -24,6 +22,8 @@ export interface Price {
   /** It counts as so much longer while it is under way. */
   readonly bytes: number;
   readonly puts: number;
+  /** Of its long puts. */
+  readonly longBytes?: number;
 }
 const PLAIN: Price = { bytes: 0, puts: 0 };
 
@@ -65,7 +65,7 @@ export class Proposal implements Proposer {
 export class Proposals {
   /** Of all writes that it ever took: one for each put, and for each 256 bytes. */
   takenUnits = 0;
-  /** Of the long commands that wait or are under way. */
+  /** Of the long puts that wait or are under way. */
   longBytes = 0;
   readonly #group: Group;
   readonly #share: KeyspaceShare;
@@ -105,7 +105,7 @@ export class Proposals {
     const bytes = command.length + price.bytes;
     const units = price.puts === 0 ? 0 : price.puts + (command.length >> 8);
     const { term } = this.#group;
-    const longBytes = command.length > LONG_BYTES ? command.length : 0;
+    const { longBytes = 0 } = price;
     this.takenUnits += units;
     this.longBytes += longBytes;
     return new Promise((resolve, reject) => {

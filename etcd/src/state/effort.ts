@@ -85,11 +85,8 @@ export function* effortOf(state: KeyspaceState, operation: Operation, leastBytes
     // Deleted keys count too: a pass has to step over them.
     for (const slice of state.index.slices(start, end)) {
       for (const history of slice) {
-        effort += costOf(
-          pass,
-          history.key.length,
-          Math.max(leastBytes, liveAt(history, pass.revision ?? Infinity)?.size ?? 0),
-        );
+        const size = liveAt(history, pass.revision ?? Infinity)?.size;
+        effort += costOf(pass, history.key.length, size === undefined ? 0 : Math.max(leastBytes, size));
         if (effort > allowed) return effort;
         if (endsStep(history.key)) yield;
       }

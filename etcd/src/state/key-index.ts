@@ -134,18 +134,13 @@ export class KeyIndex {
     return count;
   }
 
-  /** Visits at least those keys of a span that have a version at or above a revision, until `visit` returns false. */
-  visitChanged({ start, end }: Span, revision: number, visit: (history: History) => boolean): Work<void> {
+  /** Visits at least those keys of a span that have a version at or above a revision. */
+  visitChanged({ start, end }: Span, revision: number, visit: (history: History) => void): Work<void> {
     return this.#walk(start, end, ({ newest }) => newest < revision, visit);
   }
 
   /** `passes`: asked of each leaf that lies wholly inside; true if its keys need no visit. */
-  *#walk(
-    start: string,
-    end: string,
-    passes: (leaf: Leaf) => boolean,
-    visit: (history: History) => unknown,
-  ): Work<void> {
+  *#walk(start: string, end: string, passes: (leaf: Leaf) => boolean, visit: (history: History) => void): Work<void> {
     for (let from = start, isPast = false; from < end; yield) {
       let at = this.#leafAt(from, isPast);
       for (const last = at + STEP_LEAVES; at < last; at++) {
@@ -155,7 +150,7 @@ export class KeyIndex {
         const [firstKey, lastKey] = [histories[0]?.key ?? "", histories.at(-1)?.key ?? ""];
         const isPassed = isFrom(firstKey, from, isPast) && lastKey < end && passes(leaf);
         const visited = isPassed ? [] : histories.slice(placeIn(histories, from, isPast), placeIn(histories, end));
-        for (const history of visited) if (visit(history) === false) return;
+        for (const history of visited) visit(history);
         [from, isPast] = [lastKey, true];
         if (from >= end) return;
         if (!isPassed) break;

@@ -2,7 +2,6 @@
 import { firstWhere } from "@rhea/common";
 import type { Host } from "../host.js";
 import { Reply } from "../replies/reply.js";
-import type { History } from "../state/key-index.js";
 import { changeOf, type Change, type KeyspaceState } from "../state/keyspace-state.js";
 import type { Span } from "../state/span.js";
 import { STEP_KEYS, sortInSteps, type Work } from "../work.js";
@@ -68,21 +67,24 @@ export function* changesSince(
   span: Span,
   from: number,
 ): Work<{ readonly changes: Change[]; readonly to: number }> {
-  for (let to = Math.min(state.revision, from + STRIDE); ; to = from + Math.floor((to - from) / 2)) {
-    const changes: Change[] = [];
-    const collect = (history: History): boolean => {
-      const { versions } = history;
-      const first = firstWhere(versions, ({ revision }) => revision >= from);
-      for (const version of versions.slice(
-        first,
-        firstWhere(versions, ({ revision }) => revision > to),
-      ))
-        changes.push(changeOf(history, version));
-      return to === from || changes.length <= 2 * STRIDE;
-    };
-    yield* state.index.visitChanged(span, from, collect);
-    if (to > from && changes.length > 2 * STRIDE) continue;
-    const inOrder = ({ version: a }: Change, { version: b }: Change) => a.revision - b.revision || a.sub - b.sub;
-    return { changes: yield* sortInSteps(changes, inOrder), to };
-  }
+  let to = Math.min(state.revision, from + STRIDE);
+  let changes: Change[] = [];
+  yield* state.index.visitChanged(span, from, (history) => {
+    const { versions } = history;
+    const after = (bound: number) => firstWhere(versions, ({ revision }) => revision > bound);
+    for (const version of versions.slice(after(from - 1), after(to))) changes.push(changeOf(history, version));
+    if (to === from || changes.length <= 2 * STRIDE) return;
+    to = endOfStride(changes, from);
+    changes = changes.filter(({ version }) => version.revision <= to);
+  });
+  const inOrder = ({ version: a }: Change, { version: b }: Change) => a.revision - b.revision || a.sub - b.sub;
+  return { changes: yield* sortInSteps(changes, inOrder), to };
+}
+
+/** Of more changes than a stride has: the last revision up to which they are no more, or else `from`. */
+function endOfStride(changes: readonly Change[], from: number): number {
+  const counts = new Uint32Array(STRIDE + 1);
+  for (const { version } of changes) counts[version.revision - from] = (counts[version.revision - from] ?? 0) + 1;
+  let sum = 0;
+  return from + Math.max(0, counts.findIndex((count) => (sum += count) > STRIDE) - 1);
 }

@@ -132,6 +132,17 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.ok(rig.store(2).replicaOf("b")?.isServing);
   });
 
+  it("loses a follower that grows beyond half of the heap at once, also if it is asked for its room meanwhile", async () => {
+    await rig.time.advance(1_000);
+    const { state, heap } = rig.peer(2).replica;
+    const value = state.heapBytes + (1 << 20);
+    Object.defineProperty(state, "heapBytes", { value });
+    Object.assign(rig.store(2).host, { heapLimitBytes: 1.9 * value });
+    heap.limitAsFollower(state);
+    await rig.time.advance(1_000);
+    assert.equal(rig.peer(2).isServing, false);
+  });
+
   it("leaves a small one a little room even if it has more than all may have", async () => {
     shrinkHeap();
     await rig.at(1, "b").must("Put", { key: "k" });

@@ -33,6 +33,8 @@ export class HeapGuard {
   /** Of all indexes. Invariant: the sum of `#counted` over the replicas of the last tick and those that came since. */
   #bytes = 0;
   readonly #counted = new WeakMap<KeyspaceState, number>();
+  /** Each index at the last tick. */
+  readonly #ticked = new WeakMap<KeyspaceState, number>();
   /** What the writes that were let in, and are not applied yet, may add. */
   readonly #promised = new WeakMap<KeyspaceState, number>();
   #replicaCount = 0;
@@ -71,7 +73,8 @@ export class HeapGuard {
     this.#bytes = this.#replicaCount = 0;
     for (const replica of replicas) {
       this.#replicaCount++;
-      const grownBytes = replica.state.heapBytes - (this.#counted.get(replica.state) ?? 0);
+      const grownBytes = replica.state.heapBytes - (this.#ticked.get(replica.state) ?? 0);
+      this.#ticked.set(replica.state, replica.state.heapBytes);
       const catchesUp = !replica.standing.hasCaughtUp || (!replica.group.isLeader && grownBytes > BURST_BYTES);
       this.#counted.set(replica.state, 0);
       this.#count(replica.state);
@@ -98,7 +101,7 @@ export class HeapGuard {
     group.fail(
       new RheaError(
         "SERVER_BUSY",
-        `keyspace ${name}: its replica has stopped, since ${why}: restart the store with more memory; or, if the keyspace has a quorum, delete keys, compact, and run rheactl remove-peer ${group.regionId} ${storeId}`,
+        `keyspace ${name}: its replica has stopped, since ${why}: restart the store with more memory; or, if the keyspace has a quorum, delete keys, put one, compact, and run rheactl remove-peer ${group.regionId} ${storeId}`,
       ),
     );
   }

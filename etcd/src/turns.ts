@@ -140,11 +140,11 @@ export function laneOf({ path }: Pick<Call, "path">): LaneName {
 class Lane {
   readonly jobs = new Queue<() => boolean>();
   usedMs = 0;
-  /** It goes on while its keyspace rests. */
-  isRestless: boolean;
+  /** For so long it goes on while its keyspace rests. */
+  restlessMs: number;
 
-  constructor(isRestless = false) {
-    this.isRestless = isRestless;
+  constructor(restlessMs = 0) {
+    this.restlessMs = restlessMs;
   }
 }
 
@@ -170,7 +170,7 @@ export class KeyspaceShare implements Share {
     leases: new Lane(),
     long: new Lane(),
     bulk: new Lane(),
-    replay: new Lane(true),
+    replay: new Lane(Infinity),
   };
   readonly #allLanes = Object.values(this.#lanes);
   /** Of the job that works, or has worked last. */
@@ -193,7 +193,7 @@ export class KeyspaceShare implements Share {
   run(step: () => boolean, name: LaneName = "calls"): void {
     if (name === "none") for (;;) if (!step()) return;
     const [untilMs, lane] = [this.#untilMs, this.#lanes[name]];
-    const mayWork = !this.#isResting || lane.isRestless;
+    const mayWork = !this.#isResting || lane.restlessMs > 0;
     // Bulk must not take the time of the job that has caused it.
     if (mayWork && untilMs !== undefined && (name !== "bulk" || lane === this.#lane))
       while (this.#turns.means.clock.monotonicMs() < untilMs) if (!step()) return;
@@ -244,9 +244,9 @@ export class KeyspaceShare implements Share {
     return lent + CALL_BYTES * this.jobCount + (this.portLoad?.bytes ?? 0);
   }
 
-  /** Lets the lane `log` go on during rests, or no longer. */
-  hurry(isHurried: boolean): void {
-    this.#lanes.log.isRestless = isHurried;
+  /** Lets the lane `log` work for so long during rests. */
+  hurry(ms: number): void {
+    this.#lanes.log.restlessMs = ms;
   }
 
   /** Counts time that the keyspace has cost outside of its steps: in the log, the engine, the network. */
@@ -270,7 +270,7 @@ export class KeyspaceShare implements Share {
   #dueLane(): Lane | undefined {
     let due: Lane | undefined;
     for (const lane of this.#allLanes) {
-      const mayWork = lane.jobs.length > 0 && (!this.#isResting || lane.isRestless);
+      const mayWork = lane.jobs.length > 0 && (!this.#isResting || lane.restlessMs > 0);
       if (mayWork && lane.usedMs < (due?.usedMs ?? Infinity)) due = lane;
     }
     return due;
@@ -287,7 +287,10 @@ export class KeyspaceShare implements Share {
       nowMs = this.#turns.means.clock.monotonicMs();
     } while (goesOn && nowMs < endMs);
     if (goesOn) lane.jobs.push(step);
-    if (this.#isResting) return nowMs;
+    if (this.#isResting) {
+      lane.restlessMs -= nowMs - beganMs;
+      return nowMs;
+    }
     // A lane without jobs saves no time up.
     for (const other of this.#allLanes) other.usedMs = Math.max(other.usedMs, lane.usedMs);
     lane.usedMs += nowMs - beganMs;

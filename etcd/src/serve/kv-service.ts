@@ -165,19 +165,25 @@ export const renewLease: Service = (exchange, request) =>
 
 export function* timeToLive(exchange: Exchange, request: Uint8Array): Work<Reply> {
   const { id, keys } = decode(LeaseRequest, request);
-  const { state, group } = exchange.replica;
   const rights = yield* exchange.begin();
   rights.requireUser();
+  return keys ? yield* asList(exchange, withKeys(exchange, rights, id)) : timeLeft(exchange, id);
+}
+
+function timeLeft(exchange: Exchange, id: bigint): Reply {
+  const { state, group } = exchange.replica;
   const lease = state.leases.get(id);
   if (lease === undefined) return exchange.reply(LeaseTimeToLiveResponse, { id, ttl: -1 });
   const ttl = Math.min(lease.ttlSeconds, Math.max(0, Math.floor((lease.endsAt - group.now()) / 1_000)));
-  const reply = exchange.reply(LeaseTimeToLiveResponse, { id, ttl, grantedTtl: lease.ttlSeconds });
-  if (!keys) return reply;
-  return yield* asList(exchange, withKeys(exchange, rights, id, reply));
+  return exchange.reply(LeaseTimeToLiveResponse, { id, ttl, grantedTtl: lease.ttlSeconds });
 }
 
-function* withKeys({ replica: { state } }: Exchange, rights: Rights, id: bigint, reply: Reply): Work<Reply> {
-  const held = [...(state.leases.get(id)?.keys ?? [])];
+function* withKeys(exchange: Exchange, rights: Rights, id: bigint): Work<Reply> {
+  const { replica } = exchange;
+  const { reply, held } = yield* replica.betweenEntries(() => ({
+    reply: timeLeft(exchange, id),
+    held: [...(replica.state.leases.get(id)?.keys ?? [])],
+  }));
   const endsStep = keyCounter();
   for (const { key } of held) {
     rights.requireRead(single(key));

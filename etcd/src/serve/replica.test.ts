@@ -38,11 +38,11 @@ describe("a replica of a large keyspace", function () {
     assert.match(String(error), /is stopping/);
   });
 
-  it("finishes a large deletion in time beside a quiet neighbour, but not one after another", async () => {
+  it("finishes a large deletion in time beside a quiet neighbour, and further ones if their keys pay for them", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     rig.peer(2).isStalled = rig.peer(3).isStalled = true;
-    await rig.at(1).fill(keysUpTo(40_000));
+    await rig.at(1).fill(keysUpTo(90_000));
     for (let afterMs = 0; afterMs < 30_000; afterMs += 300)
       rig.time.plan(afterMs, () => rig.at(1, "b").begin("Range", { key: "k" }));
     rig.tickMs = 1;
@@ -51,8 +51,30 @@ describe("a replica of a large keyspace", function () {
       await rig.at(1)[how]("DeleteRange", { ...ALL, rangeEnd });
       return rig.time.nowMs - beganMs;
     };
-    const [firstMs, secondMs] = [await timeOf("must", "k20000"), await timeOf("ask", "l")];
+    const [firstMs, secondMs] = [await timeOf("must", "k20000"), await timeOf("ask", "k40000")];
     assert.ok(firstMs < 4_000 && secondMs > 6_000, `${firstMs} and ${secondMs} ms`);
+    rig.tickMs = 0.125;
+    await rig.time.until("its end", () => !rig.peer(1).replica.isApplying, 20_000);
+    const thirdMs = await timeOf("ask", "l");
+    assert.ok(thirdMs < 3_500, `${thirdMs} ms`);
+  });
+
+  it("shows all keys of a lease or none, while they are put and while it ends", async () => {
+    const [rig, id] = [await Rig.start(), 1n];
+    await rig.at(1).must("LeaseGrant", { id, ttl: 600 });
+    rig.tickMs = 1;
+    const success = keysUpTo(128).map((key) => ({ requestPut: { key: key.padEnd(2_000), lease: id } }));
+    const { replica } = rig.peer(1);
+    // Its read index may be from before the entry.
+    replica.group.readIndex = () => Promise.resolve();
+    const during = async (write: { answer(): Promise<unknown> }) => {
+      await rig.time.until("a part of the keys", () => replica.state.index.liveKeys % 128 > 0);
+      const { ttl = 0, keys = [] } = await rig.at(1).must("LeaseTimeToLive", { id, keys: true });
+      await write.answer();
+      return [ttl > 0, keys.length];
+    };
+    assert.deepEqual(await during(rig.at(1).begin("Txn", { success })), [true, 128]);
+    assert.deepEqual(await during(rig.at(1).begin("LeaseRevoke", { id })), [false, 0]);
   });
 
   it("catches up about as fast beside a quiet neighbour as alone", async () => {

@@ -16,7 +16,7 @@ import type { KeyspaceShare, LaneName } from "../turns.js";
 import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
-import type { Work } from "../work.js";
+import { waitFor, type Work } from "../work.js";
 import { FollowerRoom } from "./follower-room.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
@@ -31,6 +31,8 @@ const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
 /** An entry that takes so long, such as a large deletion, is finished without rests: all calls of its keyspace wait for it. That is granted only so often. */
 const HURRY = { afterMs: 1_000, everyMs: 30_000 } as const;
+/** In between, each key that it deletes earns it so much work without rests. Its put has paid for that. */
+const DELETION_MS = COST_MS.command;
 /** A shorter load is not worth telling the other replicas. */
 const LONG_LOAD_SLICES = 16;
 
@@ -75,9 +77,13 @@ export class Replica implements Watched {
   #isClosed = false;
   /** Resolved when the next entry is applied, or none will be. */
   #nextEntry: Deferred | undefined;
+  /** They wait for the end of the entry under way. */
+  readonly #looks: (() => void)[] = [];
   /** The first tick during the entry under way. */
   #applyingSinceMs: number | undefined;
   #hurriedAtMs = -Infinity;
+  /** Live keys at the last tick of the entry under way. */
+  #tickedKeys = 0;
   /** What the command under way may still write for what its proposal has cost. Only its proposer pays more. */
   #paidBytes = Infinity;
   /** Ticks before this are passed over, unless it has calls. */
@@ -190,6 +196,12 @@ export class Replica implements Watched {
     yield (this.#nextEntry ??= deferred()).promise;
   }
 
+  /** For what has no versions, and so shows half of a command. `look` must not throw. Waiting for a pause instead could take for ever. */
+  *betweenEntries<T>(look: () => T): Work<T> {
+    if (!this.isApplying) return look();
+    return yield* waitFor(new Promise<T>((resolve) => this.#looks.push(() => resolve(look()))));
+  }
+
   /** Resolves when the keyspace has time for work that is not done in steps. */
   nextSlice(lane?: LaneName): Promise<void> {
     this.share.charge(WALK_MS.slice);
@@ -254,6 +266,11 @@ export class Replica implements Watched {
       if (!call.isBound) call.fail(ERRORS.misdirected);
       else if (this.#isClosed || !this.group.hasLeft) call.fail(ERRORS.replicaGone);
     }
+    this.#endWaits();
+  }
+
+  #endWaits(): void {
+    while (this.#looks.length > 0) this.#looks.pop()?.();
     this.#nextEntry?.resolve();
     this.#nextEntry = undefined;
   }
@@ -282,9 +299,11 @@ export class Replica implements Watched {
   }
 
   #hurryIfLong(nowMs: number): void {
-    if (nowMs - (this.#applyingSinceMs ??= nowMs) < HURRY.afterMs || nowMs - this.#hurriedAtMs < HURRY.everyMs) return;
-    this.#hurriedAtMs = nowMs;
-    this.share.hurry(true);
+    const deleted = Math.max(0, this.#tickedKeys - this.state.index.liveKeys);
+    this.#tickedKeys = this.state.index.liveKeys;
+    if (nowMs - (this.#applyingSinceMs ??= nowMs) < HURRY.afterMs) return;
+    if (nowMs - this.#hurriedAtMs >= HURRY.everyMs) this.#hurriedAtMs = nowMs;
+    this.share.hurry(this.#hurriedAtMs >= this.#applyingSinceMs ? Infinity : deleted * DELETION_MS);
   }
 
   async #load(): Promise<void> {
@@ -327,12 +346,11 @@ export class Replica implements Watched {
     publish();
     this.isApplying = false;
     this.#applyingSinceMs = undefined;
-    this.share.hurry(false);
+    this.share.hurry(0);
     this.hub.handOut(state.takeChanges());
     if (state.record !== before) this.#upkeep.sweep();
     if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
-    this.#nextEntry?.resolve();
-    this.#nextEntry = undefined;
+    this.#endWaits();
     finish();
   }
 

@@ -28,13 +28,15 @@ export async function launch(main, { threads } = {}) {
     return;
   }
   // As common/src/member-environment.ts.
-  const flags = ["--max-semi-space-size=8", `--v8-pool-size=${Math.max(1, Math.min(4, availableParallelism() - 1))}`];
-  const child = spawn(process.execPath, [...flags, path, ...process.argv.slice(2)], {
+  const helpers = Math.max(1, Math.min(4, availableParallelism() - 1));
+  const options = ["--max-semi-space-size=8", `--v8-pool-size=${helpers}`, process.env["NODE_OPTIONS"] ?? ""];
+  const child = spawn(process.execPath, [path, ...process.argv.slice(2)], {
     stdio: "inherit",
     env: {
       GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
       UV_THREADPOOL_SIZE: String(threads),
       ...process.env,
+      NODE_OPTIONS: options.join(" ").trim(),
     },
   });
   for (const signal of /** @type {const} */ (["SIGTERM", "SIGHUP"])) process.on(signal, () => child.kill(signal));

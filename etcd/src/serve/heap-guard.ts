@@ -101,7 +101,7 @@ export class HeapGuard {
     group.fail(
       new RheaError(
         "SERVER_BUSY",
-        `keyspace ${name}: its replica has stopped, since ${why}: restart the store with more memory; or, if the keyspace has a quorum, delete keys, put one, compact, and run rheactl remove-peer ${group.regionId} ${storeId}`,
+        `keyspace ${name}: its replica has stopped, since ${why}: restart the store with more memory; or, if the keyspace has a quorum, delete keys, put one, compact --physical, and run rheactl remove-peer ${group.regionId} ${storeId}`,
       ),
     );
   }

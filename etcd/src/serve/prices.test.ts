@@ -59,7 +59,11 @@ describe("writes that are in the log together", function () {
       (await rig.at(1).ask("Txn", comparing({ key: "k", rangeEnd: "l" }, count))).error ?? "";
     await rig.at(1).fill(keysUpTo(1_000));
     assert.equal(await ask(10), "");
-    const puts = times(9, () => rig.at(1).begin("Put", { key: "a", value: "v".repeat(1 << 20) }));
+    const long = { key: "a", value: "v".repeat(1 << 20) };
+    const puts = [
+      ...times(4, () => rig.at(1).begin("Put", long)),
+      ...times(5, () => rig.at(1).begin("Txn", { success: [{ requestPut: long }] })),
+    ];
     rig.log.isHeld = true;
     await rig.time.advance(100);
     assert.match(await ask(10), /too many requests/);

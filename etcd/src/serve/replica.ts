@@ -241,6 +241,7 @@ export class Replica implements Watched {
     this.#tickStreams(nowMs);
     this.#bookmarks.tick(nowMs);
     this.state.forgetFresh();
+    this.hub.forgetIdleTrail();
     this.backlog.tick(nowMs);
     this.#upkeep.tick(nowMs);
     this.followerRoom.tick(nowMs, this.state.heapBytes);

@@ -61,12 +61,17 @@ export function* pagesOf(
   return pages;
 }
 
-/** The changes of a span from a revision on, in order, and the revision up to which they are all. Good only if `from` is not compacted afterwards. */
-export function* changesSince(
-  state: KeyspaceState,
-  span: Span,
-  from: number,
-): Work<{ readonly changes: Change[]; readonly to: number }> {
+/** Changes in order, and the revision up to which they are all. */
+export interface Stride {
+  readonly changes: Change[];
+  readonly to: number;
+}
+
+export const since = (changes: readonly Change[], revision: number): Change[] =>
+  changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
+
+/** The changes of a span from a revision on. Good only if `from` is not compacted afterwards. */
+export function* changesSince(state: KeyspaceState, span: Span, from: number): Work<Stride> {
   let to = Math.min(state.revision, from + STRIDE);
   let changes: Change[] = [];
   yield* state.index.visitChanged(span, from, (history) => {

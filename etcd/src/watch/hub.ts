@@ -3,7 +3,6 @@
  * Progress names the revision of the last round that has ended, so it cannot overtake an event.
  */
 import { createHash } from "node:crypto";
-import { firstWhere } from "@rhea/common";
 import type { Group, Host } from "../host.js";
 import type { Backlog } from "../replies/backlog.js";
 import { readOnce } from "../replies/reply.js";
@@ -12,7 +11,8 @@ import { contains, type Span } from "../state/span.js";
 import { ERRORS } from "../status.js";
 import type { KeyspaceShare } from "../turns.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
-import { changesSince, pagesOf, tasteKey, type Page, type Taste } from "./events.js";
+import { pagesOf, since, tasteKey, type Page, type Taste } from "./events.js";
+import { Trail } from "./trail.js";
 
 /** One stream, as its watchers see it. */
 export interface Listener {
@@ -52,6 +52,8 @@ const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
 const WAITING_CHANGES = 32_768;
 /** The same for their keys, which nothing else counts once they are compacted. */
 const WAITING_KEYS_HEAP_RATIO = 1 / 32;
+/** Turns in a row for a watcher that lacks only what came during the last. */
+const SPURTS = 4;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 /** V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A caller could make all names in a Map collide. */
 function hashable(name: string): string {
@@ -59,8 +61,6 @@ function hashable(name: string): string {
   return name.length < 4_096 ? name : `\u0101${createHash("sha256").update(name).digest("base64")}`;
 }
 const nameOf = ({ start, end, isSingle }: Span): string => hashable(isSingle ? start : `${start}\u0100${end}`);
-const since = (changes: readonly Change[], revision: number): Change[] =>
-  changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
 
 interface Means {
   readonly host: Pick<Host, "heapLimitBytes">;
@@ -82,6 +82,8 @@ class Feed {
   begun: number;
   ended: number;
   isRunning = false;
+  /** For those who are behind. */
+  trail: Trail | undefined;
   readonly awaitingProgress = new Set<Listener>();
 
   constructor(revision: number) {
@@ -159,9 +161,15 @@ export class WatchHub {
     else feed.entries.push(changes);
     feed.changeCount += changes.length;
     feed.applied = state.revision;
+    feed.trail?.follow(changes);
     if (feed.isRunning) return;
     feed.isRunning = true;
     share.perform(this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
+  }
+
+  /** Nothing counts its memory. */
+  forgetIdleTrail(): void {
+    if (this.#feed !== undefined && !this.#isCatchingUp) this.#feed.trail = undefined;
   }
 
   /** Goes on with those who are behind: a stream, or the keyspace, has room again. */
@@ -281,6 +289,7 @@ export class WatchHub {
         const [watcher] = listener.behind;
         if (watcher === undefined || !listener.hasRoom) continue;
         yield* this.#advance(watcher);
+        for (let left = SPURTS; left > 0 && this.#maySpurt(watcher); left--) yield* this.#advance(watcher);
         if (listener.behind.size > 0) this.#lagging.add(listener);
         else this.tellProgress(listener);
         yield;
@@ -288,6 +297,19 @@ export class WatchHub {
     } finally {
       this.#isCatchingUp = false;
     }
+  }
+
+  #maySpurt(watcher: Watcher): boolean {
+    const [{ listener, span, next }, trail] = [watcher, this.#feed?.trail];
+    const hasRoom = listener.hasRoom && this.#means.backlog.hasRoom;
+    return hasRoom && listener.behind.has(watcher) && trail?.covers(span, next) === true;
+  }
+
+  #trailFor({ span, next }: Watcher): Trail {
+    const feed = this.#feed;
+    const trail = feed?.trail?.covers(span, next) === true ? feed.trail : new Trail(this.#means.state, span, next);
+    if (feed !== undefined) feed.trail = trail;
+    return trail;
   }
 
   *#advance(watcher: Watcher): Work<void> {
@@ -300,7 +322,7 @@ export class WatchHub {
       return;
     }
     const isOfUse = () => !watcher.isRemoved && state.record.compactedRevision <= Math.max(compactedRevision, next - 1);
-    const found = yield* asLongAs(isOfUse, changesSince(state, watcher.span, next));
+    const found = yield* asLongAs(isOfUse, this.#trailFor(watcher).read(next));
     if (found === undefined) return;
     const { changes, to } = found;
     const pages = yield* asLongAs(isOfUse, pagesOf(changes, watcher, compactedRevision, this.#means.host));

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { EMPTY_BYTES } from "@rhea/common";
+import { KeyspaceState, type Change } from "../state/keyspace-state.js";
+import { contains } from "../state/span.js";
+import { eventsOf } from "../testing/caller.js";
+import { Rig, keysUpTo } from "../testing/rig.js";
+import { Trail } from "./trail.js";
+
+const SPAN = { start: "k", end: "k99", isSingle: false };
+
+function countWalks({ index }: KeyspaceState): { walks: number } {
+  const [counts, visitChanged] = [{ walks: 0 }, index.visitChanged.bind(index)];
+  index.visitChanged = (...given) => (counts.walks++, visitChanged(...given));
+  return counts;
+}
+
+describe("the trail of a watcher that is behind", function () {
+  this.timeout(60_000);
+
+  it("has each change once, in bounded strides of one walk, whatever is applied meanwhile", () => {
+    const rows = { get: () => undefined, put: () => undefined, walk: () => assert.fail("no rows are read") };
+    const state = new KeyspaceState(rows, () => undefined);
+    const [expected, counts] = [[] as Change[], countWalks(state)];
+    let trail: Trail | undefined;
+    const write = (size: number): void => {
+      for (let n = 0; n < size; n++) state.put(`k${(n * 7_919 + state.revision) % 70_001}`, EMPTY_BYTES, 0n, undefined);
+      state.endRevision();
+    };
+    const endEntry = (): void => {
+      const changes = state.takeChanges();
+      for (const change of changes) if (contains(SPAN, change.key)) expected.push(change);
+      trail?.follow(changes);
+    };
+    for (const size of [1, 1, 70_000, 1, ...Array<number>(30).fill(3_000), 1]) write(size);
+    endEntry();
+
+    let [seen, trails] = [0, 0];
+    for (let from = 1, reads = 0; reads < 16; reads++) {
+      // Each begins in the middle of an entry.
+      write(2_000);
+      if (trail?.covers(SPAN, from) !== true) [trail, trails] = [new Trail(state, SPAN, from), trails + 1];
+      const work = trail.read(from);
+      let step = work.next();
+      for (const size of [1, reads === 8 ? 40_000 : 500, 1]) {
+        write(size);
+        endEntry();
+      }
+      while (step.done !== true) step = work.next();
+      const { changes, to } = step.value;
+      assert.ok(to === from || changes.length <= 3 * 32_768);
+      assert.ok(changes.every(({ version }) => version === expected[seen++]?.version));
+      from = to + 1;
+    }
+    assert.deepEqual([seen, counts.walks], [expected.length, trails]);
+  });
+
+  for (const [whose, keyOf, mostWalks] of [
+    ["the same keys", () => "k", 5],
+    ["different keys", (n: number) => `j${n}`, 20],
+  ] as const) {
+    it(`brings watchers of ${whose} into step while writes go on`, async () => {
+      const [rig, keys] = [await Rig.start(), keysUpTo(4_000)];
+      await rig.at(1).fill(keys);
+      const { state, streams } = rig.peer(2).replica;
+      const [startRevision, counts] = [rig.peer(1).replica.state.revision + 1, countWalks(state)];
+      const put = (n: number) => rig.at(1).must("Put", { key: keys[(n * 997) % keys.length] });
+      for (let n = 0; n < 200; n++) await put(n);
+      rig.tickMs = 0.5;
+      const call = rig.at(2).open("Watch");
+      for (let n = 0; n < 20; n++) call.send({ createRequest: { key: keyOf(n), rangeEnd: "l", startRevision } });
+      for (let n = 0; n < 400; n++) await put(n);
+      assert.deepEqual(
+        [...streams].map(({ behind }) => behind.size),
+        [0],
+      );
+      assert.ok(counts.walks <= mostWalks, `${counts.walks} walks`);
+      await rig.time.advance(3_000);
+      assert.equal(eventsOf(call).length, 20 * 600);
+    });
+  }
+});

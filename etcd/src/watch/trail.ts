@@ -1,0 +1,72 @@
+/**
+ * What the last walk of the index has found, and what was applied since it began. Without the latter, a watcher would be behind again after each walk
+ * for as long as anybody writes. Other watchers of the same keys need no walk of their own.
+ */
+import type { Change, KeyspaceState } from "../state/keyspace-state.js";
+import { contains, type Span } from "../state/span.js";
+import { Queue, STEP_KEYS, costOfKey, keyCounter, type Work } from "../work.js";
+import { changesSince, since, type Stride } from "./events.js";
+
+/** It follows the log for so many short keys. */
+const FOLLOWED_KEYS = 32_768;
+
+/** Only one `read` runs at a time. After one that was not finished, the trail covers nothing. */
+export class Trail {
+  /** It gets all that is applied, without a gap. */
+  #isFollowing = true;
+  readonly #state: KeyspaceState;
+  readonly #span: Span;
+  readonly #from: number;
+  /** All changes of the span from `#from` on. */
+  #found: Stride | undefined;
+  /** Entries with changes of any keys, up to the revision `#end`. The first may overlap what was found. */
+  readonly #later = new Queue<readonly Change[]>();
+  #end: number;
+  #followedKeys = 0;
+
+  /** Its first `read` must begin in the same step. */
+  constructor(state: KeyspaceState, span: Span, from: number) {
+    this.#state = state;
+    this.#span = span;
+    this.#from = from;
+    this.#end = state.revision;
+  }
+
+  covers({ start, end }: Span, from: number): boolean {
+    if (this.#found === undefined || from < this.#from || from > this.#end) return false;
+    return start === this.#span.start && end === this.#span.end;
+  }
+
+  /** Takes the changes of an entry. */
+  follow(changes: readonly Change[]): void {
+    this.#isFollowing &&= changes.every(({ key }) => (this.#followedKeys += costOfKey(key)) <= FOLLOWED_KEYS);
+    if (!this.#isFollowing) return;
+    this.#later.push(changes);
+    this.#end = this.#state.revision;
+  }
+
+  /** As {@link changesSince}. */
+  *read(from: number): Work<Stride> {
+    const { changes, to } = this.#found ?? (yield* this.#walk());
+    this.#found = undefined;
+    const endsStep = keyCounter(4 * STEP_KEYS);
+    for (let entry; (entry = this.#later.shift()) !== undefined;) {
+      for (const change of entry) {
+        if (change.version.revision > to && contains(this.#span, change.key)) changes.push(change);
+        if (endsStep(change.key)) yield;
+      }
+    }
+    this.#found = { changes, to: this.#end };
+    return { changes: since(changes, from), to: this.#end };
+  }
+
+  *#walk(): Work<Stride> {
+    const present = this.#end;
+    const found = yield* changesSince(this.#state, this.#span, this.#from);
+    if (found.to < present) {
+      [this.#isFollowing, this.#end] = [false, found.to];
+      this.#later.clear();
+    }
+    return found;
+  }
+}

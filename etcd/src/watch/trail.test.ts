@@ -8,6 +8,11 @@ import { Trail } from "./trail.js";
 
 const SPAN = { start: "k", end: "k99", isSingle: false };
 
+function emptyState(): KeyspaceState {
+  const rows = { get: () => undefined, put: () => undefined, walk: () => assert.fail("no rows are read") };
+  return new KeyspaceState(rows, () => undefined);
+}
+
 function countWalks({ index }: KeyspaceState): { walks: number } {
   const [counts, visitChanged] = [{ walks: 0 }, index.visitChanged.bind(index)];
   index.visitChanged = (...given) => (counts.walks++, visitChanged(...given));
@@ -18,8 +23,7 @@ describe("the trail of a watcher that is behind", function () {
   this.timeout(60_000);
 
   it("has each change once, in bounded strides of one walk, whatever is applied meanwhile", () => {
-    const rows = { get: () => undefined, put: () => undefined, walk: () => assert.fail("no rows are read") };
-    const state = new KeyspaceState(rows, () => undefined);
+    const state = emptyState();
     const [expected, counts] = [[] as Change[], countWalks(state)];
     let trail: Trail | undefined;
     const write = (size: number): void => {
@@ -54,9 +58,41 @@ describe("the trail of a watcher that is behind", function () {
     assert.deepEqual([seen, counts.walks], [expected.length, trails]);
   });
 
+  it("covers only its own span and revisions, no more than it may keep, and nothing after half a read", () => {
+    const state = emptyState();
+    const entryOf = (size: number) => {
+      for (const key of keysUpTo(size)) state.put(key, EMPTY_BYTES, 0n, undefined);
+      state.endRevision();
+      return state.takeChanges();
+    };
+    entryOf(1);
+    const trail = new Trail(state, SPAN, 2);
+    Array.from(trail.read(2));
+    for (const size of [5_000, 30_000, 1]) trail.follow(entryOf(size));
+    assert.deepEqual(
+      [1, 2, 3, 4, 5].filter((from) => trail.covers(SPAN, from)),
+      [2, 3],
+    );
+    for (const other of [{ start: "j" }, { end: "l" }, { end: "k1" }])
+      assert.ok(!trail.covers({ ...SPAN, ...other }, 2));
+    assert.equal(trail.read(2).next().done, false);
+    assert.ok(!trail.covers(SPAN, 2));
+  });
+
+  it("is forgotten when nobody is behind", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("Put", { key: "k" });
+    const counts = countWalks(rig.peer(1).replica.state);
+    for (const walks of [1, 2]) {
+      await rig.at(1).watch({ key: "k", startRevision: 1 });
+      await rig.time.advance(1_000);
+      assert.equal(counts.walks, walks);
+    }
+  });
+
   for (const [whose, keyOf, mostWalks] of [
-    ["the same keys", () => "k", 5],
-    ["different keys", (n: number) => `j${n}`, 20],
+    ["the same range", () => "k", 5],
+    ["different ranges", (n: number) => `j${n}`, 20],
   ] as const) {
     it(`brings watchers of ${whose} into step while writes go on`, async () => {
       const [rig, keys] = [await Rig.start(), keysUpTo(4_000)];

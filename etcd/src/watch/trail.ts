@@ -1,6 +1,6 @@
 /**
  * What the last walk of the index has found, and what was applied since it began. Without the latter, a watcher would be behind again after each walk
- * for as long as anybody writes. Other watchers of the same keys need no walk of their own.
+ * for as long as anybody writes. The next watcher needs no walk if it has the same keys and is no further behind.
  */
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";

@@ -1,6 +1,6 @@
 /** All keys in order, each with all but the values of its versions. It follows from the rows alone, and is built from them at each start. */
 import { firstWhere } from "@rhea/common";
-import type { Work } from "../work.js";
+import { STEP_KEYS, type Work } from "../work.js";
 import type { Span } from "./span.js";
 
 /** A put or a deletion of a key. */
@@ -130,17 +130,20 @@ export class KeyIndex {
   *count({ start, end }: Span, revision: number): Work<number> {
     let count = 0;
     const passes = ({ newest, live }: Leaf): boolean => newest <= revision && (count += live) >= 0;
-    yield* this.#walk(start, end, passes, (history) => void (count += Number(liveAt(history, revision) !== undefined)));
+    yield* this.#walk(start, end, passes, (history) => {
+      count += Number(liveAt(history, revision) !== undefined);
+      return 1;
+    });
     return count;
   }
 
-  /** Visits at least those keys of a span that have a version at or above a revision. */
-  visitChanged({ start, end }: Span, revision: number, visit: (history: History) => void): Work<void> {
+  /** Visits at least those keys of a span that have a version at or above a revision. `visit` says how many versions it has looked at. */
+  visitChanged({ start, end }: Span, revision: number, visit: (history: History) => number): Work<void> {
     return this.#walk(start, end, ({ newest }) => newest < revision, visit);
   }
 
   /** `passes`: asked of each leaf that lies wholly inside; true if its keys need no visit. */
-  *#walk(start: string, end: string, passes: (leaf: Leaf) => boolean, visit: (history: History) => void): Work<void> {
+  *#walk(start: string, end: string, passes: (leaf: Leaf) => boolean, visit: (history: History) => number): Work<void> {
     for (let from = start, isPast = false; from < end; yield) {
       let at = this.#leafAt(from, isPast);
       for (const last = at + STEP_LEAVES; at < last; at++) {
@@ -150,7 +153,12 @@ export class KeyIndex {
         const [firstKey, lastKey] = [histories[0]?.key ?? "", histories.at(-1)?.key ?? ""];
         const isPassed = isFrom(firstKey, from, isPast) && lastKey < end && passes(leaf);
         const visited = isPassed ? [] : histories.slice(placeIn(histories, from, isPast), placeIn(histories, end));
-        for (const history of visited) visit(history);
+        let versions = 0;
+        for (const history of visited) {
+          if ((versions += visit(history)) < STEP_KEYS) continue;
+          versions = 0;
+          yield;
+        }
         [from, isPast] = [lastKey, true];
         if (from >= end) return;
         if (!isPassed) break;

@@ -77,10 +77,13 @@ export function* changesSince(state: KeyspaceState, span: Span, from: number): W
   yield* state.index.visitChanged(span, from, (history) => {
     const { versions } = history;
     const after = (bound: number) => firstWhere(versions, ({ revision }) => revision > bound);
-    for (const version of versions.slice(after(from - 1), after(to))) changes.push(changeOf(history, version));
-    if (to === from || changes.length <= 2 * STRIDE) return;
-    to = endOfStride(changes, from);
-    changes = changes.filter(({ version }) => version.revision <= to);
+    const own = versions.slice(after(from - 1), after(to));
+    for (const version of own) changes.push(changeOf(history, version));
+    if (to > from && changes.length > 2 * STRIDE) {
+      to = endOfStride(changes, from);
+      changes = changes.filter(({ version }) => version.revision <= to);
+    }
+    return own.length;
   });
   const inOrder = ({ version: a }: Change, { version: b }: Change) => a.revision - b.revision || a.sub - b.sub;
   return { changes: yield* sortInSteps(changes, inOrder), to };

@@ -79,6 +79,19 @@ describe("the trail of a watcher that is behind", function () {
     assert.ok(!trail.covers(SPAN, 2));
   });
 
+  it("steps aside after each key that has many versions", () => {
+    const state = emptyState();
+    for (let count = 0; count < 300; count++) {
+      for (const key of keysUpTo(100)) state.put(key, EMPTY_BYTES, 0n, undefined);
+      state.endRevision();
+    }
+    const visitChanged = state.index.visitChanged.bind(state.index);
+    let visits = 0;
+    state.index.visitChanged = (span, from, visit) => visitChanged(span, from, (one) => (visits++, visit(one)));
+    new Trail(state, SPAN, 1).read(1).next();
+    assert.equal(visits, 1);
+  });
+
   it("is forgotten when nobody is behind", async () => {
     const rig = await Rig.start();
     await rig.at(1).must("Put", { key: "k" });

@@ -67,7 +67,7 @@ describe("the trail of a watcher that is behind", function () {
     };
     entryOf(1);
     const trail = new Trail(state, SPAN, 2);
-    Array.from(trail.read(2));
+    void Array.from(trail.read(2));
     for (const size of [5_000, 30_000, 1]) trail.follow(entryOf(size));
     assert.deepEqual(
       [1, 2, 3, 4, 5].filter((from) => trail.covers(SPAN, from)),

@@ -149,6 +149,15 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal((await rig.at(1, "b").ask("Put", { key: "k".repeat(10_000) })).error, NO_SPACE);
   });
 
+  it("loses a follower that outgrows half of its heap with what it has missed", async () => {
+    rig.log.elect(2);
+    rig.peer(1).isStalled = true;
+    await rig.at(2).fill(keysUpTo(1_200));
+    Object.assign(rig.peer(1), { isStalled: false }).goOn();
+    await rig.time.advance(1_000);
+    assert.deepEqual([rig.peer(1).isServing, rig.peer(3).isServing], [false, true]);
+  });
+
   it("applies there what another leader has taken", async () => {
     rig.log.elect(2);
     await rig.at(1).must("Put", { key: "k" });

@@ -26,7 +26,7 @@ const COUNTERS = 60;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
 
-/** Where replicated state lies in a store's engine, but for what each store says of its own peers (docs/design/0001-formats.md). */
+/** Where replicated state lies in a store's engine, but for what each store says of its own peers (docs/internals/formats.md). */
 const REPLICATED = [
   ["d", "e"],
   ["s", "t"],

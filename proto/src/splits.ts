@@ -1,4 +1,4 @@
-/** What PD and the stores must count alike when they split regions (docs/design/0021-splits.md). */
+/** What PD and the stores must count alike when they split regions (docs/internals/regions.md). */
 
 /** Children of one split at most: each gets a copy of the sessions in one turn. Replicas judge by it, so changing it takes a feature level. */
 export const MAX_SPLIT_CHILDREN = 16;

@@ -1,4 +1,4 @@
-/** What a peer can make the port hold or do. docs/design/0028-etcd-port.md says what happens at each bound. */
+/** What a peer can make the port hold or do. docs/internals/keyspaces.md says what happens at each bound. */
 
 /** How often connections are looked at. Time is counted in looks, so that a process which stood still blames nobody. */
 export const LOOK_MS = 5_000;

@@ -1,4 +1,4 @@
-/** Where a keyspace's state lies in its rows (docs/design/0001-formats.md), and what each counts against the quota. */
+/** Where a keyspace's state lies in its rows (docs/internals/formats.md), and what each counts against the quota. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 
 /** The first byte of a row's key. A walk meets leases before the versions that they hold. */

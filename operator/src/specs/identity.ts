@@ -1,4 +1,4 @@
-/** What a cluster and its parts are called, and how their objects are marked. The names are a contract with users: see operator/README.md. */
+/** What a cluster and its parts are called, and how their objects are marked. The names are a contract with users: see docs/internals/operator.md. */
 import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { createHash } from "node:crypto";
 import { API_VERSION, KIND } from "../api/index.js";

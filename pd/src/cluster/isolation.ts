@@ -1,4 +1,4 @@
-/** Failure domains, and the hard rule that no two voters of a region share one at the isolation level (docs/design/0022-schedulers.md). Pure. */
+/** Failure domains, and the hard rule that no two voters of a region share one at the isolation level (docs/internals/pd.md). Pure. */
 import { labelNames } from "@rhea/proto";
 import type { ClusterView } from "./cluster.js";
 import { isVoter, votersOf, type RegionDescriptor } from "./region.js";

@@ -1,4 +1,4 @@
-/** Which learners of a region are there to stay (docs/design/0019-learners.md). Pure. */
+/** Which learners of a region are there to stay (docs/internals/pd.md). Pure. */
 import type { ClusterView } from "./cluster.js";
 import { isVoter, type RegionDescriptor, type RegionPeer } from "./region.js";
 

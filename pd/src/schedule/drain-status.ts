@@ -57,7 +57,7 @@ export function emptinessDoubt(
 
 /**
  * Why a store without any listed peer may still be needed for a vote; empty if it is not. A removed peer keeps its vote until a quorum has the removal on disk
- * (docs/design/0010-giving-up-data.md). Only its store knows when that is over, so a living one must say, after the last peer has left, that it holds none. An
+ * (docs/internals/data-safety.md). Only its store knows when that is over, so a living one must say, after the last peer has left, that it holds none. An
  * earlier version says nothing of them, and keeps none. `isForced`: a store without a connection is taken to be dead at once.
  */
 export function voteDoubt(

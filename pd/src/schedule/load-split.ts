@@ -1,4 +1,4 @@
-/** Judges a store's word that one of its replicas stays hot (docs/design/0021-splits.md). Pure. */
+/** Judges a store's word that one of its replicas stays hot (docs/internals/regions.md). Pure. */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
 import { describeRegion, isAmongKeyspaces, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";

@@ -1,4 +1,4 @@
-/** The clusters that PD serves beside its own, during one leadership: who is admitted, and who is gone for good (docs/design/0025-shared-pd.md). */
+/** The clusters that PD serves beside its own, during one leadership: who is admitted, and who is gone for good (docs/internals/pd.md). */
 import { RheaError, type Caller } from "@rhea/common";
 import {
   GUESTS_LEVEL,

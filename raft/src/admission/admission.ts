@@ -1,6 +1,6 @@
 /**
  * Holds the peers of a restarted process back until somebody who would know has said that its disk is no older image: the placement driver, or,
- * group by group, the stores of all other voters. docs/design/0009-lives.md says why that is enough. Called by the host only.
+ * group by group, the stores of all other voters. docs/internals/store-identity.md says why that is enough. Called by the host only.
  */
 import { RheaError, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {

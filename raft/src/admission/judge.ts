@@ -50,7 +50,7 @@ export type Verdict =
   /** `stores` have not answered yet, or cannot; none: only PD can know. */
   | { readonly kind: "waits"; readonly stores: readonly number[] };
 
-/** Judges one group's peer. docs/design/0009-lives.md has the argument. */
+/** Judges one group's peer. docs/internals/store-identity.md has the argument. */
 export function judgeAdmission(facts: AdmissionCase): Verdict {
   const { storeId, own, told, answers } = facts;
   const latest = told !== undefined && isLater(told, own) ? told : own;

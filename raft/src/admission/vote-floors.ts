@@ -1,7 +1,7 @@
 /**
  * A copied disk may lack the last entries that it acknowledged, and nobody may know. But whoever counted on them has them. So until its own log has
  * come as far, a copy votes as if it had the longest log of the other voters. Nor does it vote in a term that they have reached: it may have done so before.
- * docs/design/0009-lives.md.
+ * docs/internals/store-identity.md.
  */
 import type { Message } from "../core/types.js";
 

@@ -1,6 +1,6 @@
 /**
  * Terms of a group whose configuration was set by force. Such a reset begins a new generation: term = generation * 2^32 + n. Whoever is in
- * a lower generation belongs to a history that was given up; docs/design/0006-reset-peers.md says why the term is the place to keep that.
+ * a lower generation belongs to a history that was given up; docs/internals/raft.md says why the term is the place to keep that.
  */
 import { RheaError } from "@rhea/common";
 

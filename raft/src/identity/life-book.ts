@@ -1,6 +1,6 @@
 /**
  * The newest life of every other process that this one has met, on disk: an older image of a disk is known by it even where everybody has
- * restarted. docs/design/0009-lives.md says what rests on it.
+ * restarted. docs/internals/store-identity.md says what rests on it.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";

@@ -7,7 +7,7 @@ const SEGMENT_BYTES = 8_000;
 const GROUPS = [1, 2, 3, 4, 5, 6, 7, 8];
 const STEPS = 3_000;
 
-/** What docs/design/0001-formats.md promises, with room for the segment in hand and the rewriting under way. */
+/** What docs/internals/raft-log.md promises, with room for the segment in hand and the rewriting under way. */
 const bound = (liveBytes: number): number => 2 * liveBytes + 8 * SEGMENT_BYTES;
 
 /**

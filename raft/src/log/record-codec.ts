@@ -9,7 +9,7 @@ export const RECORD_HEADER_BYTES = 16;
 /** Bytes of an entry's record besides its data. */
 export const ENTRY_OVERHEAD_BYTES = RECORD_HEADER_BYTES + 16;
 
-/** The kinds of records on disk; docs/design/0001-formats.md lists their bodies. */
+/** The kinds of records on disk; docs/internals/raft-log.md lists their bodies. */
 export const KIND = {
   entry: 1,
   rewrittenEntry: 2,

@@ -252,7 +252,7 @@ export interface RaftNode {
    * gone. To be asked at one surviving peer only, the one whose log reaches furthest; refused where a leader is known (it waits an election
    * timeout for one) and for a list without this peer as a voter. Durable before it takes effect. Peers of the old configuration that come
    * back are not heard by the new one; a listed one that had committed what is gone stops with STALE_IDENTITY. Resolves when the
-   * configuration is in effect here. docs/design/0006-reset-peers.md.
+   * configuration is in effect here. docs/internals/raft.md.
    */
   resetPeers(peers: readonly PeerInfo[]): Promise<void>;
   /** Adds learners, all or none of those that are voters already. */

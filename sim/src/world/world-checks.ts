@@ -6,7 +6,7 @@ import { PeerRole, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import { descriptorFromProto, type RegionDescriptor, type RegionHandle } from "@rhea/store";
 import type { SimStore } from "./sim-store.js";
 
-/** The engine's namespace for the rows of keyspaces (docs/design/0001-formats.md). */
+/** The engine's namespace for the rows of keyspaces (docs/internals/formats.md). */
 const KEYSPACES = "e";
 
 /** What is looked at of a store. */

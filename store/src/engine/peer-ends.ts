@@ -1,4 +1,4 @@
-/** How peers of this store end: who is asked before, and in which order their traces go (docs/design/0010-giving-up-data.md). */
+/** How peers of this store end: who is asked before, and in which order their traces go (docs/internals/data-safety.md). */
 import { RheaError, sleep } from "@rhea/common";
 import type { RaftHost, RaftLog } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";

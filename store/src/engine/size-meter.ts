@@ -1,4 +1,4 @@
-/** Decides when the replicas on a store are walked for their size (docs/design/0021-splits.md). It looks only at those that were written. */
+/** Decides when the replicas on a store are walked for their size (docs/internals/regions.md). It looks only at those that were written. */
 import type { Extent } from "@rhea/proto";
 import { measureRegion, type Survey } from "../region/measure.js";
 import type { Region } from "../region/region.js";

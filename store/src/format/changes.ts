@@ -1,4 +1,4 @@
-/** What a watched region stores: its changes in chunks, and the record of each log of them (docs/design/0017-watch.md). */
+/** What a watched region stores: its changes in chunks, and the record of each log of them (docs/internals/watch.md). */
 import { ChangeKind } from "@rhea/proto";
 import { sealed, sealedJson, unsealed, unsealedJson } from "./region-record.js";
 

@@ -1,5 +1,5 @@
 /**
- * Where things lie in the engine (docs/design/0001-formats.md). One byte of namespace, then the raw key: data, locks and sequences of a
+ * Where things lie in the engine (docs/internals/formats.md). One byte of namespace, then the raw key: data, locks and sequences of a
  * region lie in the same user-key order and carry no region id, so a split moves nothing. Local keys use big-endian ids.
  */
 import type { KeyRange } from "./descriptor.js";

@@ -1,4 +1,4 @@
-/** The value of a lock's row (docs/design/0015-locks.md). */
+/** The value of a lock's row (docs/internals/expiry-and-locks.md). */
 import { RheaError } from "@rhea/common";
 import { LOCK_LIMITS, type LockOwnerInit } from "@rhea/proto";
 

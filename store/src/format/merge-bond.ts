@@ -1,4 +1,4 @@
-/** A region's part in a merge that is under way: replicated state, kept in its record and its snapshots (docs/design/0020-merge.md). */
+/** A region's part in a merge that is under way: replicated state, kept in its record and its snapshots (docs/internals/regions.md). */
 import type { RegionDescriptor } from "./descriptor.js";
 
 /** One attempt to merge two regions, both as they were when it began. */

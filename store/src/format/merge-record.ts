@@ -1,4 +1,4 @@
-/** What is stored and sent of region merges (docs/design/0020-merge.md). */
+/** What is stored and sent of region merges (docs/internals/regions.md). */
 import { RheaError } from "@rhea/common";
 import type { MergeAttempt as WireAttempt, MergeAttemptInit } from "@rhea/proto";
 import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./descriptor.js";

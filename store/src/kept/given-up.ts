@@ -1,6 +1,6 @@
 /**
  * All that happens to data when a peer of this store ends: whether it may end at all, what is kept of it, and when that is cleared. The engine calls it;
- * docs/design/0010-giving-up-data.md lists every way in which a store gives up data.
+ * docs/internals/data-safety.md lists every way in which a store gives up data.
  */
 import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import type { Hearsay } from "./idle-peer.js";

@@ -1,7 +1,7 @@
 /**
  * What a store gives up, it keeps for a while: the range of a peer that ended stays under its keys, described by a durable record, until it is due
  * and a quorum elsewhere holds all of it. Where the range is needed earlier, its data first go to a snapshot's files. No region of this store owns a
- * kept range, so nothing reads it but {@link KeptData.rows}. See docs/design/0010-giving-up-data.md.
+ * kept range, so nothing reads it but {@link KeptData.rows}. See docs/internals/data-safety.md.
  */
 import { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "../engine/api.js";

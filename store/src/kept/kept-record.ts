@@ -1,4 +1,4 @@
-/** What is on record of data that ended with their region's peer here: docs/design/0001-formats.md. */
+/** What is on record of data that ended with their region's peer here: docs/internals/formats.md. */
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import { KEPT_RANGE, sequenceOfKey } from "../format/keys.js";

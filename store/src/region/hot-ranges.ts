@@ -1,5 +1,5 @@
 /**
- * Finds the replicas of a store that stay hot, and the key that halves their load (docs/design/0021-splits.md). One countdown for the whole store
+ * Finds the replicas of a store that stay hot, and the key that halves their load (docs/internals/regions.md). One countdown for the whole store
  * picks the samples, so a read or write costs a subtraction, and a region that nobody uses costs nothing.
  */
 import { fromLatin1, type Clock } from "@rhea/common";

@@ -1,4 +1,4 @@
-/** How much a region is read and written, and how large it is: what PD schedules by (docs/design/0021-splits.md). */
+/** How much a region is read and written, and how large it is: what PD schedules by (docs/internals/regions.md). */
 import type { Extent } from "@rhea/proto";
 import type { ApplyState, SizeDoubt } from "../format/region-record.js";
 

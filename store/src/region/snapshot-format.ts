@@ -1,6 +1,6 @@
 /**
  * A region's snapshot: `manifest` (sealed JSON) and `data` (frames of the journal's form: engine keys with their values, then sessions
- * under `S` + client id, then the changelog's chunks under `W`). See docs/design/0001-formats.md.
+ * under `S` + client id, then the changelog's chunks under `W`). See docs/internals/formats.md.
  */
 import { RheaError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";

@@ -1,6 +1,6 @@
 /**
  * A configuration set by force on a group that lost its quorum (JRaft's resetPeers). What is recorded, and how far it is safe against the old
- * members coming back: docs/design/0006-reset-peers.md. This file decides and builds; the group does.
+ * members coming back: docs/internals/raft.md. This file decides and builds; the group does.
  */
 import { RheaError } from "@rhea/common";
 import { encodeConfChangeV2, FIRST_RESET_TERM, generationOf, nextGenerationTerm } from "../../core/index.js";

@@ -1,7 +1,7 @@
 /**
  * An image of a disk that was taken while its store ran is known by its shorter log, by those who heard of a longer one. Heartbeats say it to the
  * stores that a process leads groups with or follows; two followers have nothing else to say to each other, and may be the only ones left.
- * docs/design/0009-lives.md.
+ * docs/internals/store-identity.md.
  */
 import type { AdmissionSettings } from "../host-api.js";
 import type { Links } from "./links.js";

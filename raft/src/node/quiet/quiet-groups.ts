@@ -1,6 +1,6 @@
 /**
  * Groups in which nothing happens rest: no ticks, no items in heartbeats. Digests of them, one exchange per pair of processes and heartbeat
- * interval, keep their leaderships alive. docs/design/0007-quiet-groups.md says why that is safe. Called by the host only.
+ * interval, keep their leaderships alive. docs/internals/raft.md says why that is safe. Called by the host only.
  */
 import type { HeartbeatAckItem, HeartbeatItem, ProcessHeartbeat, ProcessHeartbeatAck } from "@rhea/proto";
 import type { Message, PeerId } from "../../core/types.js";

@@ -1,4 +1,4 @@
-/** Running a procedure on the keys that its call names (docs/design/0018-procedures.md). */
+/** Running a procedure on the keys that its call names (docs/internals/procedures.md). */
 import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
 import { PROCEDURE_LIMITS, flawOfCall, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";

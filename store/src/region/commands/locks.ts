@@ -1,5 +1,5 @@
 /**
- * Taking, renewing and releasing a lock (docs/design/0015-locks.md). A command whose caller has given up may still arrive at any time, so each
+ * Taking, renewing and releasing a lock (docs/internals/expiry-and-locks.md). A command whose caller has given up may still arrive at any time, so each
  * names the claim that it is about, and none has an effect on a later one.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";

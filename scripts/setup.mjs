@@ -2,6 +2,7 @@
 // scripts begin with it, so it may use nothing but Node itself, and costs next to nothing when there is nothing to do.
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
 import { buildIsStale, runBuild } from "./setup/build.mjs";
 import { commandsAreMissing, installIsStale, linkCommands, runInstall } from "./setup/install.mjs";
 import { withLock } from "./setup/lock.mjs";
@@ -31,17 +32,18 @@ export function requireNode(version) {
  * Installs and builds what is missing or stale. Safe to run twice at once: the second waits for the first. All its output goes to
  * standard error, so that a command's own output stays clean.
  *
- * @param {{ root?: string, build?: boolean }} [options] `build` (default true): false installs only
+ * @param {{ root?: string, build?: boolean, scope?: import("./setup/sources.mjs").Scope }} [options] `build` (default true): false
+ *   installs only; `scope` (default "all"): what to build
  * @throws {SetupError} with the cause and the next step
  */
-export async function setup({ root = ROOT, build = true } = {}) {
+export async function setup({ root = ROOT, build = true, scope = "all" } = {}) {
   requireNode(process.versions.node);
-  if (installIsStale(root) === undefined && !commandsAreMissing(root) && !(build && buildIsStale(root))) return;
-  await withLock(root, () => {
+  if (installIsStale(root) === undefined && !commandsAreMissing(root) && !(build && buildIsStale(root, scope))) return;
+  await withLock(root, async () => {
     const reason = installIsStale(root);
     if (reason !== undefined) runInstall(root, reason);
     if (commandsAreMissing(root)) linkCommands(root);
-    if (build && buildIsStale(root)) runBuild(root);
+    if (build && buildIsStale(root, scope)) await runBuild(root, scope);
   });
 }
 
@@ -61,5 +63,6 @@ export async function setupOrExit(options) {
 }
 
 if (process.argv[1] && realpathSync(process.argv[1]) === realpathSync(fileURLToPath(import.meta.url))) {
-  await setupOrExit();
+  const { values } = parseArgs({ options: { product: { type: "boolean" } } });
+  await setupOrExit({ scope: values.product ? "product" : "all" });
 }

@@ -1,8 +1,20 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { ROOT, requireNode } from "./setup.mjs";
 import { buildIsStale, runBuild } from "./setup/build.mjs";
 import { commandsAreMissing, installIsStale } from "./setup/install.mjs";
@@ -22,7 +34,7 @@ function write(path, content) {
 
 describe("setup", () => {
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "rhea-setup-"));
+    root = realpathSync(mkdtempSync(join(tmpdir(), "rhea-setup-")));
   });
   afterEach(() => {
     rmSync(root, { recursive: true, force: true });
@@ -99,35 +111,50 @@ describe("setup", () => {
       symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
     });
 
-    it("is stale until built, then again after any change to a source", () => {
+    it("is stale until built, then again after any change to a source", async () => {
       assert.ok(buildIsStale(root));
-      runBuild(root);
+      await runBuild(root);
       assert.ok(existsSync(join(root, "one/dist/index.js")));
       assert.ok(!buildIsStale(root));
       write("one/src/two.ts", "export const two = 2;\n");
       assert.ok(buildIsStale(root));
-      runBuild(root);
+      await runBuild(root);
       assert.ok(!buildIsStale(root));
       utimesSync(join(root, "one/src/two.ts"), 1, 1);
       assert.ok(buildIsStale(root));
-      runBuild(root);
+      await runBuild(root);
       rmSync(join(root, "one/dist"), { recursive: true });
       assert.ok(buildIsStale(root));
     });
 
-    it("makes one file of a program that has to start fast", () => {
-      write("store/src/word.ts", 'export const word: string = "started";\n');
+    it("makes one file of a program that has to start fast", async () => {
+      write("package.json", { type: "module", workspaces: ["one", "store"] });
+      write("store/package.json", { type: "module" });
+      write("store/tsconfig.json", {});
+      write("store/src/word.ts", "export const word: string = import.meta.url;\n");
       write("store/src/bin/rhea-store.ts", 'import { word } from "../word.js";\nconsole.log(word);\n');
-      runBuild(root);
+      await runBuild(root);
+      rmSync(join(root, "store/dist/word.js"));
       const { stdout } = spawnSync(process.execPath, [join(root, "store/dist/bin/rhea-store.js")], {
         encoding: "utf8",
       });
-      assert.equal(stdout, "started\n");
+      assert.equal(stdout, `${pathToFileURL(join(root, "store/dist/word.js"))}\n`);
     });
 
-    it("shows the compiler's words when it fails, says what next, and stays stale", () => {
+    it("builds the product without checking types, and without tests or their support code", async () => {
       write("one/src/index.ts", 'export const one: number = "1";\n');
-      assert.throws(() => runBuild(root), /one\/src\/index\.ts\(1,14\): error TS2322[^]*next step: /);
+      write("one/src/index.test.ts", "not even syntax");
+      write("one/src/testing/fake.ts", "export const fake = 1;\n");
+      await runBuild(root, "product");
+      assert.deepEqual(readdirSync(join(root, "one/dist")), ["index.js", "index.js.map"]);
+      assert.deepEqual([buildIsStale(root, "product"), buildIsStale(root, "all")], [false, true]);
+      await runBuild(root, "all");
+      assert.deepEqual([buildIsStale(root, "product"), buildIsStale(root, "all")], [false, false]);
+    });
+
+    it("shows the compiler's words when it fails, says what next, and stays stale", async () => {
+      write("one/src/index.ts", "export const one = ;\n");
+      await assert.rejects(runBuild(root), /one\/src\/index\.ts:1:19: ERROR: Unexpected ";"[^]*next step: /);
       assert.ok(buildIsStale(root));
     });
   });

@@ -1,67 +1,47 @@
-import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SetupError } from "./setup-error.mjs";
+import { outputOf, sourcesOf } from "./sources.mjs";
 import { workspaces } from "./workspaces.mjs";
 
-const SHOWN_LINES = 40;
-const PROGRAMS = fileURLToPath(new URL("programs.mjs", import.meta.url));
-/** What a package's build reads, beside its package.json and tsconfig.json. */
-const SOURCE_FOLDERS = ["src", "gen"];
+/** @typedef {import("./sources.mjs").Scope} Scope */
+
+const BUILD_SCRIPTS = ["compile.mjs", "bundle.mjs"].map((name) => fileURLToPath(new URL(name, import.meta.url)));
 
 /**
- * Tells whether any input of the build has changed since the last good one, by path, size and time of change.
+ * Tells whether an output is missing, or an input has changed since the last good build, by path, size and time of change.
  *
  * @param {string} root
+ * @param {Scope} [scope]
  */
-export function buildIsStale(root) {
-  const folders = workspaces(root);
-  if (folders.some((folder) => !existsSync(join(root, folder, "dist", ".tsbuildinfo")))) return true;
-  try {
-    return readFileSync(stampPath(root), "utf8") !== fingerprint(root, folders);
-  } catch {
-    return true;
-  }
+export function buildIsStale(root, scope = "all") {
+  const outputs = [stampPath(root), ...sourcesOf(root, scope).map((source) => join(root, outputOf(source)))];
+  return !outputs.every(existsSync) || !readFileSync(stampPath(root), "utf8").includes(fingerprint(root, scope));
 }
 
 /**
- * Builds every package with `tsc -b` (which itself only does what is needed), then the programs that are one file each.
+ * Builds the JavaScript of the packages, without checking types.
  *
  * @param {string} root
+ * @param {Scope} [scope]
  * @throws {SetupError}
  */
-export function runBuild(root) {
+export async function runBuild(root, scope = "all") {
   process.stderr.write("building...\n");
   const started = Date.now();
-  const before = fingerprint(root, workspaces(root)); // a file changed during the build makes the next one stale
-  runStep(root, "tsc -b", [join("node_modules", "typescript", "bin", "tsc"), "-b"]);
-  runStep(root, "programs", [PROGRAMS, root]);
+  // Taken first, so that a file that changes during the build makes the next one stale. Every scope includes the product.
+  const stamp = `${fingerprint(root, "product")}\n${fingerprint(root, scope)}\n`;
+  try {
+    const { compile } = await import("./compile.mjs"); // needs esbuild, which a fresh clone has only just installed
+    await compile(root, sourcesOf(root, scope));
+  } catch (error) {
+    throw new SetupError(error instanceof Error ? error.message : String(error), "correct this, then try again");
+  }
   mkdirSync(join(root, ".cache"), { recursive: true });
-  writeFileSync(stampPath(root), before);
+  writeFileSync(stampPath(root), stamp);
   process.stderr.write(`built in ${((Date.now() - started) / 1000).toFixed(1)} s\n`);
-}
-
-/**
- * @param {string} root
- * @param {string} name
- * @param {string[]} command what Node runs
- * @throws {SetupError}
- */
-function runStep(root, name, command) {
-  const result = spawnSync(process.execPath, command, {
-    cwd: root,
-    encoding: "utf8",
-    maxBuffer: 64 << 20,
-    stdio: ["ignore", "pipe", "pipe"],
-  });
-  if (result.status === 0) return;
-  const output = `${result.stdout ?? ""}${result.stderr ?? ""}${result.error?.message ?? ""}`;
-  throw new SetupError(
-    `the build (\`${name}\`) failed:\n${output.trimEnd().split("\n").slice(0, SHOWN_LINES).join("\n")}`,
-    "correct these errors, then try again",
-  );
 }
 
 /** @param {string} root */
@@ -69,28 +49,15 @@ const stampPath = (root) => join(root, ".cache", "build.stamp");
 
 /**
  * @param {string} root
- * @param {string[]} folders
+ * @param {Scope} scope
  */
-function fingerprint(root, folders) {
+function fingerprint(root, scope) {
+  const manifests = workspaces(root).flatMap((folder) => [`${folder}/package.json`, `${folder}/tsconfig.json`]);
+  const inputs = ["tsconfig.base.json", "package-lock.json", ...BUILD_SCRIPTS, ...manifests, ...sourcesOf(root, scope)];
   const hash = createHash("sha1");
-  const addFile = (/** @type {string} */ path) => {
-    const { mtimeMs, size } = statSync(path);
+  for (const path of inputs) {
+    const { mtimeMs, size } = statSync(resolve(root, path));
     hash.update(`${path}:${mtimeMs}:${size}\n`);
-  };
-  const addFolder = (/** @type {string} */ path) => {
-    for (const entry of readdirSync(path, { withFileTypes: true })) {
-      const child = join(path, entry.name);
-      if (entry.isDirectory()) addFolder(child);
-      else addFile(child);
-    }
-  };
-  for (const name of ["tsconfig.json", "tsconfig.base.json", "package-lock.json"]) addFile(join(root, name));
-  for (const folder of folders) {
-    for (const name of ["package.json", "tsconfig.json"]) addFile(join(root, folder, name));
-    for (const name of SOURCE_FOLDERS) {
-      const path = join(root, folder, name);
-      if (existsSync(path)) addFolder(path);
-    }
   }
   return hash.digest("hex");
 }

@@ -51,7 +51,7 @@ export function commandsAreMissing(root) {
  * @throws {SetupError}
  */
 export function runInstall(root, reason) {
-  process.stderr.write(`installing dependencies (${reason}), this takes about a minute...\n`);
+  process.stderr.write(`installing dependencies (${reason})...\n`);
   const started = Date.now();
   // Node's version has been checked already; npm would refuse odd-numbered releases that work.
   runNpm(root, ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--include=dev", "--engine-strict=false"]);

@@ -49,3 +49,6 @@ export { errorFromWire, errorToWire } from "./error-wire.js";
 export { checkConfig, flagName, loadConfig } from "./config.js";
 export type { ConfigKey, ConfigOf, ConfigSchema } from "./config.js";
 export { LONG_STEP_BYTES, inOwnTurn, ownTurn } from "./own-turn.js";
+export { invisibleHint } from "./input/invisible.js";
+export { decodeText, toUtf8Stream } from "./input/text.js";
+export { parseDuration, parseSize, type DurationUnit } from "./input/units.js";

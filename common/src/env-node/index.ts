@@ -20,3 +20,4 @@ export { listenOn } from "./listen.js";
 export { checkPlainChain, readPlainCertificate } from "./plain-certificate.js";
 export { readInTurns } from "./read-turns.js";
 export { TlsSource } from "./tls-source.js";
+export { expandHome, readTextFile, readUserFile } from "./user-files.js";

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import fc from "fast-check";
+import { decodeText, toUtf8Stream } from "./text.js";
+
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
+const encodings = (text: string): Buffer[] => [
+  Buffer.from(text),
+  Buffer.from(`\ufeff${text}`),
+  utf16(text),
+  utf16(text).swap16(),
+];
+const anyText = fc.string({ unit: "grapheme" });
+
+function streamed(bytes: Buffer, chunkBytes: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  for (let at = 0; at < bytes.length; at += chunkBytes) chunks.push(bytes.subarray(at, at + chunkBytes));
+  return buffer(toUtf8Stream(Readable.from(chunks), "f"));
+}
+
+describe("decodeText", () => {
+  it("gives the same text for UTF-8 and both byte orders of UTF-16", () => {
+    fc.assert(
+      fc.property(anyText, (text) => encodings(text).every((bytes) => decodeText(bytes, "f") === text)),
+      { examples: [["\ufffd\r\n"]] },
+    );
+  });
+
+  it("refuses Latin-1 at its line and column", () => {
+    assert.throws(() => decodeText(Buffer.from("a\r\nb\rcafé", "latin1"), "f"), /f:3:4: the file is not UTF-8/);
+  });
+
+  it("names UTF-32 and UTF-16 without a byte order mark", () => {
+    assert.throws(() => decodeText(Buffer.from("fffe000061000000", "hex"), "f"), /UTF-32/);
+    assert.throws(() => decodeText(Buffer.from("a: 1", "utf16le"), "f"), /UTF-16 without a byte order mark/);
+  });
+
+  it("refuses truncated UTF-16", () => {
+    assert.throws(() => decodeText(utf16("abc").subarray(0, -1), "f"), /f:1:3: /);
+  });
+});
+
+describe("toUtf8Stream", () => {
+  it("gives the same bytes wherever the chunks end", async () => {
+    await fc.assert(
+      fc.asyncProperty(anyText, fc.integer({ min: 1, max: 9 }), async (text, chunkBytes) => {
+        for (const bytes of encodings(text)) assert.deepEqual(await streamed(bytes, chunkBytes), Buffer.from(text));
+      }),
+    );
+  });
+
+  it("leaves invalid UTF-8 for the caller to find", async () => {
+    const bytes = Buffer.from("café\n", "latin1");
+    assert.deepEqual(await streamed(bytes, 2), bytes);
+  });
+
+  it("refuses truncated UTF-16", () => assert.rejects(streamed(utf16("abc").subarray(0, -1), 2), /f: .*truncated/));
+});

@@ -83,6 +83,12 @@ function unpack(root, commit, checkout) {
  * @param {readonly string[]} projects
  */
 function build(checkout, projects) {
+  // Commits without this file are compiled by tsc.
+  if (existsSync(join(checkout, "scripts/setup/compile.mjs"))) {
+    const script = 'import("./scripts/setup/build.mjs").then(({ runBuild }) => runBuild(process.cwd(), "product"))';
+    mustRun([process.execPath, "--eval", script], checkout);
+    return;
+  }
   const tsc = join("node_modules", "typescript", "bin", "tsc");
   mustRun([process.execPath, tsc, "-b", "--noCheck", ...projects], checkout);
 }

@@ -36,6 +36,7 @@ const CHECKS = [
   },
   { name: "generated code is fresh", commands: [["node", "scripts/fresh.mjs"]] },
   { name: "API reference", commands: [["node", "scripts/docs.mjs"]] },
+  { name: "links", commands: [["node", "scripts/links.mjs"]] },
 ];
 
 /**

@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { missingFor, sharedPath } from "../../e2e/harness/shared.js";
+import { hasGo } from "../../e2e/harness/go.js";
 import { number, row, say } from "../report.js";
 import { RHEA, type Subject, type System } from "./subjects.js";
 
-const SOURCE = "peers/etcd/load";
+const SOURCE = new URL("load", import.meta.url);
 const MANY = 256;
 const run = promisify(execFile);
 
@@ -67,15 +67,14 @@ function compare(ours: readonly Cell[], theirs: readonly Cell[]): void {
 }
 
 export async function speed(etcd: System | undefined, settings: Settings): Promise<void> {
-  const missing = missingFor(SOURCE);
-  if (missing !== undefined) {
-    say(`speed is skipped: it needs ${missing}`);
+  if (!hasGo()) {
+    say("speed is skipped: it needs Go");
     return;
   }
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   try {
     const program = join(folder, "load");
-    await run("go", ["build", "-o", program, "."], { cwd: sharedPath(SOURCE) });
+    await run("go", ["build", "-o", program, "."], { cwd: SOURCE });
     const ours = await measure(program, RHEA, settings);
     if (etcd !== undefined) compare(ours, await measure(program, etcd, settings));
   } finally {

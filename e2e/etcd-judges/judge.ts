@@ -10,7 +10,6 @@ import { fileURLToPath } from "node:url";
 import { KeyspaceCluster } from "../harness/keyspace-cluster.js";
 import { PROGRAMS } from "../harness/process.js";
 import { listen } from "../harness/proxy.js";
-import { sharedPath } from "../harness/shared.js";
 
 type Judge = "kubernetes-storage" | "etcd-robustness" | "kube-apiserver";
 
@@ -76,7 +75,8 @@ export async function hear(cluster: KeyspaceCluster, hearing: Hearing): Promise<
   const { judge, title, args, onLine, repeated } = hearing;
   const beginMs = performance.now();
   const { signal } = interruption;
-  const child = spawn(sharedPath(`judges/${judge}/run`), args, { stdio: ["ignore", "pipe", "inherit"], signal });
+  const runner = fileURLToPath(new URL(`${judge}/run`, import.meta.url));
+  const child = spawn(runner, args, { stdio: ["ignore", "pipe", "inherit"], signal });
   const lines: string[] = [];
   const again: string[] = [];
   createInterface(child.stdout).on("line", (line) => {

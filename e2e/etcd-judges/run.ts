@@ -1,8 +1,8 @@
 /** `npm run judges -- [storage|robustness|apiserver] [flags]`: tests that were written for etcd and Kubernetes, on keyspaces. See README.md. */
 import { constants } from "node:os";
 import { parseArgs } from "node:util";
+import { hasGo } from "../harness/go.js";
 import { killAll } from "../harness/process.js";
-import { missingFor } from "../harness/shared.js";
 import { judgeApiserver } from "./apiserver.js";
 import { interruption, say, total } from "./judge.js";
 import { judgeRobustness, planRuns, type Run } from "./robustness.js";
@@ -57,8 +57,7 @@ try {
   process.exit(2);
 }
 
-const missing = process.platform === "linux" ? missingFor("judges") : "Linux";
-if (missing === undefined) {
+if (process.platform === "linux" && hasGo()) {
   for (const signal of ["SIGINT", "SIGTERM"] as const)
     process.on(signal, () => process.exit(128 + constants.signals[signal]));
   // Both send their signals at once.
@@ -70,6 +69,6 @@ if (missing === undefined) {
   say(`${total.passed} passed, ${total.failed} failed`);
   process.exitCode = total.failed === 0 ? 0 : 1;
 } else {
-  say(`skipped  the judges of keyspaces (they need ${missing})`);
+  say("skipped  the judges of keyspaces (they need Linux and Go)");
   say("0 passed, 0 failed, 1 skipped");
 }

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { OWN_TRANSCRIPTS, publishedTranscripts, runConformance } from "./index.js";
 
 function check(path: string): void {
-  for (const file of runConformance([path]).files) {
+  const { files } = runConformance([path]);
+  assert.ok(files.length > 0, `no transcripts in ${path}`);
+  for (const file of files) {
     assert.ok("kind" in file, `${file.path} is no transcript`);
     const { failure } = file;
     if (failure !== undefined)
@@ -12,15 +14,14 @@ function check(path: string): void {
 
 describe("conformance", () => {
   it("our own transcripts come out as written", () => {
-    assert.ok(runConformance([OWN_TRANSCRIPTS]).files.length > 0, `no transcripts in ${OWN_TRANSCRIPTS}`);
     check(OWN_TRANSCRIPTS);
   });
 
   it("etcd's published transcripts come out unchanged", function () {
     const path = publishedTranscripts();
-    if (runConformance([path]).files.length === 0) {
-      console.log(`      skipped: no transcripts at ${path}; set RAFT_TESTDATA to where they are`);
-      this.skip();
+    if (path === undefined) {
+      console.log("      skipped: set RAFT_TESTDATA to a checkout of etcd-io/raft");
+      return this.skip();
     }
     check(path);
   });

@@ -2,7 +2,7 @@ import { basename, dirname, join } from "node:path";
 import { OWN_TRANSCRIPTS, publishedTranscripts, runConformance, type FileReport } from "./index.js";
 
 const USAGE = `usage: npm run conformance -- [PATH...]
-Runs datadriven raft transcripts: files, or all *.txt below directories. Without a path: etcd's published ones, where they are, and ours.
+Runs datadriven raft transcripts: files, or all *.txt below directories. Without a path: ours, and etcd's in $RAFT_TESTDATA.
 Exit code: 0 when all came out as written, 1 when one did not or is no transcript, 2 when a path is missing or holds none.`;
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -19,15 +19,14 @@ function main(args: readonly string[]): number {
     complain(`conformance: unknown option ${option}\n${USAGE}`);
     return 2;
   }
-  const { files, missing } = runConformance(args.length > 0 ? args : [publishedTranscripts(), OWN_TRANSCRIPTS]);
+  const published = publishedTranscripts();
+  const defaults = published === undefined ? [OWN_TRANSCRIPTS] : [published, OWN_TRANSCRIPTS];
+  const { files, missing } = runConformance(args.length > 0 ? args : defaults);
   for (const file of files) report(file);
   printTotals(files);
-  if (args.length === 0) {
-    for (const path of missing) print(`skipped ${path}: no transcripts (*.txt) there`);
-  } else {
-    for (const path of missing) complain(`conformance: ${path}: no such path, or no transcripts (*.txt) below it`);
-    if (missing.length > 0) return 2;
-  }
+  if (args.length === 0 && published === undefined) print("skipped etcd's transcripts: RAFT_TESTDATA is not set");
+  for (const path of missing) complain(`conformance: ${path}: no such path, or no transcripts (*.txt) below it`);
+  if (missing.length > 0) return 2;
   return files.every((file) => "kind" in file && file.failure === undefined) ? 0 : 1;
 }
 

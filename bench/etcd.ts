@@ -15,6 +15,7 @@ const { values: flags } = parseArgs({
     seconds: text("10"),
     warmup: text("5"),
     keys: text("10000"),
+    outstanding: text("1,256"),
     keyspaces: text("100,1000"),
     watchers: text("1000"),
     "hostile-watchers": text("10000"),
@@ -27,11 +28,12 @@ const times = { seconds: read("seconds"), warmup: read("warmup") };
 const [keys, watchers] = [read("keys"), read("watchers")];
 const hostile = { watchers: read("hostile-watchers"), listMb: read("list-mb"), putBytes: read("hostile-put-bytes") };
 const counts = flags.keyspaces.split(",").map((count) => wholeNumber("keyspaces", count));
+const outstanding = flags.outstanding.split(",").map((count) => wholeNumber("outstanding", count));
 const etcd = flags.etcd === undefined ? undefined : etcdOf(flags.etcd);
 const systems = etcd === undefined ? [RHEA] : [RHEA, etcd];
 
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
-  speed: () => speed(etcd, { ...times, keys }),
+  speed: () => speed(etcd, { ...times, keys, outstanding }),
   idle: () => idle(etcd, counts, times.seconds),
   async watch() {
     for (const system of systems) await fanOut(system, { ...times, watchers });

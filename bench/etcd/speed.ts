@@ -9,13 +9,14 @@ import { number, row, say } from "../report.js";
 import { RHEA, type Subject, type System } from "./subjects.js";
 
 const SOURCE = new URL("load", import.meta.url);
-const MANY = 256;
 const run = promisify(execFile);
 
 interface Settings {
   readonly seconds: number;
   readonly warmup: number;
   readonly keys: number;
+  /** The numbers of concurrent calls to measure. */
+  readonly outstanding: readonly number[];
 }
 
 /** A line of the load program. */
@@ -27,12 +28,13 @@ interface Cell {
   readonly p99us: number;
   readonly cpuUsPerOp: number;
   readonly serverCpuUsPerOp: number;
+  readonly rssMiB: number;
   readonly errors: number;
   readonly otherCores: number;
 }
 
 async function load(program: string, { endpoints, pids }: Subject, settings: Settings): Promise<Cell[]> {
-  const flags = { ...settings, endpoints, "server-pids": [...pids.values()], ops: "put,get", outstanding: [1, MANY] };
+  const flags = { ...settings, endpoints, "server-pids": [...pids.values()], ops: "put,get" };
   const { stdout } = await run(
     program,
     Object.entries(flags).map(([flag, value]) => `-${flag}=${String(value)}`),
@@ -49,7 +51,7 @@ async function measure(program: string, system: System, settings: Settings): Pro
     row({ name, unit: "/s", measured: cell.opsPerSec, better: "more" });
     const latency = `p50 ${number(cell.p50us / 1000)} ms, p99 ${number(cell.p99us / 1000)} ms`;
     const cpu = `${number(cell.cpuUsPerOp)} us of CPU each, ${number(cell.serverCpuUsPerOp)} in the servers`;
-    say(`    ${latency}; ${cpu}; other programs took ${number(cell.otherCores)} cores`);
+    say(`    ${latency}; ${cpu}; ${number(cell.rssMiB)} MiB; other programs took ${number(cell.otherCores)} cores`);
   }
   return cells;
 }
@@ -59,10 +61,14 @@ function compare(ours: readonly Cell[], theirs: readonly Cell[]): void {
     const of = (cells: readonly Cell[]) => cells.find((c) => c.op === op && c.outstanding === outstanding)?.[field];
     return { unit: "x etcd", measured: (of(ours) ?? NaN) / (of(theirs) ?? NaN) };
   };
-  row({ name: "median latency of one put at a time", ...ratio("put", 1, "p50us"), goal: 1.3, better: "less" });
-  for (const op of ["put", "get"]) {
-    row({ name: `${op}s per second, ${MANY} at a time`, ...ratio(op, MANY, "opsPerSec"), goal: 1, better: "more" });
-    row({ name: `CPU per ${op}, ${MANY} at a time`, ...ratio(op, MANY, "cpuUsPerOp"), goal: 1.2, better: "less" });
+  for (const { op = "", outstanding } of ours) {
+    if (outstanding > 1) {
+      const calls = `${outstanding} at a time`;
+      row({ name: `${op}s per second, ${calls}`, ...ratio(op, outstanding, "opsPerSec"), goal: 1, better: "more" });
+      row({ name: `CPU per ${op}, ${calls}`, ...ratio(op, outstanding, "cpuUsPerOp"), goal: 1.2, better: "less" });
+    } else if (op === "put") {
+      row({ name: "median latency of one put at a time", ...ratio(op, 1, "p50us"), goal: 1.3, better: "less" });
+    }
   }
 }
 

@@ -10,7 +10,7 @@ export function refuseLostState({ root, stateFile }: Layout): void {
   throw new RheaError(
     "CORRUPTION",
     `${stateFile} is missing, but ${root} has ${left.join(" and ")} of a cluster: restore that file, an older copy will do; ` +
-      `or delete ${root} to start over, after rheactl offline data export (docs/recovery.md) has saved what its stores hold`,
+      `or delete ${root} to start over, after rheactl offline data export (docs/operating/recovery.md) has saved what its stores hold`,
     { details: { file: stateFile } },
   );
 }

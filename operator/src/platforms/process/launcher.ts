@@ -6,8 +6,9 @@ import { availableParallelism } from "node:os";
 import { dirname } from "node:path";
 import { memberEnvironmentOn } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
+import { buildIdOf } from "./build-id.js";
 import type { Layout } from "./layout.js";
-import { BUILT_PROGRAMS, type PlatformOptions } from "./platform-options.js";
+import type { PlatformOptions } from "./platform-options.js";
 import { pickPort } from "./ports.js";
 import type { OperatorState, ProcessEntry } from "./state-file.js";
 import type { Supervisor } from "./supervisor.js";
@@ -25,7 +26,7 @@ export async function withPorts(
   const others = [...state.pds, ...state.stores].filter(({ name }) => name !== entry.name);
   const taken = new Set(others.flatMap(({ port, statusPort, etcdPort = 0 }) => [port, statusPort, etcdPort]));
   const pick = async (before: number, usual: number, what: string) => {
-    const wanted = before !== 0 ? before : ports === "default" ? usual : 0;
+    const wanted = before !== 0 ? before : ports === "default" || state.portBase !== undefined ? usual : 0;
     const port = await pickPort(wanted === 0 ? [] : [wanted], taken);
     if (wanted !== 0 && port !== wanted)
       onEvent(`port ${wanted} is in use: ${entry.name} takes ${port} for its ${what}`);
@@ -41,7 +42,6 @@ export async function withPorts(
 
 /** Whether a store's program knows the key `etcd.address`: an older build would refuse to start with it. */
 export async function servesEtcd(script: string): Promise<boolean> {
-  if (script === BUILT_PROGRAMS.store) return true;
   const options = { env: childEnvironment(process.env), timeout: HELP_TIMEOUT_MS };
   // A program that cannot even say its flags is started all the same: its log then tells why.
   return new Promise((resolve) =>
@@ -63,7 +63,8 @@ export async function launch(layout: Layout, supervisor: Supervisor, name: strin
     env: childEnvironment(process.env),
     logFile: layout.logFile(name),
   };
-  return { ...(await supervisor.start(name, command)), startedAt: nodeClock.wallMs() };
+  const buildId = buildIdOf(script);
+  return { ...(await supervisor.start(name, command)), startedAt: nodeClock.wallMs(), buildId };
 }
 
 const KEY_BYTES = 32;

@@ -1,8 +1,13 @@
 import { join, resolve } from "node:path";
+import { CHECKOUT_COMMANDS, type CommandNames } from "./command-names.js";
 
 /** Where everything of a local cluster lies. The operator's own files lie outside the stores' directories. */
 export interface Layout {
   readonly root: string;
+  /** The commands that messages about this directory suggest. */
+  readonly commands: CommandNames;
+  /** The RheaCluster that `rhea` follows when the user names no file. */
+  readonly specFile: string;
   /** Who runs this data directory now. */
   readonly lockFile: string;
   readonly stateFile: string;
@@ -21,11 +26,13 @@ export interface Layout {
 }
 
 /** Lays out a data directory; makes nothing. */
-export function layoutOf(dataDir: string): Layout {
+export function layoutOf(dataDir: string, commands = CHECKOUT_COMMANDS): Layout {
   const root = resolve(dataDir);
   const operatorDir = join(root, "operator");
   return {
     root,
+    commands,
+    specFile: join(root, "rheacluster.yaml"),
     operatorDir,
     lockFile: join(operatorDir, "lock"),
     stateFile: join(operatorDir, "state.json"),

@@ -10,6 +10,7 @@ import { describeStep, plan, type Plan } from "../../plan/index.js";
 import { namedClusterId } from "../../specs/index.js";
 import { createAlarm } from "./alarm.js";
 import { createSourceReader, type ClusterSource, type SourceReader } from "./cluster-source.js";
+import { startCommand, type CommandNames } from "./command-names.js";
 import { refuseLostState, requireCluster, requirePlace } from "./data-dir.js";
 import { takeInFound } from "./found-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
@@ -19,6 +20,7 @@ import { countProcesses } from "./maintenance.js";
 import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
 import { settlePlace, type PlaceAnswer } from "./place.js";
 import { Platform } from "./platform.js";
+import { PORT_BASE_RANGE, isPortBase, withPortBase } from "./port-base.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 import { refuseTwin } from "./twin.js";
 
@@ -31,7 +33,7 @@ export interface LocalClusterOptions {
   readonly dataDir: string;
   /** A file, watched for changes, or a fixed cluster. */
   readonly source: ClusterSource;
-  /** A file that a user has named, for {@link namedFileOf} to remember. */
+  /** A file that a user has named, which the data directory remembers. */
   readonly namedFile?: string | undefined;
   /**
    * What a data directory that is not where it was is: `moved`, and goes on; or `copied`, and becomes a cluster of its own with a new id.
@@ -40,6 +42,15 @@ export interface LocalClusterOptions {
   readonly place?: PlaceAnswer | undefined;
   /** `default` (the default): 7400 and upwards, replaced where busy; `free`: any free ports. */
   readonly ports?: "default" | "free";
+  /**
+   * The first port, 1024 to 64000; overrides `ports`. The data directory remembers it. It moves the ports of a stopped cluster, and is
+   * refused for one that runs with another base.
+   */
+  readonly portBase?: number | undefined;
+  /** Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next operator adopts them. */
+  readonly killOnExit?: boolean;
+  /** The commands that messages suggest. Default: those of a checkout. */
+  readonly commands?: CommandNames;
   /** Default: the built programs of this project. */
   readonly programs?: Programs;
   /** Hears in one line each what happens. */
@@ -82,7 +93,9 @@ export interface LocalCluster {
  *   OPERATION_REFUSED for a directory that was moved or copied here, NOT_FOUND for `place` where there is no cluster
  */
 export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
-  const layout = layoutOf(options.dataDir);
+  const layout = layoutOf(options.dataDir, options.commands);
+  if (options.portBase !== undefined && !isPortBase(options.portBase))
+    throw new RheaError("INVALID_ARGUMENT", `portBase is ${options.portBase}: expected ${PORT_BASE_RANGE}`);
   const reader = createSourceReader(options.source);
   requirePlace(layout);
   if (options.place !== undefined) requireCluster(layout);
@@ -101,31 +114,37 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
             generation: before.generation + (isSame(before.accepted, first) ? 0 : 1),
           };
     const found = takeInFound(layout, { ...state, namedFile: options.namedFile ?? state.namedFile });
-    await writeState(layout, found.state);
+    const initial = applyPortBase(layout, found.state, options.portBase);
+    await writeState(layout, initial);
     if (found.names.length > 0)
       options.onEvent?.(
         `${layout.stateFile} is an older copy: adopting ${found.names.join(", ")} by their directories`,
       );
-    return await new Operator(options, layout, lock, reader, found.state).start();
+    return await new Operator(options, layout, lock, reader, initial).start();
   } catch (error) {
     lock.release();
     throw error;
   }
 }
 
-/** The cluster file that was last named for a data directory. To start with another one unasked would shrink the cluster to fit it. */
-export function namedFileOf(dataDir: string): string | undefined {
-  const layout = layoutOf(dataDir);
-  requirePlace(layout);
-  return readState(layout)?.namedFile;
+function applyPortBase(layout: Layout, state: OperatorState, portBase: number | undefined): OperatorState {
+  if (portBase === undefined) return state;
+  if (countProcesses(layout, state) === 0) return withPortBase(state, portBase);
+  if (portBase === state.portBase) return state;
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    `the cluster is running on other ports: run ${stopCommand(layout)} before --port-base ${portBase}`,
+  );
 }
+
+const stopCommand = ({ commands, root }: Layout) => startCommand(commands, "--stop", "--data-dir", root);
 
 /** The state of a cluster that goes on here: it is the only one of its id, and its processes are of that id. */
 async function resume(layout: Layout, before: OperatorState, place: PlaceAnswer | undefined): Promise<OperatorState> {
   const state = settlePlace(layout, before, place, nodeRng);
   if (countProcesses(layout, before) === 0) await refuseTwin(layout, state);
   else if (state.clusterId !== before.clusterId)
-    throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: run npm start -- --stop before --copied`);
+    throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: run ${stopCommand(layout)} before --copied`);
   return state;
 }
 
@@ -187,6 +206,7 @@ class Operator implements LocalCluster {
       state,
       ports: options.ports ?? "default",
       programs: options.programs ?? BUILT_PROGRAMS,
+      killOnExit: options.killOnExit,
       onEvent: (line) => this.#tell(line),
       onEnd: () => this.#alarm.ring(),
     });

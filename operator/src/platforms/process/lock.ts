@@ -1,6 +1,7 @@
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { RheaError, writeError } from "@rhea/common";
+import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import { identityOfFile, isRunning, startTokenOf, type ProcessIdentity } from "./process-identity.js";
 
@@ -43,7 +44,7 @@ export function lockDataDir(layout: Layout): DataDirLock {
       if (holder !== undefined) {
         throw new RheaError(
           "LOCKED",
-          `${layout.root} is in use by process ${holder.pid}: stop it (npm start -- --stop --data-dir ${layout.root}), or choose another --data-dir`,
+          `${layout.root} is in use by process ${holder.pid}: stop it (${startCommand(layout.commands, "--stop", "--data-dir", layout.root)}), or choose another --data-dir`,
         );
       }
       removeStale(layout.lockFile);
@@ -57,7 +58,7 @@ export function lockDataDir(layout: Layout): DataDirLock {
       if (lockHolder(layout)?.pid === process.pid) return;
       throw new RheaError(
         "DISK_LOST",
-        `${layout.root} was moved or deleted while its cluster was running: npm start -- --moved resumes it in its new place`,
+        `${layout.root} was moved or deleted while its cluster was running: ${startCommand(layout.commands, "--moved")} resumes it in its new place`,
       );
     },
     release: () => {

@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { resolveLocalCluster } from "../../api/index.js";
 import { plan } from "../../plan/index.js";
+import type { CommandNames } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { describeCluster, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
@@ -30,11 +31,15 @@ export interface Inspection {
 }
 
 /** Looks at a data directory without touching it; undefined if no cluster was ever started there. */
-export async function inspectLocalCluster(dataDir: string): Promise<Inspection | undefined> {
-  const layout = layoutOf(dataDir);
+export async function inspectLocalCluster(
+  dataDir: string,
+  commands?: CommandNames,
+  programs = BUILT_PROGRAMS,
+): Promise<Inspection | undefined> {
+  const layout = layoutOf(dataDir, commands);
   const state = readState(layout);
   if (state === undefined) return undefined;
-  const platform = new Platform({ ...lookOnly, layout, state });
+  const platform = new Platform({ ...lookOnly, programs, layout, state });
   try {
     platform.adopt();
     const desired = resolveLocalCluster(state.accepted, state.generation);
@@ -63,8 +68,12 @@ export function countProcesses(layout: Layout, state: OperatorState): number {
  *
  * @throws {RheaError} DEADLINE_EXCEEDED if the operator does not end
  */
-export async function stopLocalCluster(dataDir: string, onEvent: (line: string) => void): Promise<number> {
-  const layout = layoutOf(dataDir);
+export async function stopLocalCluster(
+  dataDir: string,
+  onEvent: (line: string) => void,
+  commands?: CommandNames,
+): Promise<number> {
+  const layout = layoutOf(dataDir, commands);
   const state = readState(layout);
   if (state === undefined) return 0;
   const runs = countProcesses(layout, state);
@@ -116,8 +125,12 @@ function lockUnlessFull(layout: Layout): DataDirLock | undefined {
  *
  * @throws {RheaError} INVALID_ARGUMENT for a directory that is not a cluster's: it is not deleted
  */
-export async function resetLocalCluster(dataDir: string, onEvent: (line: string) => void): Promise<boolean> {
-  const layout = layoutOf(dataDir);
+export async function resetLocalCluster(
+  dataDir: string,
+  onEvent: (line: string) => void,
+  commands?: CommandNames,
+): Promise<boolean> {
+  const layout = layoutOf(dataDir, commands);
   if (!existsSync(layout.root)) return false;
   if (!existsSync(layout.stateFile)) {
     throw new RheaError(
@@ -125,7 +138,7 @@ export async function resetLocalCluster(dataDir: string, onEvent: (line: string)
       `${layout.root} has no ${layout.stateFile}: it is not a cluster's data directory`,
     );
   }
-  await stopLocalCluster(dataDir, onEvent);
+  await stopLocalCluster(dataDir, onEvent, commands);
   rmSync(layout.root, { recursive: true, force: true });
   return true;
 }

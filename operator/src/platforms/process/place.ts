@@ -3,6 +3,7 @@ import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { RheaError, drawClusterId, type Rng } from "@rhea/common";
 import { parse } from "yaml";
+import { startCommand } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { identityOfFile } from "./process-identity.js";
 import { SHARED_CLUSTER_ID, readState, type OperatorState } from "./state-file.js";
@@ -30,12 +31,12 @@ export function settlePlace(
   if (!isElsewhere) return here;
   const isOriginalThere = clusterAt(before) === state.clusterId;
   if (answer === "moved" && !isOriginalThere) return here;
-  throw refusal(place, before, isOriginalThere);
+  throw refusal(layout, place, before, isOriginalThere);
 }
 
-function refusal(place: string, before: string, isOriginalThere: boolean): RheaError {
-  const copied = `npm start -- --data-dir ${place} --copied turns it into a separate cluster with the same data and a new id`;
-  const moved = `npm start -- --data-dir ${place} --moved`;
+function refusal({ commands }: Layout, place: string, before: string, isOriginalThere: boolean): RheaError {
+  const copied = `${startCommand(commands, "--data-dir", place, "--copied")} turns it into a separate cluster with the same data and a new id`;
+  const moved = startCommand(commands, "--data-dir", place, "--moved");
   const ways = isOriginalThere
     ? `That one is still there, so this is a copy: ${copied}. To resume this one instead, delete that one, then ${moved}`
     : `If it was moved here: ${moved} resumes it. If it is a copy: ${copied}`;

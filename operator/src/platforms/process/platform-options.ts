@@ -1,18 +1,26 @@
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Layout } from "./layout.js";
 import type { OperatorState } from "./state-file.js";
 
-const PROJECT = fileURLToPath(new URL("../../../../", import.meta.url));
-
 export interface Programs {
   readonly store: string;
   readonly pd: string;
+  /** Whether the store knows `etcd.address`. Default: its `--help` is consulted. */
+  readonly servesEtcd?: boolean;
 }
 
-export const BUILT_PROGRAMS: Programs = {
-  store: `${PROJECT}store/dist/bin/rhea-store.js`,
-  pd: `${PROJECT}pd/dist/bin/rhea-pd.js`,
-};
+/** The programs of this version in a checkout or an installed package. */
+export function programsIn(root: string): Programs {
+  return {
+    store: join(root, "store/dist/bin/rhea-store.js"),
+    pd: join(root, "pd/dist/bin/rhea-pd.js"),
+    servesEtcd: true,
+  };
+}
+
+/** The default for library callers. In a bundle only the file names are right, so a main passes its own {@link programsIn}. */
+export const BUILT_PROGRAMS = programsIn(fileURLToPath(new URL("../../../../", import.meta.url)));
 
 export interface PlatformOptions {
   readonly layout: Layout;
@@ -24,6 +32,8 @@ export interface PlatformOptions {
   readonly onEvent: (line: string) => void;
   /** Called when a process ended. */
   readonly onEnd: () => void;
+  /** Kills the processes if this one ends before `close()`. Default false. */
+  readonly killOnExit?: boolean | undefined;
   /** Writes nothing, for a look from another process. Default false. */
   readonly isReadOnly?: boolean;
 }

@@ -11,14 +11,17 @@ import {
   type ProcessState,
 } from "../../plan/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
+import { buildIdOf } from "./build-id.js";
 import { directoryState, holdsRecords, requireDirectory, writeClusterFile } from "./data-files.js";
 import { launch, servesEtcd, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
+import { etcdPort, pdPort, storePort } from "./port-base.js";
 import { describeDifference, pdConfig, storeConfig, startedWith } from "./process-config.js";
-import { findProcess } from "./process-identity.js";
+import { findProcess, type ProcessIdentity } from "./process-identity.js";
 import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type StoreEntry } from "./state-file.js";
 import { Supervisor } from "./supervisor.js";
+import { startWatchdog } from "./watchdog.js";
 
 /** SIGTERM lets a store hand its leaders over; after this it is killed. */
 const STOP_GRACE_MS = 15_000;
@@ -28,17 +31,23 @@ export class Platform {
   readonly #options: PlatformOptions;
   #state: OperatorState;
   readonly #pd = new PdConnection();
+  /** Adopted processes that run another build, each with the difference in words. The plan restarts them as it does for changed settings. */
+  readonly #otherBuilds = new Map<ProcessIdentity, string>();
   #autoscale: AutoscaleMemory | undefined;
   readonly supervisor: Supervisor;
 
   constructor(options: PlatformOptions) {
     this.#options = options;
     this.#state = options.state;
-    this.supervisor = new Supervisor(nodeClock, (name, ended) => {
+    const onEnd = (name: string, ended: ProcessState) => {
       if (ended.kind === "exited")
         options.onEvent(`${name} ${describeExit(ended)}; its log: ${options.layout.logFile(name)}`);
       options.onEnd();
-    });
+    };
+    const onWatchdogError = ({ message }: Error) =>
+      options.onEvent(`the watchdog failed, so killing this process would leave the servers running: ${message}`);
+    const watchdog = options.killOnExit === true ? startWatchdog(onWatchdogError) : undefined;
+    this.supervisor = new Supervisor(nodeClock, onEnd, watchdog);
   }
 
   get state(): OperatorState {
@@ -58,6 +67,9 @@ export class Platform {
       const isKnown = process?.pid === found.pid && process.startToken === found.startToken;
       if (!this.supervisor.adopt(name, found, isKnown ? nodeClock.wallMs() - process.startedAt : 0)) continue;
       onEvent(`${name} is already running as process ${found.pid}`);
+      const [running, wanted] = [isKnown ? process.buildId : undefined, buildIdOf(program)];
+      if (wanted !== undefined && running !== wanted)
+        this.#otherBuilds.set(found, `build ${running ?? "unknown"} -> ${wanted}`);
       count++;
     }
     return count;
@@ -194,8 +206,10 @@ export class Platform {
 
   #processOf(entry: ProcessEntry, wanted: Readonly<Record<string, string>>): ProcessState {
     const now = this.supervisor.state(entry.name);
-    const outdated = now.kind === "running" ? describeDifference(entry.settings, wanted) : undefined;
-    return now.kind === "running" && outdated !== undefined ? { ...now, outdated } : now;
+    const identity = this.supervisor.identity(entry.name);
+    if (now.kind !== "running" || identity === undefined) return now;
+    const outdated = this.#otherBuilds.get(identity) ?? describeDifference(entry.settings, wanted);
+    return outdated === undefined ? now : { ...now, outdated };
   }
 
   /** The first after all others are gone takes the place where stores and clients look for PD. */
@@ -214,7 +228,7 @@ export class Platform {
     const { initialised, ordinal } = this.#entryOf("PD member", name);
     if (initialised) requireDirectory(name, layout.pdDir(name));
     else if (isFirst) await this.#takePlaceOfLost(name);
-    const entry = await this.#takePorts(this.#entryOf("PD member", name), 7400 + 2 * (ordinal % 5));
+    const entry = await this.#takePorts(this.#entryOf("PD member", name), pdPort(ordinal, this.#state.portBase));
     const config = pdConfig(layout, this.#state, entry, desired, isFirst);
     const process = await launch(layout, this.supervisor, name, programs.pd, config);
     await this.#updateEntry(name, { process, settings: {}, joins: !isFirst });
@@ -225,8 +239,10 @@ export class Platform {
     const { layout, programs } = this.#options;
     const before = this.#entryOf("store", name);
     if (before.initialised) requireDirectory(name, layout.storeDir(name));
-    const etcdPort = (await servesEtcd(programs.store)) ? 2379 + before.ordinal : undefined;
-    const entry = await this.#takePorts(before, 7410 + 10 * before.ordinal, etcdPort);
+    const { portBase } = this.#state;
+    const hasEtcd = programs.servesEtcd ?? (await servesEtcd(programs.store));
+    const etcd = hasEtcd ? etcdPort(before.ordinal, portBase) : undefined;
+    const entry = await this.#takePorts(before, storePort(before.ordinal, portBase), etcd);
     const config = storeConfig(layout, this.#state, entry, desired);
     const process = await launch(layout, this.supervisor, name, programs.store, config);
     await this.#updateEntry(name, { process, settings: startedWith(this.#state, desired) });

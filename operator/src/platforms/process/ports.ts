@@ -5,6 +5,7 @@ import { RAFT_PORT_OFFSET, RheaError } from "@rhea/common";
 /** Below the range from which Linux and macOS take the ports of outgoing connections: nobody takes one while its owner restarts. */
 const FREE_FIRST = 20_000;
 const FREE_END = 32_000;
+const MAX_PORT = 65_535;
 const ATTEMPTS = 200;
 
 /** The address every local process listens on. */
@@ -27,7 +28,7 @@ export function isFree(port: number): Promise<boolean> {
  */
 export async function pickPort(preferred: readonly number[], taken: ReadonlySet<number>): Promise<number> {
   for (const port of preferred) {
-    if (!taken.has(port) && (await isFree(port))) return port;
+    if (port <= MAX_PORT && !taken.has(port) && (await isFree(port))) return port;
   }
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const port = randomInt(FREE_FIRST, FREE_END);

@@ -42,7 +42,7 @@ function bootId(): string {
 
 function psToken(pid: number): string | undefined {
   try {
-    const line = execFileSync("ps", ["-o", "stat=,lstart=", "-p", String(pid)], { encoding: "utf8" }).trim();
+    const line = ps("-o", "stat=,lstart=", "-p", String(pid)).trim();
     const [state = "Z"] = line.split(/\s+/, 1);
     return state.startsWith("Z") ? undefined : line.slice(state.length).trim();
   } catch {
@@ -55,10 +55,29 @@ export function isRunning(identity: ProcessIdentity): boolean {
   return startTokenOf(identity.pid) === identity.startToken;
 }
 
+/** Returns a process's parent and command line; undefined if there is no such process. */
+export function describeProcess(
+  pid: number,
+): (ProcessIdentity & RunningCommand & { readonly parentPid: number }) | undefined {
+  const startToken = startTokenOf(pid);
+  if (startToken === undefined) return undefined;
+  try {
+    if (process.platform !== "linux") {
+      const column = (name: string) => ps("-ww", "-o", `${name}=`, "-p", String(pid)).trim();
+      return { pid, startToken, parentPid: Number(column("ppid")), command: column("command") };
+    }
+    const [, parent] = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+    return { pid, startToken, parentPid: Number(parent), command: linuxCommand(pid) };
+  } catch {
+    return undefined; // it has just exited
+  }
+}
+
 /** A process as its command line shows it. */
 interface RunningCommand {
   readonly pid: number;
-  readonly words: readonly string[];
+  /** The arguments joined by spaces, which is all that `ps` shows. */
+  readonly command: string;
 }
 
 /**
@@ -69,9 +88,11 @@ interface RunningCommand {
 export function findProcess(program: string, configFile: string): ProcessIdentity | undefined {
   const file = identityOfFile(configFile);
   if (file === undefined) return undefined;
-  for (const { pid, words } of process.platform === "linux" ? linuxCommands() : psCommands()) {
-    const named = words[words.indexOf("--config") + 1];
-    if (named === undefined || !words.some((word) => basename(word) === basename(program))) continue;
+  // The settings file is the last argument, so it is the rest of the line, whatever spaces it contains.
+  const marker = `${basename(program)} --config `;
+  for (const { pid, command } of process.platform === "linux" ? linuxCommands() : psCommands()) {
+    if (!command.includes(marker)) continue;
+    const named = command.slice(command.indexOf(marker) + marker.length);
     const startToken = startTokenOf(pid);
     if (startToken !== undefined && identityOfFile(named, pid) === file) return { pid, startToken };
   }
@@ -94,17 +115,24 @@ function linuxCommands(): readonly RunningCommand[] {
   return readdirSync("/proc").flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
     try {
-      return [{ pid: Number(name), words: readFileSync(`/proc/${name}/cmdline`, "utf8").split("\0") }];
+      return [{ pid: Number(name), command: linuxCommand(Number(name)) }];
     } catch {
       return []; // it has ended meanwhile, or belongs to someone else
     }
   });
 }
 
+function linuxCommand(pid: number): string {
+  return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ").trimEnd();
+}
+
 function psCommands(): readonly RunningCommand[] {
-  const lines = execFileSync("ps", ["-axww", "-o", "pid=,command="], { encoding: "utf8" }).split("\n");
-  return lines.map((line) => {
-    const [pid = "", ...words] = line.trim().split(" ");
-    return { pid: Number(pid), words };
-  });
+  return [...ps("-axww", "-o", "pid=,command=").matchAll(/^ *(\d+) (.*)$/gm)].map(([, pid, command = ""]) => ({
+    pid: Number(pid),
+    command: command.trim(),
+  }));
+}
+
+function ps(...args: readonly string[]): string {
+  return execFileSync("ps", args, { encoding: "utf8", maxBuffer: Infinity });
 }

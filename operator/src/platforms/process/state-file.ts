@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync } from "node:fs";
-import { dirname } from "node:path";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { RheaCluster } from "../../api/index.js";
+import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { ProcessIdentity } from "./process-identity.js";
 
@@ -22,7 +22,11 @@ export interface ProcessEntry {
   /** Whether it has ever served: from then on an empty directory is a lost disk. */
   readonly initialised: boolean;
   /** The process that was started last, gone or not. */
-  readonly process?: ProcessIdentity & { readonly startedAt: number };
+  readonly process?: ProcessIdentity & {
+    readonly startedAt: number;
+    /** Of the program it runs; absent if an earlier version started it. */
+    readonly buildId?: string | undefined;
+  };
   /** The settings it was started with that a user can change. */
   readonly settings?: Readonly<Record<string, string>>;
 }
@@ -53,6 +57,8 @@ export interface OperatorState {
   readonly namedFile?: string | undefined;
   /** Why the cluster file as it is now is not taken over; absent if it is. For a look from another process. */
   readonly refusedFile?: string | undefined;
+  /** The port base that was given last; absent: the default ports. */
+  readonly portBase?: number;
   /** Ordinals are never used again, so this only rises. */
   readonly nextOrdinal: number;
   /** The same for PD members. */
@@ -89,10 +95,10 @@ export function readState(layout: Layout): OperatorState | undefined {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
   }
-  const state = withMembers(parse(text, layout.stateFile));
+  const state = withMembers(parse(text, layout));
   if (state.format === FORMAT) {
     if (isComplete(state)) return state;
-    throw corrupt(layout.stateFile, "is not a cluster's state");
+    throw corrupt(layout, "is not a cluster's state");
   }
   throw new RheaError(
     "VERSION_UNSUPPORTED",
@@ -103,17 +109,17 @@ export function readState(layout: Layout): OperatorState | undefined {
 /** What a state file holds, before it is checked. */
 type Unchecked = Partial<OperatorState> & { readonly format: number; readonly pd?: Omit<PdEntry, "ordinal"> };
 
-function parse(text: string, file: string): Unchecked {
+function parse(text: string, layout: Layout): Unchecked {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw corrupt(file, "is not JSON", cause);
+    throw corrupt(layout, "is not JSON", cause);
   }
   if (typeof value === "object" && value !== null && "format" in value && typeof value.format === "number") {
     return value as Unchecked;
   }
-  throw corrupt(file, "has no format number");
+  throw corrupt(layout, "has no format number");
 }
 
 /** Reads a state of format 1 as one of this format. */
@@ -142,8 +148,8 @@ function isEntry(entry: Partial<PdEntry> | null): boolean {
   );
 }
 
-function corrupt(file: string, what: string, cause?: unknown): RheaError {
-  const reset = `npm start -- --reset --data-dir ${dirname(dirname(file))}`;
+function corrupt({ stateFile: file, root, commands }: Layout, what: string, cause?: unknown): RheaError {
+  const reset = startCommand(commands, "--reset", "--data-dir", root);
   const advice = `restore it; to start over, save the data with rheactl offline data export, then ${reset}`;
   return new RheaError("CORRUPTION", `${file} ${what}: ${advice}`, { details: { file }, cause });
 }

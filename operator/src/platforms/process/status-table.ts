@@ -1,4 +1,5 @@
 import { relative } from "node:path";
+import { CHECKOUT_COMMANDS, rheactlCommand, startCommand } from "./command-names.js";
 import type { LocalStatus, ProcessRow } from "./local-status.js";
 
 const HEADINGS = ["NAME", "STATE", "PID", "ADDRESS", "STATUS", "REGIONS", "LEADERS", "ETCD", "DATA", "LOG"] as const;
@@ -37,13 +38,14 @@ export function renderHints(
   status: LocalStatus,
   file: string | undefined,
   dataDir: string | undefined,
+  commands = CHECKOUT_COMMANDS,
 ): readonly string[] {
-  const where = dataDir === undefined ? "" : ` --data-dir ${dataDir}`;
-  const rheactl = `./rheactl${where}`;
+  const where = dataDir === undefined ? [] : ["--data-dir", dataDir];
+  const rheactl = rheactlCommand(commands, ...where);
   const first = `  ${rheactl} put a 1 && ${rheactl} get a`;
   const found = `PD address: ${status.pd.join(", ")}; data, logs and settings are in ${status.dataDir}`;
-  const start = where === "" ? "npm start" : `npm start --${where}`;
-  const alone = `it keeps running without an operator: ${start} attaches one, npm start --${where} --stop stops it`;
+  const [start, stop] = [startCommand(commands, ...where), startCommand(commands, ...where, "--stop")];
+  const alone = `it keeps running without an operator: ${start} attaches one, ${stop} stops it`;
   const endpoints = status.processes.flatMap(({ etcdAddress }) => etcdAddress ?? []).slice(0, ENDPOINTS_SHOWN);
   const etcd =
     endpoints.length === 0 ? [] : ["it speaks etcd too:", `  etcdctl --endpoints=${endpoints.join(",")} put a 1`];

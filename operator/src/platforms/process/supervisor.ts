@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { RheaError, type Clock } from "@rhea/common";
 import type { ProcessState } from "../../plan/index.js";
 import { isRunning, startTokenOf, type ProcessIdentity } from "./process-identity.js";
+import type { Watchdog } from "./watchdog.js";
 
 /** A run of this length ends a row of failures. */
 const LASTING_RUN_MS = 30_000;
@@ -40,8 +41,10 @@ export class Supervisor {
   readonly #onEnd: (name: string, state: ProcessState) => void;
   readonly #entries = new Map<string, Entry>();
   readonly #poll: NodeJS.Timeout;
+  readonly #watchdog: Watchdog | undefined;
 
-  constructor(clock: Clock, onEnd: (name: string, state: ProcessState) => void) {
+  constructor(clock: Clock, onEnd: (name: string, state: ProcessState) => void, watchdog?: Watchdog) {
+    this.#watchdog = watchdog;
     this.#clock = clock;
     this.#onEnd = onEnd;
     this.#poll = setInterval(() => {
@@ -66,7 +69,7 @@ export class Supervisor {
   }
 
   /**
-   * Starts a process that outlives this one. Does nothing if it runs.
+   * Starts a process that outlives this one, unless the watchdog kills it. Does nothing if it runs.
    *
    * @throws {RheaError} UNAVAILABLE if it cannot even be started
    */
@@ -117,6 +120,11 @@ export class Supervisor {
   /** Stops watching; processes run on. */
   close(): void {
     clearInterval(this.#poll);
+    this.#watchdog?.close();
+  }
+
+  #updateWatchdog(): void {
+    this.#watchdog?.watch([...this.#entries.values()].flatMap(({ identity }) => identity?.pid ?? []));
   }
 
   #entryOf(name: string): Entry {
@@ -129,6 +137,7 @@ export class Supervisor {
     const now = this.#clock.monotonicMs();
     const before = entry.state;
     entry.identity = undefined;
+    this.#updateWatchdog();
     if (before.kind === "stopping") {
       Object.assign(entry, STOPPED);
     } else {
@@ -144,6 +153,7 @@ export class Supervisor {
 
   #running(entry: Entry, identity: ProcessIdentity, isChild: boolean, sinceMs: number): void {
     entry.identity = identity;
+    this.#updateWatchdog();
     entry.isChild = isChild;
     entry.state = { kind: "running", sinceMs };
   }

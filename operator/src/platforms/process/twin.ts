@@ -1,6 +1,7 @@
 /** Notices that the cluster of a data directory runs somewhere else: whatever the paths say, two of one id must not run on one machine. */
 import { connectAdmin } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
+import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import { HOST, isFree } from "./ports.js";
 import { SHARED_CLUSTER_ID, type OperatorState } from "./state-file.js";
@@ -12,7 +13,7 @@ const TIMEOUT_MS = 1_000;
  *
  * @throws {RheaError} OPERATION_REFUSED if PD of this very cluster answers there
  */
-export async function refuseTwin({ root }: Layout, state: OperatorState): Promise<void> {
+export async function refuseTwin({ root, commands }: Layout, state: OperatorState): Promise<void> {
   const { clusterId } = state;
   if (clusterId === SHARED_CLUSTER_ID) return; // many clusters have it: the answer would prove nothing
   for (const { port } of state.pds) {
@@ -28,7 +29,7 @@ export async function refuseTwin({ root }: Layout, state: OperatorState): Promis
     }
     throw new RheaError(
       "OPERATION_REFUSED",
-      `the cluster of ${root} is already running, with PD at ${address}, but not on this directory: stop that one first, or, if this is a copy, npm start -- --data-dir ${root} --copied turns it into a separate cluster`,
+      `the cluster of ${root} is already running, with PD at ${address}, but not on this directory: stop that one first, or, if this is a copy, ${startCommand(commands, "--data-dir", root, "--copied")} turns it into a separate cluster`,
     );
   }
 }

@@ -1,0 +1,11 @@
+/** rhea, the installed command: a cluster of local processes, with its data under the current directory. */
+import { fileURLToPath } from "node:url";
+import { runMain } from "@rhea/common/env-node";
+import { runLocalCli } from "../local-cli/index.js";
+import { INSTALLED_COMMANDS, programsIn } from "../platforms/process/index.js";
+
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+
+runMain("rhea", (context) =>
+  runLocalCli(context, { commands: INSTALLED_COMMANDS, programs: programsIn(ROOT), defaultDataDir: ".rhea" }),
+);

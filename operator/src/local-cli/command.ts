@@ -1,0 +1,89 @@
+import { RheaError } from "@rhea/common";
+import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
+import { INSTALLED_COMMANDS, type CommandNames } from "../platforms/process/command-names.js";
+import type { Programs } from "../platforms/process/platform-options.js";
+import { PORT_BASE_RANGE, isPortBase } from "../platforms/process/port-base.js";
+
+/** What differs between the installed `rhea` and `npm start` in a checkout. */
+export interface Installation {
+  readonly commands: CommandNames;
+  readonly programs: Programs;
+  readonly defaultDataDir: string;
+  /** Default: the built-in cluster, written to the data directory. */
+  readonly defaultFile?: string;
+}
+
+/** The parsed command line; {@link localCommand} describes each option. */
+export interface Options {
+  readonly file: string | undefined;
+  readonly dataDir: string;
+  readonly portBase?: number;
+  readonly once?: true;
+  readonly status?: true;
+  readonly stop?: true;
+  readonly reset?: true;
+  readonly yes?: true;
+  readonly moved?: true;
+  readonly copied?: true;
+}
+
+/** Defines the command line, by default that of `rhea`. */
+export function localCommand({
+  commands = INSTALLED_COMMANDS,
+  defaultDataDir = ".rhea",
+  defaultFile = "a built-in cluster, written to DIR/rheacluster.yaml",
+}: Partial<Installation> = {}): Command {
+  return new Command(commands.startWithOptions)
+    .description("Runs the cluster in FILE as local processes, and follows changes to FILE.")
+    .argument(
+      "[FILE]",
+      `a RheaCluster and its RheaKeyspaces (default: the last FILE of the data directory, else ${defaultFile})`,
+    )
+    .option("--data-dir <DIR>", "directory for the cluster's data, logs and settings", defaultDataDir)
+    .addOption(
+      new Option(
+        "--port-base <N>",
+        "first port: PD listens on N, the stores on N+10, N+20, ... and their etcd API on N+12, N+22, ... " +
+          "(default: the ports used last, else 7400, with etcd from 2379)",
+      )
+        .argParser(parsePortBase)
+        .conflicts(["status", "stop", "reset"]),
+    )
+    .option("--once", "wait until Ready, print the table, and leave the cluster running")
+    .option("--status", "print the state of the cluster")
+    .option("--stop", "stop the cluster and keep its data")
+    .option("--reset", "stop the cluster and delete its data")
+    .option("--moved", "the data directory was moved here: resume it")
+    .option("--copied", "the data directory is a copy: turn it into a separate cluster with a new id")
+    .option("--yes", "answer yes to questions")
+    .exitOverride()
+    .configureOutput({ writeErr: () => undefined });
+}
+
+/**
+ * Parses the arguments. Returns undefined after printing the help.
+ *
+ * @throws {RheaError} INVALID_ARGUMENT
+ */
+export function parseOptions(argv: readonly string[], installation: Partial<Installation>): Options | undefined {
+  const command = localCommand(installation);
+  try {
+    command.parse([...argv], { from: "user" });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    if (error.exitCode === 0) return undefined;
+    throw new RheaError("INVALID_ARGUMENT", `${error.message.replace(/^error: /, "")}: see ${command.name()} --help`);
+  }
+  const options = command.opts<Omit<Options, "file">>();
+  const modes = [options.once, options.status, options.stop, options.reset].filter((flag) => flag === true);
+  if (modes.length > 1) throw new RheaError("INVALID_ARGUMENT", "use only one of --once, --status, --stop, --reset");
+  if (options.moved === true && options.copied === true)
+    throw new RheaError("INVALID_ARGUMENT", "use only one of --moved, --copied");
+  if (options.dataDir === "") throw new RheaError("INVALID_ARGUMENT", "--data-dir is empty: name a directory");
+  return { ...options, file: command.args[0] };
+}
+
+function parsePortBase(text: string): number {
+  if (/^\d+$/.test(text) && isPortBase(Number(text))) return Number(text);
+  throw new InvalidArgumentError(`Expected ${PORT_BASE_RANGE}`);
+}

@@ -1,0 +1,49 @@
+import { RheaError } from "@rhea/common";
+import type { MainContext } from "@rhea/common/env-node";
+import { inspectLocalCluster, renderStatus, resetLocalCluster, stopLocalCluster } from "../platforms/process/index.js";
+import { parseOptions, type Installation, type Options } from "./command.js";
+import { agrees } from "./question.js";
+import { runCluster } from "./run.js";
+
+/** The main function of `rhea` and `npm start`. */
+export async function runLocalCli({ argv, shutdown }: MainContext, installation: Installation): Promise<void> {
+  const options = parseOptions(argv, installation);
+  if (options === undefined) return;
+  if (options.status === true) return showStatus(options, installation);
+  if (options.stop === true) return stop(options, installation);
+  if (options.reset === true) return reset(options, installation);
+  return runCluster(options, installation, shutdown);
+}
+
+async function showStatus({ dataDir }: Options, { commands, programs }: Installation): Promise<void> {
+  const found = await inspectLocalCluster(dataDir, commands, programs);
+  if (found === undefined)
+    throw new RheaError("NOT_FOUND", `${dataDir}: no cluster was ever started here: run ${commands.start}`);
+  const { status, operatorPid } = found;
+  const operator = operatorPid === undefined ? "no operator is running" : `operator: process ${operatorPid}`;
+  process.stdout.write(
+    [...renderStatus(status, process.cwd()), "", `${operator}; data in ${status.dataDir}`, ""].join("\n"),
+  );
+}
+
+async function stop({ dataDir }: Options, { commands }: Installation): Promise<void> {
+  const count = await stopLocalCluster(dataDir, (line) => process.stdout.write(`${line}\n`), commands);
+  process.stdout.write(
+    count === 0 ? `nothing is running in ${dataDir}\n` : `stopped ${count} processes; data is kept in ${dataDir}\n`,
+  );
+}
+
+async function reset({ dataDir, yes }: Options, { commands }: Installation): Promise<void> {
+  if (yes !== true && !(await agreesToDelete(dataDir))) {
+    process.stdout.write("nothing was deleted\n");
+    return;
+  }
+  const existed = await resetLocalCluster(dataDir, (line) => process.stdout.write(`${line}\n`), commands);
+  process.stdout.write(existed ? `deleted ${dataDir}\n` : `there is no ${dataDir}\n`);
+}
+
+function agreesToDelete(dataDir: string): Promise<boolean> {
+  if (!process.stdin.isTTY)
+    throw new RheaError("INVALID_ARGUMENT", "--reset asks for confirmation; without a terminal, pass --yes");
+  return agrees(`Stop the cluster and delete all data in ${dataDir}? [y/N] `, process.stdin, process.stdout);
+}

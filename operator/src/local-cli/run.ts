@@ -1,0 +1,73 @@
+/** Starts or adopts the cluster and shows it, in the foreground or with `--once`. */
+import { relative, resolve } from "node:path";
+import {
+  defaultClusterFile,
+  renderHints,
+  renderStatus,
+  startLocalCluster,
+  type LocalStatus,
+} from "../platforms/process/index.js";
+import type { Installation, Options } from "./command.js";
+import { createScreen } from "./screen.js";
+import { stopRequest } from "./stop-request.js";
+
+const ONCE_TIMEOUT_MS = 120_000;
+
+/** Resolves when the cluster has stopped or, with `--once`, is Ready. `shutdown` resolves with the name of a signal. */
+export async function runCluster(
+  options: Options,
+  installation: Installation,
+  shutdown: Promise<string>,
+): Promise<void> {
+  const { commands, programs, defaultDataDir, defaultFile } = installation;
+  const { dataDir, portBase, once = false } = options;
+  const stopRequested = stopRequest(shutdown);
+  const place = options.moved === true ? "moved" : options.copied === true ? "copied" : undefined;
+  const file = shorten(options.file ?? defaultClusterFile({ dataDir, commands, place }, defaultFile));
+  process.stdout.on("error", () => undefined); // a closed terminal or pipe must not cut the orderly stop short
+  const screen = createScreen(process.stdout);
+  const shownDataDir = resolve(dataDir) === resolve(defaultDataDir) ? undefined : dataDir;
+  const render = (status: LocalStatus, columns?: number) => [
+    ...renderStatus(status, process.cwd(), columns),
+    "",
+    ...renderHints(status, once ? undefined : file, shownDataDir, commands),
+  ];
+  const isLive = screen.isLive && !once;
+  const cluster = await startLocalCluster({
+    dataDir,
+    source: { file },
+    namedFile: options.file === undefined ? undefined : resolve(options.file),
+    place,
+    portBase,
+    programs,
+    commands,
+    killOnExit: true,
+    onEvent: (line) => screen.event(line),
+    ...(isLive ? { onStatus: (status) => screen.draw(render(status, screen.columns())) } : {}),
+  });
+  const stopped = stopRequested.then(async (reason) => {
+    screen.event(`${reason}: stopping the stores, then the placement driver; data is kept in ${cluster.dataDir}`);
+    await cluster.stop();
+  });
+  // `--once` fails when the cluster does not become Ready; in the foreground the operator keeps trying.
+  const ready = cluster.ready(ONCE_TIMEOUT_MS).catch((error: unknown) => {
+    if (once) throw error;
+  });
+  try {
+    const status = await Promise.race([ready, stopped]);
+    if (status !== undefined && !isLive) {
+      const scaling = once ? [`to scale it, set stores.replicas in ${file} and run the same command again`] : [];
+      screen.print(["", ...render(status), ...scaling, ""]);
+    }
+    if (!once) await Promise.race([stopped, cluster.failure]);
+  } finally {
+    screen.close();
+    await (once ? cluster.detach() : cluster.stop());
+  }
+}
+
+/** Makes a path relative if it is below the current directory, else absolute. */
+function shorten(path: string): string {
+  const fromHere = relative(process.cwd(), path);
+  return fromHere === "" || fromHere.startsWith("..") ? resolve(path) : fromHere;
+}

@@ -1,0 +1,30 @@
+import { describeProcess, isRunning, type ProcessIdentity } from "../platforms/process/index.js";
+
+const POLL_MS = 250;
+
+/** Resolves with the reason to stop the cluster: `shutdown`, SIGHUP, or the exit of the npm that runs this process. */
+export function stopRequest(shutdown: Promise<string>): Promise<string> {
+  const hangUp = new Promise<string>((resolve) => process.on("SIGHUP", resolve));
+  const npm = findNpm();
+  return Promise.race([shutdown, hangUp, ...(npm === undefined ? [] : [exitOf(npm)])]);
+}
+
+/**
+ * Finds the `npm start` or `npx` that runs this process, directly or through its `sh -c`. npm cannot forward SIGKILL, and that shell
+ * forwards no signal. Other parents are not watched, because a script may start `rhea &` and exit.
+ */
+function findNpm(): ProcessIdentity | undefined {
+  let ancestor = describeProcess(process.ppid);
+  if (ancestor !== undefined && /^\S*sh -c /.test(ancestor.command)) ancestor = describeProcess(ancestor.parentPid);
+  return ancestor?.command.startsWith("npm ") === true ? ancestor : undefined;
+}
+
+function exitOf(npm: ProcessIdentity): Promise<string> {
+  return new Promise((resolve) => {
+    const timer = setInterval(() => {
+      if (isRunning(npm)) return;
+      clearInterval(timer);
+      resolve("npm has exited");
+    }, POLL_MS).unref();
+  });
+}

@@ -1,0 +1,37 @@
+import { spawn } from "node:child_process";
+
+/** Remembers the last line, a list of pids. The kernel closes the pipe however this process ends, which ends the loop. */
+const SCRIPT = 'pids=; while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -s KILL $pids';
+
+/**
+ * Kills the servers if this process ends without `close()`, even by SIGKILL. It stands in for PR_SET_PDEATHSIG, which Node cannot set
+ * and which would not cover adopted processes.
+ *
+ * It sends SIGKILL, so that a hung server ends too and the next launcher finds none that is still shutting down. Servers recover from
+ * that as from any crash.
+ */
+export interface Watchdog {
+  /** Replaces the list of processes to kill. Call it after every start and exit, because pids are reused. */
+  watch(pids: readonly number[]): void;
+  /** Ends the watchdog and leaves the processes running. */
+  close(): void;
+}
+
+/** Starts a watchdog. `onError` is called if it cannot be started or written to. */
+export function startWatchdog(onError: (error: Error) => void): Watchdog {
+  const child = spawn("/bin/sh", ["-c", SCRIPT, "rhea-watchdog"], {
+    detached: true, // survives a signal to our process group
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  child.on("error", onError);
+  child.stdin.on("error", onError);
+  child.unref();
+  return {
+    watch(pids) {
+      if (child.stdin.writable) child.stdin.write(`${pids.join(" ")}\n`);
+    },
+    close() {
+      if (child.stdin.writable) child.stdin.end("\n");
+    },
+  };
+}

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isAlive, killAll, launch, PROGRAMS, run, type Ended, type Running } from "./harness/process.js";
+import { isAlive, killAll, launch, PROGRAMS, run, until, type Ended, type Running } from "./harness/process.js";
 
 const HEAD = "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: bad }\n";
 const CLUSTER = `${HEAD}spec:\n  stores: { replicas: 3 }\n  pd: { replicas: 1 }\n`;
@@ -278,10 +278,12 @@ describe("a running cluster", function () {
     }
   });
 
-  it("goes on with its processes after kill -9 of the operator", async () => {
+  it("ends its processes at kill -9 of the operator, and adopts those that --once leaves", async () => {
     await ok("put", "adopted", "1");
-    const before = noted();
     await operator?.stop("SIGKILL");
+    await until("the servers have ended", () => Promise.resolve(!noted().some(isAlive)));
+    assert.equal((await run(PROGRAMS.start, [file, "--data-dir", dataDir, "--once"])).code, 0);
+    const before = noted();
     assert.equal(await ok("get", "adopted"), "1\n");
     assert.match((await start()).said(), new RegExp(`is already running as process ${before[0]}`));
     assert.deepEqual(noted(), before);

@@ -10,6 +10,7 @@ const at = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.
 /** What can be run; by `npm run build`. */
 export const PROGRAMS = {
   start: at("operator/dist/bin/rhea-local.js"),
+  rhea: at("operator/dist/bin/rhea.js"),
   rheactl: at("cli/dist/bin/rheactl.js"),
   store: at("store/dist/bin/rhea-store.js"),
   pd: at("pd/dist/bin/rhea-pd.js"),

@@ -1,4 +1,5 @@
 import { RheaError } from "@rhea/common";
+import { expandHome } from "@rhea/common/env-node";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { INSTALLED_COMMANDS, type CommandNames } from "../platforms/process/command-names.js";
 import type { Programs } from "../platforms/process/platform-options.js";
@@ -80,7 +81,8 @@ export function parseOptions(argv: readonly string[], installation: Partial<Inst
   if (options.moved === true && options.copied === true)
     throw new RheaError("INVALID_ARGUMENT", "use only one of --moved, --copied");
   if (options.dataDir === "") throw new RheaError("INVALID_ARGUMENT", "--data-dir is empty: name a directory");
-  return { ...options, file: command.args[0] };
+  const [file] = command.args;
+  return { ...options, dataDir: expandHome(options.dataDir), file: file === undefined ? undefined : expandHome(file) };
 }
 
 function parsePortBase(text: string): number {

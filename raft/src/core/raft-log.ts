@@ -1,5 +1,6 @@
 import { InvariantError } from "@rhea/common";
 import { countWithin, entriesSize } from "./entry-size.js";
+import { containsConfChange } from "./find-conf-change.js";
 import { NO_ENTRIES } from "./message.js";
 import { UnstableLog, type EmitEvent } from "./unstable.js";
 import type { LogMarks, LogPosition } from "./events.js";
@@ -238,12 +239,12 @@ export class RaftLog {
     return [...stored, ...tail];
   }
 
-  /** Whether a committed but unapplied entry changes the membership. Reads no stored entries, because there may be very many. */
+  /** Whether a committed but unapplied entry changes the membership. */
   hasUnappliedConfChange(): boolean {
     const { offset, entries } = this.unstable;
     const lo = this.applied + 1;
     const hi = this.committed + 1;
-    if (lo < offset && this.#storage.hasConfChange(lo, Math.min(hi, offset))) return true;
+    if (lo < offset && containsConfChange(this.#storage, lo, Math.min(hi, offset))) return true;
     return entries.some(({ index, type }) => type !== "normal" && index >= lo && index < hi);
   }
 

@@ -186,8 +186,11 @@ export interface Storage {
    * @throws StorageCompactedError when lo < firstIndex; StorageUnavailableError when hi > lastIndex + 1.
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[];
-  /** Whether any entry in [lo, hi), all of which are stored, is a membership change. Must be fast however large the range is. */
-  hasConfChange(lo: number, hi: number): boolean;
+  /**
+   * Whether any entry in [lo, hi), all of which are stored, is a membership change. Without this method, the core reads all committed
+   * but unapplied entries before each campaign, which delays elections when the state machine lags.
+   */
+  hasConfChange?(lo: number, hi: number): boolean;
   /**
    * Returns the term of an entry of [firstIndex - 1, lastIndex].
    * @throws StorageCompactedError or StorageUnavailableError outside of it.

@@ -203,6 +203,14 @@ describe("identity", () => {
     assert.equal(existsSync(at("log")), false);
   });
 
+  it("is watched by its directories and identity as well as by a verifier", async () => {
+    const claimed = await claimIdentity(places);
+    const scheduler: Scheduler = { ...nodeScheduler, setTimer: (_, run) => nodeScheduler.setTimer(0, run) };
+    const lost = new Promise<RheaError>((resolve) => watchIdentity(places, claimed, scheduler, resolve));
+    renameSync(at("log"), at("elsewhere"));
+    assert.equal((await lost).code, "DISK_LOST");
+  });
+
   it("ends a process whose writes fail because its disk is gone by that, whoever finds it first", async () => {
     const claimed = await claimIdentity(places);
     const endedBy = async (error: RheaError): Promise<string> => {

@@ -110,8 +110,8 @@ export interface GroupLog {
   term(index: number): number;
   /** Entries [lo, hi), at least one, else up to `maxBytes` of data; from the cache or, blocking, from the file. */
   entries(lo: number, hi: number, maxBytes: number): Entry[];
-  /** Whether one of the live entries [lo, hi) is a membership change; reads no file. */
-  hasConfChange(lo: number, hi: number): boolean;
+  /** Whether one of the live entries [lo, hi) is a membership change; reads no file. If absent, the entries are read instead. */
+  hasConfChange?(lo: number, hi: number): boolean;
   /** Says that entries up to `index` are unlikely to be read again: they may leave the cache. */
   release?(index: number): void;
 }

@@ -16,6 +16,7 @@ import { Deliveries, type Delivery } from "./snapshots/deliveries.js";
 import { LogCutter } from "./snapshots/log-cutter.js";
 import { MemberList } from "./members/membership.js";
 import { away, closing, leadershipLost, notLeader, perhapsApplied } from "./node-errors.js";
+import { reportCommitted } from "./reports/committed-report.js";
 import type { NodeFigures } from "./reports/node-report.js";
 import { NodeCalls } from "./node-calls.js";
 import { nodeStatus } from "./reports/node-status.js";
@@ -528,17 +529,16 @@ export class Group extends NodeCalls implements RaftNode {
     const status = raw.basicStatus();
     const change = this.#role.look(status);
     if (change === undefined) return;
-    const { term, lead } = status;
     if (change.stopped !== undefined) this.#requests.onDeposed();
     if (change.started) {
       // All groups' heartbeats fall on the same ticks, so that one message per store carries them.
       const behind = this.host.tick % this.host.limits.heartbeatTicks;
       for (let i = 0; i < behind; i++) raw.tick();
-      this.host.options.observer?.onLeader?.(this.groupId, this.peerId, term, this.log.lastIndex);
+      this.host.options.observer?.onLeader?.(this.groupId, this.peerId, status.term, this.log.lastIndex);
       this.admin.onElected();
     }
     if (change.hasNewLeader) {
-      this.admin.onLeader(lead);
+      this.admin.onLeader(status.lead);
       this.#cutter.setLeaderTruncatedIndex(0);
       this.#requests.onNewLeader(raw);
     }
@@ -547,7 +547,7 @@ export class Group extends NodeCalls implements RaftNode {
   #dispatch(message: Message, turn: TurnOutput<Group>): void {
     if (message.to === LOCAL_APPEND_THREAD) this.#store(message, turn);
     else if (message.to === LOCAL_APPLY_THREAD) {
-      this.host.options.observer?.onCommitted?.(this.groupId, this.peerId, this.term, message.entries);
+      reportCommitted(this.host.options.observer, this, message.entries);
       this.#applier.addEntries(message.entries, message.responses ?? []);
     } else this.#send(message);
   }

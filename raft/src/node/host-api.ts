@@ -69,8 +69,17 @@ export interface ReplicatorChange {
 export interface RaftObserver {
   /** A peer began to lead `term`; its log reaches to `lastIndex`. */
   onLeader?(groupId: number, peerId: PeerId, term: number, lastIndex: number): void;
-  /** Committed entries are about to be applied, membership changes among them; `term` is that of the peer. */
-  onCommitted?(groupId: number, peerId: PeerId, term: number, entries: readonly Entry[]): void;
+  /**
+   * Committed entries, including membership changes, are about to be applied. A function that declares exactly three parameters
+   * receives `(groupId, peerId, entries)`; any other receives `(groupId, peerId, term, entries)`, with the peer's current term.
+   * The third parameter has both types so that either form compiles without annotations.
+   */
+  onCommitted?(
+    groupId: number,
+    peerId: PeerId,
+    termOrEntries: number & readonly Entry[],
+    entries: readonly Entry[],
+  ): void;
   /** A term and vote became durable. */
   onHardState?(groupId: number, peerId: PeerId, state: HardState): void;
 }

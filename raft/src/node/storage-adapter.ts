@@ -1,5 +1,6 @@
 /** The log of one group as the core reads it. */
 import { EMPTY_BYTES } from "@rhea/common";
+import { containsConfChange } from "../core/find-conf-change.js";
 import { SnapshotTemporarilyUnavailableError } from "../core/index.js";
 import type { ConfState, Entry, HardState, Snapshot, Storage } from "../core/types.js";
 import type { GroupLog } from "../log/api.js";
@@ -40,7 +41,7 @@ export class LogStorage implements Storage {
   }
 
   hasConfChange(lo: number, hi: number): boolean {
-    return this.#log.hasConfChange(lo, hi);
+    return containsConfChange(this.#log, lo, hi);
   }
 
   term(index: number): number {

@@ -72,7 +72,7 @@ export function dumpGroup(group: GroupLog): unknown {
   const { groupId, lifecycle, hardState, pendingInstall, truncatedIndex, truncatedTerm, lastIndex } = group;
   const read = group.entries(truncatedIndex + 1, lastIndex + 1, Number.MAX_SAFE_INTEGER);
   for (const { index, type } of read) {
-    assert.equal(group.hasConfChange(index, index + 1), type !== "normal", `entry ${index} is ${type}`);
+    assert.equal(group.hasConfChange?.(index, index + 1), type !== "normal", `entry ${index} is ${type}`);
   }
   const texts = read.map(
     ({ index, term, type, data }) => `${index}/${term}/${type}/${Buffer.from(data).toString("latin1")}`,

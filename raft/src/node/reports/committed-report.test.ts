@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import type { Entry } from "../../core/types.js";
+import type { RaftObserver } from "../host-api.js";
+import { TestWorld } from "../testing/test-store.js";
+
+describe("an observer's onCommitted", () => {
+  const lastText = (entries: readonly Entry[]) => Buffer.from(entries.at(-1)?.data ?? []).toString();
+
+  /** Commits the text "a" and returns the leader's term. */
+  async function commit(observer: RaftObserver): Promise<number> {
+    const world = new TestWorld();
+    world.hostOptions = { observer };
+    await world.start(1);
+    await world.write("a");
+    return (await world.elected()).node().term;
+  }
+
+  it("receives the entries if it declares three parameters", async () => {
+    let seen: unknown;
+    await commit({ onCommitted: (groupId, peerId, entries) => (seen = [groupId, peerId, lastText(entries)]) });
+    assert.deepEqual(seen, [7, 11, "a"]);
+  });
+
+  it("receives the term and the entries if it declares four", async () => {
+    let seen: unknown;
+    const leaderTerm = await commit({
+      onCommitted: (groupId, peerId, term, entries) => (seen = [groupId, peerId, term, lastText(entries)]),
+    });
+    assert.deepEqual(seen, [7, 11, leaderTerm, "a"]);
+  });
+});

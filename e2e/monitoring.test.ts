@@ -98,6 +98,8 @@ describe("monitoring a cluster", function () {
     assert.equal(figure('request_seconds_count{type="write",operation="delete"}'), 0);
     const moved = [
       "log_sync_seconds_sum",
+      "log_syncs_total",
+      "log_sync_seconds_total",
       "cpu_seconds_total",
       "resident_memory_bytes",
       "used_bytes",

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { NOW, addSampleRegion, addSampleStore, sampleCluster, sampleDescriptor } from "../testing/samples.js";
-import { heartbeatMetrics } from "./heartbeat-metrics.js";
+import { HEARTBEAT_METRICS, heartbeatsOf } from "./heartbeat-metrics.js";
+import { formatMetrics } from "./metrics-text.js";
 
 describe("PD's metrics of heartbeats", () => {
   const cluster = sampleCluster(1);
@@ -8,7 +9,8 @@ describe("PD's metrics of heartbeats", () => {
   addSampleStore(cluster, 2, { stats });
   const report = { downPeerIds: [702], pendingPeerIds: [701, 702], approximateSize: 500 };
   addSampleRegion(cluster, sampleDescriptor(7, [1, 2]), report);
-  const linesAt = (nowMs: number) => heartbeatMetrics(cluster, nowMs).join("").split("\n");
+  const linesAt = (nowMs: number) =>
+    formatMetrics(HEARTBEAT_METRICS, heartbeatsOf(cluster, nowMs)).join("").split("\n");
   const STORE = '{store_id="2",store="s2"}';
 
   it("give each store's figures, its counts as rates, and sums over the regions", () => {

@@ -1,7 +1,7 @@
 /** What stores and regions say in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
 import type { StoreStats } from "@rhea/proto";
 import { isLiveStore, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
-import { gauge } from "./metrics-text.js";
+import { gauge, type Metric } from "./metrics-text.js";
 
 type Figure = readonly [name: string, help: string, read: (stats: StoreStats) => number];
 
@@ -30,10 +30,11 @@ const FIGURES: readonly Figure[] = [
 ];
 
 /** Prometheus knows fewer escapes than JSON. */
-const labelsOf = ({ storeId, name }: StoreView) => ({ store_id: String(storeId), store: name.replace(/[^ -~]/g, "?") });
+const labelsOf = ({ storeId, name }: StoreView) => [String(storeId), name.replace(/[^ -~]/g, "?")];
+const STORE_LABELS = ["store_id", "store"];
 
 /** A store that is away has only its silence: its last figures are not the present. */
-export function heartbeatMetrics(view: ClusterView, nowMs: number): string[] {
+export function heartbeatsOf(view: ClusterView, nowMs: number) {
   const stores = view.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");
   const heard = stores.flatMap((store) =>
     store.stats !== undefined && isLiveStore(store, nowMs, view.settings)
@@ -42,38 +43,34 @@ export function heartbeatMetrics(view: ClusterView, nowMs: number): string[] {
   );
   const regions = view.regions.scan("", "", view.regions.size);
   const sum = (figure: (region: RegionView) => number) => regions.reduce((total, region) => total + figure(region), 0);
-  return [
-    gauge(
-      "rhea_pd_store_silent_seconds",
-      "Time since a store's last heartbeat.",
-      stores.map((store) => [labelsOf(store), Math.max(0, nowMs - store.lastHeartbeatMs) / 1_000]),
-    ),
-    ...FIGURES.map(([name, help, read]) =>
-      gauge(
-        `rhea_pd_store_${name}`,
-        `By a store's last heartbeat: ${help}`,
-        heard.map(({ labels, stats }) => [labels, read(stats)]),
-      ),
-    ),
-    gauge(
-      "rhea_pd_down_peers",
-      "Replicas that their leaders do not hear.",
-      sum((region) => region.downPeerIds.length),
-    ),
-    gauge(
-      "rhea_pd_pending_peers",
-      "Replicas that lag far behind.",
-      sum((region) => region.pendingPeerIds.length),
-    ),
-    gauge(
-      "rhea_pd_data_bytes",
-      "Approximate size of all regions, one replica each.",
-      sum((region) => region.approximateSize),
-    ),
-    gauge(
-      "rhea_pd_data_keys",
-      "Approximate keys of all regions.",
-      sum((region) => region.approximateKeys),
-    ),
-  ];
+  return { stores, heard, sum, nowMs };
 }
+
+type Heartbeats = ReturnType<typeof heartbeatsOf>;
+
+export const HEARTBEAT_METRICS: readonly Metric<Heartbeats>[] = [
+  gauge(
+    "rhea_pd_store_silent_seconds",
+    "Time since a store's last heartbeat.",
+    ({ stores, nowMs }) => stores.map((store) => [labelsOf(store), Math.max(0, nowMs - store.lastHeartbeatMs) / 1_000]),
+    STORE_LABELS,
+  ),
+  ...FIGURES.map(([name, help, read]) =>
+    gauge<Heartbeats>(
+      `rhea_pd_store_${name}`,
+      `By a store's last heartbeat: ${help}`,
+      ({ heard }) => heard.map(({ labels, stats }) => [labels, read(stats)]),
+      STORE_LABELS,
+    ),
+  ),
+  gauge("rhea_pd_down_peers", "Replicas that do not answer their leaders.", ({ sum }) =>
+    sum((region) => region.downPeerIds.length),
+  ),
+  gauge("rhea_pd_pending_peers", "Replicas that lag far behind.", ({ sum }) =>
+    sum((region) => region.pendingPeerIds.length),
+  ),
+  gauge("rhea_pd_data_bytes", "Approximate size of all regions, one replica each.", ({ sum }) =>
+    sum((region) => region.approximateSize),
+  ),
+  gauge("rhea_pd_data_keys", "Approximate keys of all regions.", ({ sum }) => sum((region) => region.approximateKeys)),
+];

@@ -1,47 +1,58 @@
-/** Prometheus' text format for a handful of figures. Labels are bounded: never region ids or keys. */
+/** Metric definitions, and Prometheus' text format for them. Labels are bounded: never region ids or keys. */
 
-type Sample = readonly [labels: Readonly<Record<string, string>>, value: number];
+/** A value with its label values, in the order of the metric's `labels`. */
+type Sample = readonly [labelValues: readonly string[], value: number];
 
-/** Formats one metric, one sample a line. */
+/** A metric that is read from a `Source` at each scrape. */
+export interface Metric<Source> {
+  readonly name: string;
+  readonly type: "counter" | "gauge";
+  readonly help: string;
+  readonly labels: readonly string[];
+  readonly read: (source: Source) => number | boolean | readonly Sample[];
+}
+
 const metricOf =
   (type: "counter" | "gauge") =>
-  (name: string, help: string, value: number | boolean | readonly Sample[]): string => {
-    const samples: readonly Sample[] = typeof value === "object" ? value : [[{}, Number(value)]];
-    const lines = samples.map(([labels, count]) => `${name}${formatLabels(labels)} ${count}\n`);
-    return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
-  };
+  <Source>(
+    name: string,
+    help: string,
+    read: Metric<Source>["read"],
+    labels: readonly string[] = [],
+  ): Metric<Source> => ({ name, type, help, labels, read });
 
 export const counter = metricOf("counter");
 export const gauge = metricOf("gauge");
 
-/** How often each state occurs, as samples with the label `state`. */
+/** How often each state occurs, as samples with one label. */
 export function countStates(states: readonly string[]): readonly Sample[] {
-  return [...new Set(states)].map((state) => [{ state }, states.filter((other) => other === state).length]);
+  return [...new Set(states)].map((state) => [[state], states.filter((other) => other === state).length]);
 }
 
-/** Adds to each metric the samples that others have of it, under their labels: a metric's samples must stand together. */
-export function withLabelled(
-  own: readonly string[],
-  others: readonly (readonly [labels: Sample[0], metrics: readonly string[]])[],
-): readonly string[] {
-  const headOf = (metric: string) => metric.slice(0, metric.indexOf("\n"));
-  const all = new Map(own.map((metric) => [headOf(metric), metric]));
-  for (const [labels, metrics] of others) {
-    const added = formatLabels(labels).slice(1, -1);
-    for (const metric of metrics) {
-      const samples = metric
-        .replace(/^#.*\n/gm, "")
-        .replace(
-          /^(\w+)(\{)?/gm,
-          (_, name: string, brace?: string) => `${name}{${added}${brace === undefined ? "}" : ","}`,
-        );
-      all.set(headOf(metric), (all.get(headOf(metric)) ?? metric.replace(/^\w.*\n/gm, "")) + samples);
-    }
-  }
-  return [...all.values()];
+/** Formats each metric. The samples of `guests` follow those of `source`, with their cluster id in the label `guest`. */
+export function formatMetrics<Source>(
+  metrics: readonly Metric<Source>[],
+  source: Source,
+  guests: readonly (readonly [clusterId: number, source: Source])[] = [],
+): string[] {
+  return metrics.map((metric) =>
+    [
+      `# HELP ${metric.name} ${metric.help}\n# TYPE ${metric.name} ${metric.type}\n`,
+      ...sampleLines(metric, source, []),
+      ...guests.flatMap(([clusterId, guest]) => sampleLines(metric, guest, [`guest="${clusterId}"`])),
+    ].join(""),
+  );
 }
 
-function formatLabels(labels: Sample[0]): string {
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
-  return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
+function sampleLines<Source>(
+  { name, labels, read }: Metric<Source>,
+  source: Source,
+  extra: readonly string[],
+): string[] {
+  const reading = read(source);
+  const samples: readonly Sample[] = typeof reading === "object" ? reading : [[[], Number(reading)]];
+  return samples.map(([values, value]) => {
+    const pairs = [...extra, ...labels.map((label, at) => `${label}=${JSON.stringify(values[at] ?? "")}`)];
+    return `${name}${pairs.length === 0 ? "" : `{${pairs.join(",")}}`} ${value}\n`;
+  });
 }

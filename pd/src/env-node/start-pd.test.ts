@@ -78,6 +78,13 @@ describe("startPd", () => {
     assert.deepEqual(orders, [{ level: "info", storeId, regionId, peerId, ...epoch, members: `${leader.peerId}` }]);
   });
 
+  it("shows paused scheduling on /debug/cluster under both names", async () => {
+    await start("--schedule.is-paused");
+    const response = await fetch(`http://${pd?.statusAddress ?? ""}/debug/cluster`);
+    const { settings } = (await response.json()) as { settings: Record<string, unknown> };
+    assert.deepEqual([settings["schedulingPaused"], settings["isSchedulingPaused"]], [true, true]);
+  });
+
   it("bootstraps a cluster over the network and knows it after a restart", async () => {
     let rpc = await start("--replicas", "1");
     const info = await rpc.unary(PdMethods.ClusterInfo, {}, deadline);

@@ -5,6 +5,9 @@ import { join } from "node:path";
 import { deferred, type Deferred, type Disk } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import { CommandKind, LOCK_LIMITS, ReadKind, type ReadInit, type StoreStatsInit } from "@rhea/proto";
+import { Durations } from "../engine/durations.js";
+import { createStoreMetrics } from "../status/metrics.js";
+import { createVirtualEnv } from "../testing/virtual-env.js";
 import type { RegionHandle, StoreLimits } from "../engine/api.js";
 import { RegionReports } from "../pd-client/region-reports.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
@@ -278,6 +281,18 @@ for (const kind of ["leveldb", "memory"] as const) {
       await put("k", "x".repeat(15_000));
       await when("it has caught up", () => cluster.engine(1).overlayBytes === 0);
       assert.deepEqual([await isBehind(), await isBehind()], [true, false]);
+    });
+
+    it("the metrics count the log's fsyncs and their time", async () => {
+      const { put } = await start();
+      await put("k", "1");
+      const store = { engine: cluster.engine(1), dataDirectory: "/kv", usedSize: () => 0 };
+      const figures = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
+      const text = await createStoreMetrics(store, createVirtualEnv(), 0, figures)();
+      const { syncs, syncSeconds } = store.engine.logStats();
+      assert.ok(syncs > 0);
+      assert.ok(text.includes(`\nrhea_store_log_syncs_total ${syncs}\n`));
+      assert.ok(text.includes(`\nrhea_store_log_sync_seconds_total ${syncSeconds}\n`));
     });
 
     it("isBusy: the log's disk does not answer, and the time of that fsync is counted", async () => {

@@ -1,0 +1,53 @@
+// What a release refuses. e2e/release.test.ts makes a whole one.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { commonVersion, declaredVersions } from "./release/versions.mjs";
+import { ROOT } from "./setup.mjs";
+
+describe("release versions", () => {
+  it("agree in this repository", () => {
+    assert.match(commonVersion(declaredVersions(ROOT)), /^\d+\.\d+\.\d+/);
+  });
+
+  it("are refused with every place that differs", () => {
+    const versions = declaredVersions(ROOT).map(({ place }) => ({
+      place,
+      version: /^client|appVersion/.test(place) ? "1.0.0" : "2.0.0",
+    }));
+    assert.throws(() => commonVersion(versions), {
+      message:
+        "package.json has version 2.0.0, but\n  client/package.json has 1.0.0\n  charts/rhea/Chart.yaml (appVersion) has 1.0.0",
+    });
+  });
+});
+
+describe("release arguments", () => {
+  /** @type {[string[], RegExp][]} */
+  const cases = [
+    [["a", "b"], /exactly one folder/],
+    [["."], /is not empty/],
+    [["out", "--image-repository", "team/rhea:1"], /team\/rhea:1: .* without a tag/],
+    [["out", "--expect-version", "v99.0.0"], /--expect-version has 99\.0\.0/],
+    [["out", "--push"], /Unknown option '--push'/],
+  ];
+  for (const [args, message] of cases) {
+    it(`refuses \`${args.join(" ")}\` and writes nothing`, () => {
+      const folder = mkdtempSync(join(tmpdir(), "rhea-release-"));
+      try {
+        writeFileSync(join(folder, "mine"), "");
+        const { status, stderr } = spawnSync(process.execPath, [join(ROOT, "scripts/release.mjs"), ...args], {
+          env: { ...process.env, INIT_CWD: folder },
+          encoding: "utf8",
+        });
+        assert.match(stderr, message);
+        assert.equal(status, 1);
+        assert.deepEqual(readdirSync(folder), ["mine"]);
+      } finally {
+        rmSync(folder, { recursive: true, force: true });
+      }
+    });
+  }
+});

@@ -1,4 +1,4 @@
-/** Runs the fault matrix and holds its outcomes against docs/design/0005-log-faults.md. `RHEA_WRITE_MATRIX=1` writes them there. */
+/** Runs the fault matrix and holds its outcomes against fault-matrix.md. `RHEA_WRITE_MATRIX=1` writes them there. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -22,13 +22,19 @@ import {
 import { frameEnd } from "./frame-codec.js";
 import { dumpGroup, entries, openTestLog, segmentFile, truncate } from "./testing/test-log.js";
 
-const DOCUMENT = fileURLToPath(new URL("../../../docs/design/0005-log-faults.md", import.meta.url));
+const DOCUMENT = fileURLToPath(new URL("fault-matrix.md", import.meta.url));
 const BEGIN = "<!-- matrix -->";
 const END = "<!-- /matrix -->";
 
 /** What may become of a log. Ordered by how much is lost. */
 const OUTCOMES = ["right", "cut", "groups refused", "store refused"] as const;
 type Outcome = (typeof OUTCOMES)[number];
+const LABELS: Record<Outcome, string> = {
+  right: "intact",
+  cut: "cut",
+  "groups refused": "groups",
+  "store refused": "store",
+};
 
 /**
  * Opens a damaged log and checks that it is one of the outcomes that are allowed. `concerned`: groups that may be refused; `isFirst`: the first of
@@ -126,7 +132,9 @@ class Table {
     const lines = [...this.#rows].map(([row, cells]) => {
       const texts = columns.map((column) => {
         const outcomes = cells.get(column);
-        return outcomes === undefined ? "-" : OUTCOMES.filter((outcome) => outcomes.has(outcome)).join(" / ");
+        if (outcomes === undefined) return "-";
+        const seen = OUTCOMES.filter((outcome) => outcomes.has(outcome));
+        return seen.map((outcome) => LABELS[outcome]).join("/");
       });
       return [row, ...texts];
     });
@@ -256,7 +264,7 @@ describe("the fault matrix of the log", function () {
     });
   }
 
-  it("is what docs/design/0005-log-faults.md says", async () => {
+  it("is what fault-matrix.md says", async () => {
     const tables = [await bytesTable(), await filesTable(), await directoryTable()];
     const document = readFileSync(DOCUMENT, "utf8");
     const made = `${BEGIN}\n\n${tables.join("\n\n")}\n\n${END}`;

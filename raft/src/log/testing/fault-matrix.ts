@@ -1,6 +1,6 @@
 /**
  * What can happen to the bytes of a log, as a table: classes of byte positions x faults x places, and a log to try them on. The test beside this
- * file runs all of it; docs/design/0005-log-faults.md holds the outcomes.
+ * file runs all of it; ../fault-matrix.md holds the outcomes.
  */
 import assert from "node:assert/strict";
 import { settle, type TestDisk } from "@rhea/testkit";

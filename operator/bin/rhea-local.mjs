@@ -1,4 +1,4 @@
 #!/usr/bin/env node
 import { launch } from "../../scripts/launch.mjs";
 
-await launch("operator/dist/bin/rhea-local.js", { threads: 16 });
+await launch("operator/dist/bin/rhea-local.js");

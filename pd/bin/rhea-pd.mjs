@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-import { launch } from "../../scripts/launch.mjs";
+import { launchServer } from "../../scripts/launch.mjs";
 
-await launch("pd/dist/bin/rhea-pd.js", { threads: 16 });
+await launchServer("pd/dist/bin/rhea-pd.js");

@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-import { launch } from "../../scripts/launch.mjs";
+import { launchServer } from "../../scripts/launch.mjs";
 
-await launch("store/dist/bin/rhea-store.js", { threads: 16 });
+await launchServer("store/dist/bin/rhea-store.js");

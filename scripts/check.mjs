@@ -1,7 +1,6 @@
 // `npm run check`: everything that judges the code without running it. A new check is one more line in CHECKS.
-import { existsSync, realpathSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { runAtMost, runCommand } from "./run-command.mjs";
 import { ROOT, setupOrExit } from "./setup.mjs";
 import { workspaces } from "./setup/workspaces.mjs";
@@ -44,14 +43,14 @@ const CHECKS = [
  *
  * @returns {Promise<{ passed: number, failures: readonly string[] }>} `failures`: the names of those that failed
  */
-export async function runChecks() {
+async function runChecks() {
   let passed = 0;
   /** @type {string[]} */
   const failures = [];
   await runAtMost(AT_ONCE, CHECKS, async ({ name, commands }) => {
     let seconds = 0;
     for (const command of commands) {
-      const result = await runCommand(command, { isBackground: true });
+      const result = await runCommand(command);
       seconds += result.seconds;
       if (result.ok) continue;
       failures.push(name);
@@ -64,9 +63,7 @@ export async function runChecks() {
   return { passed, failures };
 }
 
-if (process.argv[1] && realpathSync(process.argv[1]) === realpathSync(fileURLToPath(import.meta.url))) {
-  await setupOrExit({ build: false });
-  const { passed, failures } = await runChecks();
-  console.log(`${passed} passed, ${failures.length} failed`);
-  process.exitCode = failures.length > 0 ? 1 : 0;
-}
+await setupOrExit({ build: false });
+const { passed, failures } = await runChecks();
+console.log(`${passed} passed, ${failures.length} failed`);
+process.exitCode = failures.length > 0 ? 1 : 0;

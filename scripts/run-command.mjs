@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { ROOT } from "./setup.mjs";
 
-/** Only ends a command that hangs. Lint and the campaigns get only the time that other tests leave, and take 26 minutes on two cores. */
+/** Only ends a command that hangs. In CI the campaigns get only the CPU time that other tests leave. */
 const LIMIT_MS = 50 * 60_000;
 const LEFT_BEHIND_MS = 5_000;
 
@@ -10,11 +10,11 @@ const LEFT_BEHIND_MS = 5_000;
  * Runs one command and gathers what it prints.
  *
  * @param {readonly string[]} command the program (those of node_modules/.bin are found; `node` is this Node) and its arguments
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, isBackground?: boolean }} [options] `cwd`: default the root of the repository; `env`:
- *   added to this process's environment; `isBackground`: it gets only the CPU time that others leave over
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options] `cwd`: default the root of the repository; `env`:
+ *   added to this process's environment
  * @returns {Promise<{ ok: boolean, output: string, seconds: number }>} `output` has both streams, in order of arrival
  */
-export function runCommand([program = "", ...args], { cwd = ROOT, env = {}, isBackground = false } = {}) {
+export function runCommand([program = "", ...args], { cwd = ROOT, env = {} } = {}) {
   const started = performance.now();
   return new Promise((resolve) => {
     /** @type {Buffer[]} */
@@ -25,8 +25,7 @@ export function runCommand([program = "", ...args], { cwd = ROOT, env = {}, isBa
       child.stderr.destroy();
       resolve({ ok, output: Buffer.concat(chunks).toString() + note, seconds: (performance.now() - started) / 1000 });
     };
-    const words = [program === "node" ? process.execPath : program, ...args];
-    const child = spawn("nice", ["-n", isBackground ? "19" : "0", ...words], {
+    const child = spawn(program === "node" ? process.execPath : program, args, {
       cwd,
       stdio: ["ignore", "pipe", "pipe"],
       env: {

@@ -15,7 +15,7 @@ import type { RaftWorldReport } from "../raft/raft-world.js";
 import type { WorldReport } from "../world/sim-world.js";
 import { oneOf } from "./campaign-program.js";
 
-/** Only ends a campaign that hangs: under `npm test` campaigns get the time that other tests leave over. */
+/** Only ends a campaign that hangs: in CI campaigns get the time that other tests leave over. */
 export const CAMPAIGN_TIMEOUT_MS = 30 * 60_000;
 
 /** Which worlds one process runs: seeds `from`, `from + step`, ... */

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "../setup.mjs";
+import { COMMANDS, FOLDERS, jobsOf } from "./suites.mjs";
+
+const filesOf = (/** @type {string} */ suite) => jobsOf(suite, FOLDERS).flatMap(({ files }) => files);
+
+describe("the test suites", () => {
+  it("have every committed test file once (needs git) @slow", () => {
+    const { stdout } = spawnSync("git", ["ls-files", "-co", "--exclude-standard", "*.test.*"], { cwd: ROOT });
+    assert.deepEqual(["quick", "sim", "e2e"].flatMap(filesOf).sort(), String(stdout).trim().split("\n").sort());
+    assert.deepEqual(filesOf("slow"), filesOf("quick"));
+  });
+
+  it("are all run by CI", () => {
+    const script = readFileSync(join(ROOT, ".ci/run"), "utf8");
+    for (const command of [...COMMANDS.values(), "npm run check"]) assert.ok(script.includes(command), command);
+  });
+
+  it("refuse a folder that they do not cover", () => {
+    for (const args of [["rafts"], ["--suite", "sim", "raft"]]) {
+      const { status, stderr } = spawnSync(process.execPath, ["scripts/test.mjs", ...args], { cwd: ROOT });
+      assert.equal(status, 2);
+      assert.match(String(stderr), /has no tests in "rafts?"/);
+    }
+  });
+});

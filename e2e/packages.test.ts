@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
+import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
 
@@ -108,5 +109,9 @@ describe("npm run packages", function () {
     const mains = Object.keys(PROGRAMS).map((name) => at(name, "main.mjs"));
     const tsc = inClone("node_modules/typescript/bin/tsc");
     assert.deepEqual(node("", tsc, ...flags, ...types, ...mains), { status: 0, said: "" });
+
+    writeFileSync(at("client/common.ts"), commonJsProgram("@rhea/client/env-node", "@rhea/client"));
+    assert.deepEqual(node("client", ...COMMONJS_COMPILER, "--skipLibCheck", "common.ts"), { status: 0, said: "" });
+    assert.deepEqual(node("client", "common.js", "127.0.0.1:1", "100"), { status: 0, said: "DEADLINE_EXCEEDED\n" });
   });
 });

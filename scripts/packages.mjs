@@ -1,32 +1,27 @@
-// `npm run packages -- [FOLDER]`: writes the tarballs that users install, by default into packages/. Each has the built code of the workspaces
-// that it needs as bundled dependencies, and leaves the rest to the registry. Equal builds give equal bytes.
+// `npm run packages -- [FOLDER]`: writes the tarballs that users install, by default into packages/: `rhea`, which has every program,
+// `rheactl` alone, and the libraries. A library has the workspaces that it needs as bundled dependencies, and leaves the rest to the
+// registry. Equal builds give equal bytes.
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { packageFiles } from "../images/packages.mjs";
 import { tar } from "../images/tar.mjs";
+import { emitDeclarations } from "./package/declarations.mjs";
 import { ROOT, setupOrExit } from "./setup.mjs";
 
 /**
- * @typedef {{ name: string, folder: string, description: string, main?: string, without?: readonly string[] }} Package `main`: that of a
- *   program; `without`: dependencies that it never loads
+ * @typedef {{ name: string, folder: string, description: string }} Package
  * @typedef {{ name: string, version: string, exports?: Record<string, Record<string, string>>,
  *   imports?: Record<string, Record<string, string>>, dependencies?: Record<string, string>, [field: string]: unknown }} Manifest
  * @typedef {Map<string, Buffer>} Files
  */
 
 /** @type {readonly Package[]} */
-const PACKAGES = [
+const LIBRARIES = [
   { name: "@rhea/client", folder: "client", description: "The client of Rhea, a strongly consistent key-value store" },
   { name: "@rhea/raft", folder: "raft", description: "Raft consensus as a library" },
   { name: "@rhea/embedded", folder: "embedded", description: "A node of Rhea and its client in your process" },
-  {
-    name: "rheactl",
-    folder: "cli",
-    description: "The command line of Rhea",
-    main: "dist/bin/rheactl.js",
-    without: ["@rhea/operator"], // for `kubectl rhea`
-  },
 ];
 /** Bundled too: proto turns off its 64-bit objects, which must not reach an application that uses the same version. */
 const PRIVATE = "protobufjs";
@@ -71,7 +66,11 @@ function bare({ name, version, license, type, engines, main, exports, imports })
     doors &&
     Object.fromEntries(Object.entries(doors).map(([door, to]) => [door, { types: to.types, default: to.default }]));
   const doors = { exports: withoutSources(exports), imports: withoutSources(imports) };
-  return { name, version, license, type, engines, main, ...doors };
+  // With "module": "commonjs", TypeScript before 6 ignores `exports` and reads these two instead.
+  const { ".": top, ...subpaths } = exports ?? {};
+  const paths = Object.entries(subpaths).map(([path, to]) => [path.slice("./".length), [to.types]]);
+  const types = top && { types: top.types, typesVersions: { "*": Object.fromEntries(paths) } };
+  return { name, version, license, type, engines, main: main ?? top?.default, ...types, ...doors };
 }
 
 /**
@@ -80,14 +79,14 @@ function bare({ name, version, license, type, engines, main, exports, imports })
  * @param {Package} top
  * @returns {{ dependencies: Record<string, string>, bundled: Map<string, Files> }}
  */
-function gather({ folder: top, without = [] }) {
+function gather({ folder: top }) {
   /** @type {Record<string, string>} */
   const dependencies = {};
   /** @type {Map<string, Files>} */
   const bundled = new Map();
   const visit = (/** @type {string} */ from) => {
     for (const [name, version] of Object.entries(manifestOf(from).dependencies ?? {})) {
-      if (without.includes(name) || dependencies[name] === version) continue;
+      if (dependencies[name] === version) continue;
       if (name in dependencies)
         throw new Error(`${top} needs ${name} in two versions, ${dependencies[name]} and ${version}`);
       dependencies[name] = version;
@@ -104,30 +103,38 @@ function gather({ folder: top, without = [] }) {
 
 /**
  * @param {Package} top
- * @returns {Buffer} the tarball
+ * @returns {Files}
  */
-function pack(top) {
-  const { name, folder, description, main } = top;
+function libraryFiles(top) {
+  const { folder, description } = top;
   const { dependencies, bundled } = gather(top);
-  const files = codeOf(folder).set("LICENSE", read("LICENSE"));
-  if (existsSync(join(ROOT, folder, "README.md"))) files.set("README.md", read(folder, "README.md"));
-  const bin = `bin/${name}.mjs`;
-  if (main !== undefined)
-    files.set(main, built(folder, main)).set(bin, Buffer.from(`#!/usr/bin/env node\nimport "../${main}";\n`));
-  const manifest = {
-    ...bare(manifestOf(folder)),
-    name,
-    description,
-    ...(main === undefined ? {} : { bin: { [name]: bin }, exports: {} }),
-    dependencies,
-    bundleDependencies: [...bundled.keys()],
-  };
-  files.set("package.json", json(manifest));
+  const manifest = { ...bare(manifestOf(folder)), description, dependencies, bundleDependencies: [...bundled.keys()] };
+  const files = codeOf(folder).set("README.md", read(folder, "README.md")).set("package.json", json(manifest));
   for (const [inner, own] of bundled) for (const [path, data] of own) files.set(`node_modules/${inner}/${path}`, data);
+  return files;
+}
+
+/** @returns {Files} */
+function rheactlFiles() {
+  const { version, license, type, engines, dependencies } = manifestOf(".");
+  const [name, description, bin] = ["rheactl", "The command line of Rhea", { rheactl: "bin/rheactl.mjs" }];
+  return new Map([
+    ["package.json", json({ name, version, description, license, type, engines, bin, exports: {}, dependencies })],
+    [bin.rheactl, Buffer.from('#!/usr/bin/env node\nimport "../dist/bin/rheactl.js";\n')],
+    ["dist/bin/rheactl.js", read("cli/dist/bin/rheactl.js")],
+    ["THIRD_PARTY_NOTICES", read("dist/THIRD_PARTY_NOTICES")],
+  ]);
+}
+
+/**
+ * @param {Files} files
+ * @returns {Buffer}
+ */
+function tarball(files) {
   /** @type {Map<string, import("../images/tar.mjs").Entry>} */
   const entries = new Map();
-  for (const [path, data] of files)
-    entries.set(`package/${path}`, { type: "file", mode: path === bin ? 0o755 : 0o644, data });
+  for (const [path, data] of files.set("LICENSE", read("LICENSE")))
+    entries.set(`package/${path}`, { type: "file", mode: path.startsWith("bin/") ? 0o755 : 0o644, data });
   return gzipSync(Buffer.concat(tar(entries).chunks));
 }
 
@@ -140,8 +147,12 @@ await setupOrExit();
 // npm runs scripts in the root, and says where the user was.
 const target = given === undefined ? join(ROOT, "packages") : resolve(process.env.INIT_CWD ?? ".", given);
 mkdirSync(target, { recursive: true });
-for (const one of PACKAGES) {
-  const file = join(target, `${one.name.replace("@", "").replace("/", "-")}-${manifestOf(one.folder).version}.tgz`);
-  writeFileSync(file, pack(one));
-  console.log(file);
-}
+const pathOf = (/** @type {string} */ name) =>
+  join(target, `${name.replace("@", "").replace("/", "-")}-${manifestOf(".").version}.tgz`);
+
+emitDeclarations(LIBRARIES.map(({ folder }) => folder));
+const pack = ["pack", "--ignore-scripts=false", "--loglevel=warn", "--pack-destination", target];
+execFileSync("npm", pack, { cwd: ROOT, stdio: ["ignore", "ignore", "inherit"] });
+writeFileSync(pathOf("rheactl"), tarball(rheactlFiles()));
+for (const library of LIBRARIES) writeFileSync(pathOf(library.name), tarball(libraryFiles(library)));
+for (const name of [...LIBRARIES.map((library) => library.name), "rheactl", "rhea"]) console.log(pathOf(name));

@@ -38,6 +38,11 @@ describe("the snippets of", function () {
   afterEach(killAll);
   const cluster = suiteCluster("docs", 3, { procedures: { paths: [inClone("examples/procedures")] } });
 
+  before("write the libraries' declarations", async () => {
+    const { code, out } = await run(TSC, ["--build", "--noCheck", inClone("embedded")], { timeoutMs: 300_000 });
+    assert.equal(code, 0, out);
+  });
+
   for (const page of PAGES) {
     it(`${page} compile, run, and print what they say`, async () => {
       const blocks = blocksOf(page);

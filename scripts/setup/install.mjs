@@ -69,6 +69,8 @@ export function linkCommands(root) {
 }
 
 /**
+ * Runs npm in the clone, silently unless it fails.
+ *
  * @param {string} root
  * @param {readonly string[]} args
  */
@@ -76,7 +78,9 @@ function runNpm(root, args) {
   // Under `npm run` the variable names the very npm that runs us.
   const npm = process.env.npm_execpath;
   const [command, before] = npm && basename(npm).startsWith("npm") ? [process.execPath, [npm]] : ["npm", []];
-  const result = spawnSync(command, [...before, ...args], {
+  // An outer npm passes its options on in the environment, such as those of `npm pack --dry-run --silent`.
+  const overrides = ["--global=false", "--dry-run=false", "--json=false", "--loglevel=warn"];
+  const result = spawnSync(command, [...before, ...args, ...overrides], {
     cwd: root,
     encoding: "utf8",
     maxBuffer: 64 << 20,

@@ -1,0 +1,3 @@
+/** What `import ... from "rhea"` gives: both entry points of the client. */
+export * from "../index.js";
+export * from "./index.js";

@@ -1,0 +1,23 @@
+// npm's `prepare` script: builds the `files` of the root package, `rhea`, for `npm pack` and for an install from a git URL.
+import { join } from "node:path";
+import { emitDeclarations, rollUpDeclarations } from "./package/declarations.mjs";
+import { noticesOf } from "./package/notices.mjs";
+import { ROOT, setupOrExit } from "./setup.mjs";
+
+// npm also runs it after installing the dependencies of a clone, where nothing is being packed.
+const { npm_command: command = "", INIT_CWD: calledFrom } = process.env;
+if (["ci", "install"].includes(command) && calledFrom === ROOT) process.exit(0);
+
+await setupOrExit({ build: false });
+// Not at the top: a fresh clone has esbuild only now.
+const { PROGRAMS, bundle } = await import("./setup/bundle.mjs");
+const { writeOutput } = await import("./setup/compile.mjs");
+
+const bundles = await Promise.all([
+  ...PROGRAMS.map((source) => bundle(ROOT, source)),
+  bundle(ROOT, "client/src/env-node/rhea-package.ts", "dist/client.js"),
+]);
+bundles.forEach(writeOutput);
+writeOutput({ path: join(ROOT, "dist/THIRD_PARTY_NOTICES"), text: noticesOf(bundles.flatMap(({ inputs }) => inputs)) });
+emitDeclarations(["client"]);
+await rollUpDeclarations("client/dist/env-node/rhea-package.d.ts", "dist/client.d.ts");
